@@ -1,26 +1,18 @@
+// This file runs the client ports of one proxy worker process.
+
 import type { Clock, Logger } from '../base/ports.ts';
 import type { NodeAddress } from '../base/topology.ts';
-import { ConnectionIds } from './connection-ids.ts';
-import { IdSurvey } from './id-survey.ts';
-import type { ProxyLimits } from './limits.ts';
-import { Logins } from './logins.ts';
-import { Networks } from './networks.ts';
+import { ConnectionIds } from './net/connection-ids.ts';
+import type { ProxyLimits } from './net/limits.ts';
+import { Logins } from './net/logins.ts';
+import { Networks } from './net/networks.ts';
 import { type PortStats, ProxyPort } from './relay/port.ts';
 import { LeaseGuard } from './routing/lease-guard.ts';
 import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
 import { NO_VIEW, type ProxyView } from './routing/view.ts';
 import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
-import { AccountLookup } from './split/login/account-lookup.ts';
-import {
-  backendHostOf,
-  type ServerAccess,
-  SplitPort,
-  type SplitSettings,
-  type SplitStats,
-} from './split/split-port.ts';
-
-// This file runs the client ports of one proxy worker process.
+import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
 
 /** The most that is read from a socket at once. mysqld itself writes 16 KiB at a time. */
 const READ_BUFFER_BYTES = 64 * 1024;
@@ -42,9 +34,6 @@ export type ProxyWorkerOptions = Readonly<{
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
   /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
   readOnlyFallback?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
-  /** For the worker's own queries. The default is that of the statement-aware port. */
-  serverAccess?: ServerAccess;
-  /** This is fastClock in production, because it is read for every chunk. */
   clock: Clock;
   log: Logger;
 }>;
@@ -55,7 +44,7 @@ export type ProxyStats = Readonly<{ view: ProxyView; rw: PortStats; ro: PortStat
 export class ProxyWorker implements AsyncDisposable {
   readonly #guard: LeaseGuard;
   readonly #confirmer: ReadConfirmer | null;
-  readonly #survey: IdSurvey;
+  readonly #ids: ConnectionIds;
   readonly #rw: ProxyPort;
   readonly #ro: ProxyPort;
   readonly #split: SplitPort | null;
@@ -75,10 +64,11 @@ export class ProxyWorker implements AsyncDisposable {
     this.#confirmer = confirm === undefined ? null : new ReadConfirmer(clock, confirm);
     this.#limits = limits;
     this.#clock = clock;
+    this.#ids = new ConnectionIds(clock, log);
     const common = {
-      ids: new ConnectionIds(clock, log),
+      ids: this.#ids,
       guard: this.#guard,
-      logins: new Logins(limits),
+      logins: new Logins(limits, clock),
       confirmer: this.#confirmer,
       readBuffer: Buffer.allocUnsafeSlow(READ_BUFFER_BYTES),
       limits,
@@ -88,10 +78,7 @@ export class ProxyWorker implements AsyncDisposable {
       clock,
       log,
     };
-    const { readOnlyFallback, serverAccess = options.split?.settings } = options;
-    // It has a lookup of its own, so that a server which lacks the account so far does not pause those of logins.
-    const lookup = serverAccess && new AccountLookup(backendHostOf(common, serverAccess), serverAccess.ownPasswords);
-    this.#survey = new IdSurvey(common.ids, lookup ?? null, clock);
+    const { readOnlyFallback } = options;
     this.#fallback =
       readOnlyFallback === undefined ? null : new SplitPort({ ...common, ...readOnlyFallback, readOnly: true });
     this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
@@ -125,8 +112,7 @@ export class ProxyWorker implements AsyncDisposable {
     if (view.seq < this.#view.seq) return;
     this.#view = view;
     this.#guard.setView(view);
-    const step = this.#limits.distinctIds === true ? (view.idStep ?? 1) : 1;
-    this.#survey.update(step, view.master === null ? view.replicas : [view.master, ...view.replicas]);
+    this.#ids.step = this.#limits.distinctIds === true ? (view.idStep ?? 1) : 1;
     this.#rw.setView(view);
     this.#fallback?.setView(view);
     this.#ro.setView(view);
@@ -165,7 +151,6 @@ export class ProxyWorker implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#cancelWatch();
-    this.#survey.close();
     this.#confirmer?.close();
     await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close(), this.#fallback?.close()]);
   }

@@ -1,7 +1,7 @@
+// This file follows a relayed session's packets to tell whether its client is waiting for an answer.
+
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
-
-// This file follows a relayed session's packets to tell whether its client is waiting for an answer.
 
 /** How much of a packet's payload must be seen. The status of an OK packet ends here at the latest. */
 export const SEEN_BYTES = 1 + 9 + 9 + 2;

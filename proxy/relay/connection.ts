@@ -5,20 +5,20 @@ import type { MonoMs } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Clock } from '../../base/ports.ts';
 import { connectionIdInGreeting } from '../../mysql/protocol/handshake.ts';
-import type { Admitted } from '../admission.ts';
-import { encodeRefusal, type RefusalCode } from '../client-error.ts';
-import type { ConnectionIds } from '../connection-ids.ts';
-import type { ProxyLimits } from '../limits.ts';
-import type { Logins } from '../logins.ts';
-import { lookup } from '../lookup.ts';
-import { headerFor } from '../proxy-header.ts';
+import type { Admitted } from '../net/admission.ts';
+import { encodeRefusal, type RefusalCode } from '../net/client-error.ts';
+import type { ConnectionIds } from '../net/connection-ids.ts';
+import type { ProxyLimits } from '../net/limits.ts';
+import { LingeringClose } from '../net/lingering-close.ts';
+import type { Logins, QueuePlace } from '../net/logins.ts';
+import { lookup } from '../net/lookup.ts';
+import { headerFor } from '../net/proxy-header.ts';
+import { Wire, type WireOwner } from '../net/wire.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import type { Route } from '../routing/router.ts';
 import type { Backend } from '../routing/view.ts';
-import { LingeringClose } from './lingering-close.ts';
 import { Splice } from './splice.ts';
-import { Wire, type WireOwner } from './wire.ts';
 
 /**
  * One client connection to the read-write or the read-only port, from its admission to its end.
@@ -67,6 +67,8 @@ export interface ConnectionHost {
   readonly readBuffer: Buffer;
   /** Takes over the clients of the read-only port for which there is no replica. */
   readonly fallback: Readonly<{ serve(client: Admitted): () => void }> | null;
+  /** Why this node routes no client any more. Waiting would only keep the client from trying another node. */
+  readonly whyClosed: string | undefined;
   route(avoid: ReadonlySet<number>, address: string): Route;
   /** Says whether a client without a replica goes to the fallback now. */
   fallsBack(waitedEnough: boolean): boolean;
@@ -84,6 +86,8 @@ export class ProxyConnection implements WireOwner {
   readonly #admitted: Admitted;
   readonly #host: ConnectionHost;
   readonly #acceptedAt: MonoMs;
+  /** The deadlines count from this time. While the client is queued, each login from its address moves it forward. */
+  #waitingSince: MonoMs;
   #state: ConnectionState = 'waiting';
   #backend: Wire | null = null;
   /** The connection to the target that is being skipped for its id, and how many have been. */
@@ -98,13 +102,15 @@ export class ProxyConnection implements WireOwner {
   #splice: Splice | null = null;
   #leaving: LingeringClose | null = null;
   #reason = '';
+  /** The last wait was for a turn to log in, and not for a server. */
+  #waitedForLogin = false;
   /** The replicas that a read-only connection has tried in vain since its last pause. */
   readonly #avoid = new Set<number>();
   #wasCut = false;
   /** The connection counts among its address's logins in progress. */
   #loggingIn = false;
   /** Set while the connection waits for another login from its address to finish. */
-  #cancelTurn: (() => void) | null = null;
+  #place: QueuePlace | null = null;
   #clientStarted = false;
   /** Set once the fallback has taken the client over. */
   #closeFallback: (() => void) | null = null;
@@ -115,6 +121,7 @@ export class ProxyConnection implements WireOwner {
     this.#admitted = admitted;
     this.#host = host;
     this.#acceptedAt = host.clock.now();
+    this.#waitingSince = this.#acceptedAt;
     this.#cancelDeadline = host.clock.after(this.#waitMs, () => this.#onDeadline());
     this.#client = new Wire(admitted.socket);
     this.#client.owner = this;
@@ -145,7 +152,7 @@ export class ProxyConnection implements WireOwner {
     this.#dropBackend();
     this.#move('closed');
     this.#cancelDeadline();
-    this.#endTurn();
+    this.#leaveQueue();
     this.#admitted.socket.off('end', this.#onClientLeft).off('close', this.#onClientLeft);
     this.#closeFallback = fallback.serve(this.#admitted);
     return true;
@@ -226,11 +233,19 @@ export class ProxyConnection implements WireOwner {
   // --- finding a server
 
   #tryOpen(): void {
-    const route = this.#host.route(this.#avoid, this.#admitted.source.address);
-    this.#endTurn();
+    const { whyClosed, kind, logins } = this.#host;
+    const { address } = this.#admitted.source;
+    if (whyClosed !== undefined) {
+      this.#refuse(kind === 'rw' ? 'NO_MASTER' : 'NO_SLAVE', whyClosed);
+      return;
+    }
+    const route = this.#host.route(this.#avoid, address);
+    // A new view must not cost the client its place in the queue.
+    if (route.kind === 'target' && this.#place !== null && logins.isFull(address)) return;
+    this.#leaveQueue();
     if (route.kind === 'target') {
       if (this.#beginLogin()) this.#open(route);
-      else this.#wait(this.#host.logins.refusal(this.#admitted.source.address), false);
+      else this.#wait(logins.refusal(address), false);
       return;
     }
     if (this.#fallBack(false)) return;
@@ -246,25 +261,27 @@ export class ProxyConnection implements WireOwner {
   #beginLogin(): boolean {
     const { address } = this.#admitted.source;
     this.#loggingIn = this.#host.logins.begin(address);
-    if (!this.#loggingIn) this.#cancelTurn = this.#host.logins.wait(address, () => this.retry());
+    if (!this.#loggingIn) this.#place = this.#host.logins.wait(address, this.#waitingSince, () => this.retry());
     return this.#loggingIn;
   }
 
-  #endLogin(): void {
+  #endLogin(hasLoggedIn = false): void {
     if (!this.#loggingIn) return;
     this.#loggingIn = false;
-    this.#host.logins.end(this.#admitted.source.address);
+    this.#host.logins.end(this.#admitted.source.address, hasLoggedIn);
   }
 
-  #endTurn(): void {
-    this.#cancelTurn?.();
-    this.#cancelTurn = null;
+  #leaveQueue(): void {
+    this.#waitingSince = this.#place?.movedAt() ?? this.#waitingSince;
+    this.#place?.leave();
+    this.#place = null;
   }
 
   /** Waits for the next view or, with `pause`, for a moment at most. */
   #wait(reason: string, pause: boolean): void {
     const { clock, limits } = this.#host;
     this.#reason = reason;
+    this.#waitedForLogin = this.#place !== null;
     if (!this.#host.startWait(this)) {
       this.#refuse('TOO_MANY_WAITING', `${limits.waitingMax} connections wait already: ${reason}`);
       return;
@@ -332,6 +349,7 @@ export class ProxyConnection implements WireOwner {
     this.#target = null;
     if (this.#host.kind === 'ro') {
       this.#reason = reason;
+      this.#waitedForLogin = false;
       this.#avoid.add(node);
       this.#tryOpen();
     } else {
@@ -341,10 +359,14 @@ export class ProxyConnection implements WireOwner {
 
   #onDeadline(): void {
     const { clock, limits, kind } = this.#host;
-    const waitedMs = Math.round(clock.now() - this.#acceptedAt);
+    const waitedMs = Math.ceil(clock.now() - (this.#place?.movedAt() ?? this.#waitingSince));
+    if (waitedMs < this.#waitMs) {
+      this.#cancelDeadline = clock.after(this.#waitMs - waitedMs, () => this.#onDeadline());
+      return;
+    }
     // A replica that is frozen accepts connections and never greets.
     const searching = this.#state === 'waiting' || this.#state === 'opening';
-    if (searching && this.#cancelTurn === null && this.#fallBack(true)) return;
+    if (searching && this.#place === null && this.#fallBack(true)) return;
     if (this.#state === 'opening' && this.#connected) {
       const leftMs = limits.greetingMs - waitedMs;
       if (leftMs > 0) {
@@ -358,7 +380,8 @@ export class ProxyConnection implements WireOwner {
       return;
     }
     if (!searching) return;
-    if (this.#cancelTurn !== null) {
+    // A client may get its slot just before its deadline, when one ahead gives up. It has still waited for the queue.
+    if (this.#waitedForLogin) {
       this.#refuse('TOO_MANY_CONNECTIONS', this.#reason);
       return;
     }
@@ -368,6 +391,7 @@ export class ProxyConnection implements WireOwner {
 
   /** Sends an error and closes. This is possible only before the client has seen anything. */
   #refuse(code: RefusalCode, reason: string): void {
+    this.#leaveQueue();
     this.#dropBackend();
     this.#leave(encodeRefusal(code, reason));
   }
@@ -429,7 +453,7 @@ export class ProxyConnection implements WireOwner {
       clock,
       handshakeMs: limits.handshakeMs,
       loggedIn: () => {
-        this.#endLogin();
+        this.#endLogin(true);
         this.#admitted.loggedIn();
       },
       over: () => this.#finish(),
@@ -481,7 +505,7 @@ export class ProxyConnection implements WireOwner {
       else wire.destroy();
     }
     this.#backend = null;
-    this.#endTurn();
+    this.#leaveQueue();
     this.#endLogin();
     this.#admitted.leave();
   }

@@ -1,8 +1,8 @@
+// This file follows the state of a relayed session from the packets in both directions.
+
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
 import { AnswerStage, SEEN_BYTES } from './answer-stage.ts';
 import { PacketWalk } from './packet-walk.ts';
-
-// This file follows the state of a relayed session from the packets in both directions.
 
 const HEADER_BYTES = 4;
 /** With any of these capabilities, the bytes after the handshake are not packets that we can follow. */

@@ -1,21 +1,27 @@
+// This file implements the read-write port and the read-only port.
+
 import type { MonoMs } from '../../base/brands.ts';
 import { Histogram, type HistogramCounts, SECONDS } from '../../base/histogram.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { Admission, type Admitted } from '../admission.ts';
-import { encodeSessionOver } from '../client-error.ts';
-import type { ConnectionIds } from '../connection-ids.ts';
-import type { ProxyLimits } from '../limits.ts';
-import type { Logins } from '../logins.ts';
-import type { Networks } from '../networks.ts';
-import { rankByAddress } from '../routing/address-affinity.ts';
+import { Admission, type Admitted } from '../net/admission.ts';
+import { encodeSessionOver } from '../net/client-error.ts';
+import type { ConnectionIds } from '../net/connection-ids.ts';
+import type { ProxyLimits } from '../net/limits.ts';
+import type { Logins } from '../net/logins.ts';
+import type { Networks } from '../net/networks.ts';
+import type { Wire } from '../net/wire.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
-import { hasHealthyReplica, lateReplicas, type Route, routeRead, routeWrite } from '../routing/router.ts';
+import {
+  hasHealthyReplica,
+  lateReplicas,
+  type Route,
+  rankByAddress,
+  routeRead,
+  routeWrite,
+} from '../routing/router.ts';
 import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
-import type { Wire } from './wire.ts';
-
-// This file implements the read-write port and the read-only port.
 
 /** When many sessions are closed, only those reached within this time get an error packet, which doubles the cost. */
 const FAREWELL_MS = 80;
@@ -211,6 +217,10 @@ export class ProxyPort implements ConnectionHost {
   }
 
   // --- ConnectionHost
+
+  get whyClosed(): string | undefined {
+    return this.#view.closed;
+  }
 
   route(avoid: ReadonlySet<number>, address: string): Route {
     const write = (): Route => routeWrite(this.#view, this.clock.now(), this.clock.wall());

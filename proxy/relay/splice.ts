@@ -1,13 +1,13 @@
+// This file relays the bytes of one session between its client and its server.
+
 import type { Clock } from '../../base/ports.ts';
-import { encodeLoginTimeOut, encodeRefusal, encodeSessionOver } from '../client-error.ts';
+import { encodeLoginTimeOut, encodeRefusal, encodeSessionOver } from '../net/client-error.ts';
+import { copyOf } from '../net/direct-io.ts';
+import type { Wire, WireOwner } from '../net/wire.ts';
+import { HeldReads } from '../routing/held-reads.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer, ReadHolder } from '../routing/read-confirmer.ts';
-import { HeldReads } from './held-reads.ts';
 import { PacketTracker } from './packet-tracker.ts';
-import { staged } from './staging.ts';
-import type { Wire, WireOwner } from './wire.ts';
-
-// This file relays the bytes of one session between its client and its server.
 
 /**
  * Inside TLS, a successful login followed by silence looks like a slow login. After this time it counts as finished, so
@@ -71,7 +71,7 @@ export class Splice implements WireOwner, ReadHolder {
 
   onBytes(wire: Wire, length: number): void {
     // The bytes are copied, because what the kernel does not take at once must survive the next read into the buffer.
-    const bytes = staged(this.#options.readBuffer, length);
+    const bytes = copyOf(this.#options.readBuffer, 0, length);
     if (wire === this.#server) this.#fromServer(bytes);
     else this.#toServer(bytes);
   }
@@ -109,7 +109,7 @@ export class Splice implements WireOwner, ReadHolder {
         return;
       }
       if (this.#held !== null && lease.confirmer !== null) {
-        this.#held.add(lease.confirmer.hold(this), Buffer.from(bytes));
+        this.#held.add(lease.confirmer.hold(this), bytes);
         if (this.#held.full) this.#server.pause(); // `confirmed` resumes it.
         return;
       }

@@ -1,3 +1,5 @@
+// Defines what a proxy knows about its cluster, from which master-view.ts makes the views.
+
 import type { MonoMs } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';

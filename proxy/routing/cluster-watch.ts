@@ -1,3 +1,5 @@
+// This file watches the cluster, so that the proxy workers know the master and the healthy replicas.
+
 import { delay, LinkedAbort, untilSilent } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -17,8 +19,6 @@ import {
 } from './master-view.ts';
 import type { Confirmation } from './read-confirmer.ts';
 import { type FromProxy, NO_VIEW, type ProxyView, type ToProxy } from './view.ts';
-
-// This file watches the cluster, so that the proxy workers know the master and the healthy replicas.
 
 const RESUBSCRIBE_MS_MIN = 100;
 const RESUBSCRIBE_MS_MAX = 1000;

@@ -1,3 +1,5 @@
+// Asks a majority for the newest epoch on behalf of a node's proxy workers.
+
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';

@@ -1,3 +1,5 @@
+// Stops a master's answers once its lease may have ended.
+
 import type { MonoMs } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { ProxyView } from './view.ts';

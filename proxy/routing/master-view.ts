@@ -5,7 +5,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { LeaseReply, View } from '../../proto/binlogsvr-types.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
-import { idStepOf } from '../connection-ids.ts';
+import { idStepOf } from '../net/connection-ids.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import { isFresh, lostReplicasOf, replicasOf, servesReads } from './replica-health.ts';
 import type { ProxyView } from './view.ts';

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/ports.ts';
-
 // This file holds back the master's answers until a majority confirms that it is still master.
+
+import type { Clock } from '../../base/ports.ts';
 
 /**
  * A majority's answer: `epoch` was the newest and open at some time after the request. If no majority answered, `epoch`

@@ -1,9 +1,9 @@
+/** Decides which nodes are healthy replicas, and which have been unhealthy for so long that their sessions must end. */
+
 import type { MonoMs } from '../../base/brands.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import type { LostReplica, ReplicaBackend } from './view.ts';
-
-/** Decides which nodes are healthy replicas, and which have been unhealthy for so long that their sessions must end. */
 
 /** A node serves reads if its agent is alive and says so, and the node is not in maintenance. */
 export const servesReads = ({ agent, agentAlive, membership }: View): boolean =>

@@ -1,6 +1,6 @@
-import type { MonoMs } from '../../base/brands.ts';
-
 // This file defines the view of the cluster by which the proxy workers route connections.
+
+import type { MonoMs } from '../../base/brands.ts';
 
 /** The address at which the proxy connects to a node's mysqld. */
 export type Backend = Readonly<{ node: number; host: string; port: number }>;

@@ -9,9 +9,10 @@ import { type QueryResult, ResultReader } from '../../mysql/protocol/result-read
 import { encodeQueryFor } from '../../mysql/protocol/statement.ts';
 import { DUMP_VARIABLES } from '../../mysql/source/relay-interface.ts';
 import type { Table } from '../../mysql/source/table.ts';
-import { type BackendSession, ServerRefused } from '../split/backend.ts';
-import { select, waitForGtids } from '../split/own-sql.ts';
-import { Reply } from '../split/reply.ts';
+import type { BackendSession } from '../split/connections/backend-session.ts';
+import { select, waitForGtids } from '../split/connections/own-sql.ts';
+import { Reply } from '../split/connections/reply.ts';
+import { ServerRefused } from '../split/connections/server-connection.ts';
 
 /** The log holds the changes of all databases, so only an account with the CDC role may read it. */
 export async function mayReadLog(server: BackendSession): Promise<boolean> {
@@ -58,11 +59,11 @@ export async function grantsOn(server: BackendSession): Promise<Table> {
 async function longQuery(server: BackendSession, sql: string): Promise<QueryResult> {
   const reply = new Reply({ shape: 'results', eofPackets: true, tracks: false, shown: (ok) => ok, onOk: () => {} });
   const packets = new PacketReader();
-  const answered = server.relay(reply, (pieces) => {
+  const answered = server.connection.relay(reply, (pieces) => {
     for (const piece of pieces) packets.push(piece);
   });
   // The dump port does not offer query attributes.
-  server.send(encodeQueryFor(sql, false));
+  server.connection.send(encodeQueryFor(sql, false));
   await answered;
   if (reply.error !== null) throw new ServerRefused(sql, reply.error);
   const reader = new ResultReader({ deprecateEof: false });

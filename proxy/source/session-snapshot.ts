@@ -6,7 +6,8 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { BinlogPosition } from '../../mysql/source/binlog-statements.ts';
 import type { LogAnswers } from '../../mysql/source/relay-interface.ts';
 import type { Backend } from '../routing/view.ts';
-import { type Servers, SessionOver } from '../split/servers.ts';
+import type { Servers } from '../split/servers/servers.ts';
+import { SessionOver } from '../split/servers/session-opener.ts';
 import { executedOn, untilExecuted } from './own-queries.ts';
 import type { SnapshotLock, SnapshotLocks } from './snapshot-locks.ts';
 
@@ -46,7 +47,7 @@ export class SessionSnapshot {
 
   /** Throws SessionOver if the replica's mysqld was lost while the lock was held. It may return with other data. */
   beforeCommand(servers: Servers): void {
-    if (this.#lock?.active === true && servers.master === null)
+    if (this.#lock?.active === true && servers.master.session === null)
       throw new SessionOver('the read lock was lost with its replica');
     this.#returnIfDone(servers);
   }
@@ -61,7 +62,7 @@ export class SessionSnapshot {
   async position(servers: Servers): Promise<BinlogPosition> {
     const { answers } = this.#options;
     if (this.#lock?.active === true) return answers.positionAt(this.#lock.instance);
-    const server = await servers.readyMaster();
+    const server = await servers.master.ready();
     this.#toldInstance = await answers.reach(await executedOn(server));
     const position = await answers.positionAt(this.#toldInstance);
     // The log has a transaction a moment before the master commits it.
@@ -83,7 +84,7 @@ export class SessionSnapshot {
     if (why !== '') return `the session cannot move to a replica, because of ${why}`;
     this.#lock = null;
     this.#returnIfDone(servers);
-    const instance = await answers.reach(await executedOn(await servers.readyMaster()));
+    const instance = await answers.reach(await executedOn(await servers.master.ready()));
     const lock = await locks.take(user, instance, isOpen);
     if (lock === null) return 'no replica is available';
     try {
@@ -105,16 +106,16 @@ export class SessionSnapshot {
     if (lock === null || this.#lock?.active === true) return;
     // This session has read a later position than the lock's, and its snapshot must contain everything before that.
     if (lock.instance < this.#toldInstance && ruleHolds('snapshot-is-not-before-its-position')) return;
-    const { fragile, tablesLocked, inTransaction } = servers.state;
+    const { whyEndsWithMaster, tablesLocked, inTransaction } = servers.state;
     const characteristics = inTransaction ? '' : servers.state.characteristics;
-    if (fragile !== '' || tablesLocked) {
-      const why = `this session cannot move to the replica that the account has locked, because of ${fragile || 'its table locks'}`;
+    if (whyEndsWithMaster !== '' || tablesLocked) {
+      const why = `this session cannot move to the replica that the account has locked, because of ${whyEndsWithMaster || 'its table locks'}`;
       throw new PhxError('UNAVAILABLE', why);
     }
     await commit(servers);
     await this.#enter(servers, lock);
     // SET TRANSACTION applies to the next transaction, which now runs on the replica.
-    const server = await servers.readyMaster();
+    const server = await servers.master.ready();
     for (const sql of characteristics.split(';')) if (sql.trim() !== '') await server.query(sql);
   }
 
@@ -133,30 +134,30 @@ export class SessionSnapshot {
 
   async #enter(servers: Servers, lock: SnapshotLock): Promise<void> {
     const { gtidSet } = await this.#options.answers.positionAt(lock.instance);
-    const seen = (await servers.readyMaster()).executed;
+    const seen = (await servers.master.ready()).executed;
     this.#move(servers, lock.replica);
-    const server = await servers.readyMaster();
+    const server = await servers.master.ready();
     await untilExecuted(server, gtidSet, REPLICA_WAIT_MS);
     // A replica that was just cloned can be ahead of its own node's log.
     if (!GtidSet.parse(await executedOn(server)).isSubsetOf(GtidSet.parse(gtidSet))) {
       throw new PhxError('UNAVAILABLE', `node ${lock.replica.node} has executed more than its log holds; try again`);
     }
     // The relay would wait for whatever the session has seen on the master since the lock, which never comes.
-    server.executed = server.executed.with(seen);
+    server.noteExecuted(seen);
     this.#lock = lock;
   }
 
   /** The next statement opens a session on the new server, with the variables and the database of the old one. */
   #move(servers: Servers, replica: Backend | null): void {
-    const { master } = servers;
-    if (master !== null) servers.lostInUse(master);
-    master?.close();
+    const master = servers.master.session;
+    if (master !== null) servers.master.lostInUse(master);
+    master?.connection.close();
     this.pinned = replica;
   }
 }
 
 /** FLUSH and START TRANSACTION commit the open transaction. */
 async function commit(servers: Servers): Promise<void> {
-  const { ok } = await (await servers.readyMaster()).query('COMMIT AND NO CHAIN NO RELEASE');
+  const { ok } = await (await servers.master.ready()).query('COMMIT AND NO CHAIN NO RELEASE');
   servers.state.learn(null, ok);
 }

@@ -2,10 +2,10 @@
 
 import type { SecureContext } from 'node:tls';
 import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
-import { Logins } from '../logins.ts';
-import { Networks } from '../networks.ts';
+import { Logins } from '../net/logins.ts';
+import { Networks } from '../net/networks.ts';
 import type { ProxyView } from '../routing/view.ts';
-import { newSessionId } from '../split/kill.ts';
+import { newSessionId } from '../split/servers/kill.ts';
 import { SplitPort, type SplitPortOptions } from '../split/split-port.ts';
 import { SnapshotGuard } from './session-host.ts';
 import { type Replicas, SnapshotLocks } from './snapshot-locks.ts';
@@ -38,7 +38,7 @@ export class SourceRelay implements SqlRelay {
       ...options,
       guard: this.#guard,
       // The dump port's own slots limit the logins in progress.
-      logins: new Logins({ addressLoginsMax: Number.POSITIVE_INFINITY }),
+      logins: new Logins({ addressLoginsMax: Number.POSITIVE_INFINITY }, options.clock),
       confirmer: null,
       readBuffer: Buffer.allocUnsafeSlow(READ_BUFFER_BYTES),
       headersFrom: new Networks([]),

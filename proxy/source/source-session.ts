@@ -1,8 +1,10 @@
 // Decides for each command of a MySQL account on the dump port whether the log answers it or a mysqld does.
 
+import type { Socket } from 'node:net';
 import { CDC_ROLE } from '../../base/accounts.ts';
 import { plainAddress } from '../../base/connections-by-subnet.ts';
 import { PhxError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
 import { COMMAND, parseRegisterReplica } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeErr, encodeOk, parseErr } from '../../mysql/protocol/result.ts';
@@ -10,22 +12,22 @@ import { statementIdOf } from '../../mysql/protocol/statement.ts';
 import { COLUMNS_OF, statusTable } from '../../mysql/source/binlog-statements.ts';
 import type { Arrival } from '../../mysql/source/relay-interface.ts';
 import { sendTable, type Table, TableEncoder } from '../../mysql/source/table.ts';
-import { encodeSessionOver } from '../client-error.ts';
-import { Networks } from '../networks.ts';
-import type { HeaderSource } from '../proxy-header.ts';
-import { type BackendSession, ServerRefused } from '../split/backend.ts';
-import type { Command } from '../split/channel.ts';
+import { encodeSessionOver } from '../net/client-error.ts';
+import { Networks } from '../net/networks.ts';
+import type { HeaderSource } from '../net/proxy-header.ts';
+import { LOGIN_ERROR, portError } from '../split/accounts/login-errors.ts';
+import type { BackendSession } from '../split/connections/backend-session.ts';
+import { ClientChannel, type Command } from '../split/connections/client-channel.ts';
+import { ServerRefused } from '../split/connections/server-connection.ts';
 import type { SplitHost } from '../split/host.ts';
 import { continueGreeting, type Greeted } from '../split/login/greet.ts';
-import type { Guest } from '../split/login/guest.ts';
-import { LOGIN_ERROR, portError } from '../split/login/login-errors.ts';
-import type { PreparedStatements } from '../split/prepared.ts';
-import { type Servers, SessionOver } from '../split/servers.ts';
-import { SplitSession } from '../split/session.ts';
+import type { Servers } from '../split/servers/servers.ts';
+import { SessionOver } from '../split/servers/session-opener.ts';
+import { type Guest, SplitSession } from '../split/session.ts';
 import type { SplitPort } from '../split/split-port.ts';
 import { lex } from '../split/sql/lexer.ts';
+import type { PreparedStatements } from '../split/state/prepared.ts';
 import { dumpVariablesOn, grantsOn, mayReadLog } from './own-queries.ts';
-import { PacedChannel } from './paced-channel.ts';
 import { sessionHost } from './session-host.ts';
 import { SessionSnapshot } from './session-snapshot.ts';
 import type { SnapshotLocks } from './snapshot-locks.ts';
@@ -71,7 +73,7 @@ export class SourceSession implements Guest {
       isOpen: () => !channel.ended,
       end: (reason) => {
         port.log.warn('ended a snapshot on the dump port', { user: response.user, reason });
-        if (this.#servers?.master?.busy === true) channel.destroy();
+        if (this.#servers?.master.session?.connection.busy === true) channel.destroy();
         else channel.end(encodeSessionOver(reason));
       },
     });
@@ -121,15 +123,15 @@ export class SourceSession implements Guest {
     this.#snapshot.beforeCommand(servers);
     // Only the relay can take a long command from the channel. It refuses those that a server must not get.
     if (command.long !== null && command.payload[0] !== COMMAND.CHANGE_USER) return command;
-    const { master } = servers;
+    const master = servers.master.session;
     const { lostWithMaster } = servers.state;
     try {
       return await this.#filter(command, servers, prepared);
     } catch (error) {
       if (!(error instanceof PhxError)) throw error;
       // The relay hears nothing of a server that is lost during one of the port's own queries.
-      const lost = servers.master?.lost ?? null;
-      if (servers.master !== null && lost !== null) servers.lostInUse(servers.master);
+      const current = servers.master.session;
+      if (current !== null && current.lost !== null) servers.master.lostInUse(current);
       if (master?.lost != null && lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${lostWithMaster}`);
       if (error instanceof ServerRefused) return this.#say(error.err);
       if (error.code === 'BUSY') return this.#say(portError(1205, 'HY000', error.message));
@@ -170,7 +172,7 @@ export class SourceSession implements Guest {
 
   /** The dump needs no mysqld, so it goes on through any failover. */
   async #dump(payload: Buffer, servers: Servers): Promise<null> {
-    const server = await servers.readyMaster();
+    const server = await servers.master.ready();
     const variables = await dumpVariablesOn(server);
     if (!(await mayReadLog(server))) return this.#say(ROLE_REVOKED);
     this.#snapshot.close();
@@ -226,7 +228,7 @@ export class SourceSession implements Guest {
     if (own === undefined) {
       if (type === COMMAND.STMT_EXECUTE && prepared.get(id)?.text?.includes(PURGED_VARIABLE) === true) {
         const { gtid_purged } = await this.#arrival.answers.variables();
-        await (await servers.readyMaster()).query(`SET ${PURGED_VARIABLE} = _utf8mb4 '${gtid_purged}'`);
+        await (await servers.master.ready()).query(`SET ${PURGED_VARIABLE} = _utf8mb4 '${gtid_purged}'`);
       }
       return command;
     }
@@ -257,7 +259,7 @@ export class SourceSession implements Guest {
       }
       case 'logs':
       case 'events':
-        if (statement.kind === 'events' && !(await mayReadLog(await servers.readyMaster())))
+        if (statement.kind === 'events' && !(await mayReadLog(await servers.master.ready())))
           return this.#say(ROLE_REVOKED);
         // Tools take the size of the last file for the current position, so this node must not lag behind the master.
         await this.#snapshot.position(servers);
@@ -265,7 +267,7 @@ export class SourceSession implements Guest {
       case 'replica status':
         return send(() => answers.table(statement));
       case 'grants': {
-        const table = await grantsOn(await servers.readyMaster());
+        const table = await grantsOn(await servers.master.ready());
         return send(async () => table);
       }
       case 'flush':
@@ -289,7 +291,7 @@ export class SourceSession implements Guest {
     if (why === '') return this.#sayOk(servers);
     try {
       // This flushes nothing, but needs the same privilege as the lock.
-      await (await servers.readyMaster()).query('FLUSH LOCAL TABLES `mysql`.`phxsql_no_such_table`');
+      await (await servers.master.ready()).query('FLUSH LOCAL TABLES `mysql`.`phxsql_no_such_table`');
       return command;
     } catch (error) {
       if (!(error instanceof ServerRefused) || error.errno !== ER_SPECIFIC_ACCESS_DENIED) throw error;
@@ -306,5 +308,38 @@ export class SourceSession implements Guest {
   #say(payload: Buffer): null {
     this.#channel.write(encodePacket(payload, 1));
     return null;
+  }
+}
+
+/** After this many bytes, the session stops reading from the server until its next turn of the event loop. */
+export const TURN_BYTES = 32 * 1024;
+
+/** Keeps a long relayed result from occupying the event loop, which also acknowledges commits. */
+export class PacedChannel extends ClientChannel {
+  readonly #takeTurn: () => Promise<void>;
+  #bytes = 0;
+
+  constructor(socket: Socket, clock: Clock, takeTurn: () => Promise<void>) {
+    super(socket, clock);
+    this.#takeTurn = takeTurn;
+  }
+
+  /** Reports a full socket at the end of a turn, and room again at the start of the next one. */
+  override writeAll(pieces: readonly Buffer[]): boolean {
+    const room = super.writeAll(pieces);
+    for (const piece of pieces) this.#bytes += piece.length;
+    if (this.#bytes < TURN_BYTES) return room;
+    this.#bytes = 0;
+    void this.#takeTurn().then(() => {
+      if (this.drained() === null) this.onDrain();
+    });
+    return false;
+  }
+
+  /** Writes a part of one of the port's own answers, and resolves when the next part may follow. */
+  async send(bytes: Buffer): Promise<void> {
+    this.write(bytes);
+    await this.drained();
+    await this.#takeTurn();
   }
 }

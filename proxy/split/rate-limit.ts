@@ -1,6 +1,6 @@
-import type { MonoMs } from '../../base/brands.ts';
-
 // This file limits the statements per second for each database on the statement-aware port.
+
+import type { MonoMs } from '../../base/brands.ts';
 
 /** How many statements a second one worker allows for a database. Null means no limit. */
 export type DatabaseLimit = Readonly<{ database: string; readsPerS: number | null; writesPerS: number | null }>;

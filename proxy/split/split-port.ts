@@ -1,28 +1,29 @@
+// This file implements the statement-aware port, which sends reads to replicas and everything else to the master.
+
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { Admission, type AdmissionStats, type Admitted } from '../admission.ts';
-import { ConnectionIds } from '../connection-ids.ts';
-import type { Logins } from '../logins.ts';
-import type { Networks } from '../networks.ts';
+import { Admission, type AdmissionStats, type Admitted } from '../net/admission.ts';
+import { ConnectionIds } from '../net/connection-ids.ts';
+import type { Logins } from '../net/logins.ts';
+import type { Networks } from '../net/networks.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing/router.ts';
 import { NO_VIEW, type ProxyView } from '../routing/view.ts';
-import type { BackendHost } from './backend.ts';
-import { ClientChannel } from './channel.ts';
+import { AccountLookup } from './accounts/account-lookup.ts';
+import { SavedLogins } from './accounts/saved-logins.ts';
+import { ClientChannel } from './connections/client-channel.ts';
+import type { BackendHost } from './connections/server-connection.ts';
 import { noFloor, type ReadFloor } from './consistency/read-floor.ts';
 import type { SplitHost, SplitLimits } from './host.ts';
 import { Access, type AccessRule } from './login/access.ts';
-import { AccountLookup } from './login/account-lookup.ts';
-import { CredentialCache } from './login/credentials.ts';
+import { CredentialCache } from './login/credential-cache.ts';
 import { type PortCertificate, PortKeys } from './login/port-keys.ts';
-import { SavedLogins } from './login/saved-logins.ts';
 import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
 import { SplitSession } from './session.ts';
 import type { KnownFunctions } from './sql/classify.ts';
-
-// This file implements the statement-aware port, which sends reads to replicas and everything else to the master.
+import { ViewCache } from './state/views.ts';
 
 /** The administrator's settings for the statement-aware port. */
 export type SplitSettings = Readonly<{
@@ -90,12 +91,9 @@ export type SplitPortOptions = Readonly<{
   log: Logger;
 }>;
 
-/** How a worker reaches and verifies servers, and logs in there with its own account. */
-export type ServerAccess = Pick<SplitSettings, 'serverCa' | 'serverNames' | 'ownPasswords'>;
-
 export function backendHostOf(
-  options: Omit<SplitPortOptions, 'limits' | 'settings'> & Readonly<{ limits: Pick<SplitLimits, 'backendConnectMs'> }>,
-  { serverCa, serverNames }: ServerAccess,
+  options: Omit<SplitPortOptions, 'settings'>,
+  { serverCa, serverNames }: SplitSettings,
 ): BackendHost {
   const { clock, guard, confirmer, readBuffer, sendsHeader, limits } = options;
   const ids = options.ids ?? new ConnectionIds(clock, options.log);
@@ -114,6 +112,7 @@ export class SplitPort implements SplitHost {
   readonly passwords = new CredentialCache();
   readonly accounts: AccountLookup;
   readonly savedLogins: SavedLogins;
+  readonly views: ViewCache;
   readonly access: Access;
   readonly rates: RateLimits;
   readonly functions: KnownFunctions;
@@ -145,6 +144,7 @@ export class SplitPort implements SplitHost {
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
     this.accounts = new AccountLookup(this.backend, settings.ownPasswords);
     this.savedLogins = new SavedLogins(this.accounts);
+    this.views = new ViewCache(settings.functions);
     this.access = new Access(settings.access);
     this.rates = new RateLimits(settings.rates, clock.now());
     this.functions = settings.functions;

@@ -1,3 +1,5 @@
+// Recognises the answers of a master that may acknowledge a commit.
+
 import { SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import type { TrackedOk } from '../../../mysql/protocol/session-track.ts';
 import type { Statement } from '../sql/classify.ts';

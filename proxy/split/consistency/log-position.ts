@@ -1,8 +1,8 @@
+// This file finds the current end of the log, for reads that must see all earlier writes.
+
 import type { Clock } from '../../../base/ports.ts';
 import { ruleHolds } from '../../../base/rules.ts';
-import { Watermark } from '../watermark.ts';
-
-// This file finds the current end of the log, for reads that must see all earlier writes.
+import { Watermark } from './watermark.ts';
 
 /** The supervisor gives up on a barrier well before this, so the timeout only matters when a message is lost. */
 const RESPONSE_MS_MAX = 10_000;

@@ -1,10 +1,10 @@
+// This file decides which transactions a server must have executed before it may answer a read.
+
 import { ruleHolds } from '../../../base/rules.ts';
-import { Watermark } from '../watermark.ts';
 import type { LogPosition } from './log-position.ts';
 import { type SharedSlot, SharedWrites } from './shared-writes.ts';
 import { TableLocks } from './table-locks.ts';
-
-// This file decides which transactions a server must have executed before it may answer a read.
+import { Watermark } from './watermark.ts';
 
 /** The values of `[split] consistency`. */
 export type Consistency = 'session' | 'node' | 'global';

@@ -1,11 +1,11 @@
+// This file lets a node's proxy workers share the GTIDs of their acknowledged writes.
+
 import { randomInt, randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { PhxError } from '../../../base/errors.ts';
-import { Watermark } from '../watermark.ts';
-
-// This file lets a node's proxy workers share the GTIDs of their acknowledged writes.
+import { Watermark } from './watermark.ts';
 
 /** A slot holds: CRC-32 of the rest (4 bytes), generation (6), length of the GTID (1), the GTID as text. */
 const SLOT_BYTES = 128;

@@ -55,3 +55,44 @@ export class TableLocks {
     writeSync(slot.fd, this.#counters, at, LOCK_COUNTER_BYTES, lockCountersAt(slot.workers) + at);
   }
 }
+
+/** One session's part in the table locks of its node, as a holder and as a reader. */
+export class SessionTableLocks {
+  readonly #locks: TableLocks;
+  #state: 'free' | 'holding' | 'closed' = 'free';
+  /** What `poll` returned before the last read on a replica. */
+  #atRead: number | null = 0;
+
+  constructor(locks: TableLocks) {
+    this.#locks = locks;
+  }
+
+  /** Keeps the node's reads on the master. It is called before a command that may lock tables for writing. */
+  take(): void {
+    if (this.#state !== 'free') return;
+    this.#state = 'holding';
+    this.#locks.take();
+  }
+
+  release(): void {
+    if (this.#state !== 'holding') return;
+    this.#state = 'free';
+    this.#locks.release();
+  }
+
+  close(): void {
+    this.release();
+    this.#state = 'closed';
+  }
+
+  /** Called before a replica is chosen for a read. Returns false while a session of this node has locked tables. */
+  beginRead(): boolean {
+    this.#atRead = this.#locks.poll();
+    return this.#atRead !== null;
+  }
+
+  /** Whether tables were locked since `beginRead`, so that the replica's snapshot may lie between two of those writes. */
+  get lockedSinceRead(): boolean {
+    return this.#atRead === null || this.#locks.poll() !== this.#atRead;
+  }
+}

@@ -1,7 +1,7 @@
-import { plainAddress } from '../../../base/connections-by-subnet.ts';
-import { Networks } from '../../networks.ts';
-
 // This file restricts the addresses from which each user may connect to the statement-aware port.
+
+import { plainAddress } from '../../../base/connections-by-subnet.ts';
+import { Networks } from '../../net/networks.ts';
 
 /** Says from where a user may connect. The user '*' stands for every user without a rule of its own. */
 export type AccessRule = Readonly<{ user: string; allow: readonly string[]; deny: readonly string[] }>;

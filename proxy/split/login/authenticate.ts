@@ -1,14 +1,30 @@
 /** Exchanges packets with a client until the port has what it needs to log in at servers in the client's name. */
+
 import { PhxError } from '../../../base/errors.ts';
 import { AUTH_PLUGIN, recoverNative } from '../../../mysql/protocol/auth.ts';
 import { encodeAuthSwitch, type RawNames } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
+import type { Logins } from '../../net/logins.ts';
 import type { Backend } from '../../routing/view.ts';
-import type { ClientChannel } from '../channel.ts';
-import type { SplitHost } from '../host.ts';
-import { ClientLogin, type LoginStep } from './client-login.ts';
-import type { Credentials } from './credentials.ts';
-import { LOGIN_ERROR, LoginRefused, portError } from './login-errors.ts';
+import { LOGIN_ERROR, LoginRefused, portError } from '../accounts/login-errors.ts';
+import type { ClientChannel } from '../connections/client-channel.ts';
+import type { Credentials } from '../connections/server-connection.ts';
+import type { ServersHost } from '../servers/host.ts';
+import type { Access } from './access.ts';
+import type { CredentialCache } from './credential-cache.ts';
+import { type LoginStep, PasswordRequest } from './password-request.ts';
+import type { PortKeys } from './port-keys.ts';
+
+/** What a login needs from its port (split-port.ts). */
+export interface LoginHost extends ServersHost {
+  readonly logins: Logins;
+  readonly keys: PortKeys;
+  readonly passwords: CredentialCache;
+  readonly access: Access;
+  /** Logins without TLS are refused. */
+  readonly requireTls: boolean;
+  readonly random: (bytes: number) => Buffer;
+}
 
 /** Connection attributes alone may take 64 KiB. */
 const PACKET_BYTES_MAX = 128 * 1024;
@@ -81,7 +97,7 @@ export type LoginRequest = Readonly<{
 /** `last` is a packet that must precede the OK. Rejects with LoginRefused. */
 export async function authenticate(
   exchange: LoginExchange,
-  host: SplitHost,
+  host: LoginHost,
   request: LoginRequest,
 ): Promise<Readonly<{ credentials: Credentials; last: Buffer | null }>> {
   const { user, rawNames, address, plugin, nonce, secure, authResponse } = request;
@@ -90,7 +106,7 @@ export async function authenticate(
     throw exchange.refusal(LOGIN_ERROR.HOST_NOT_ALLOWED, 'HY000', why);
   }
   const identity = { user, rawNames, overTls: secure };
-  const login = new ClientLogin({
+  const login = new PasswordRequest({
     nonce,
     secure,
     recall: (asked, response) => host.passwords.recall(user, asked, response),
@@ -114,7 +130,7 @@ export async function authenticate(
 }
 
 /** Returns the account's hashes if it uses mysql_native_password, and otherwise none. */
-async function nativeHashes(host: SplitHost, { server, user, address }: LoginRequest): Promise<readonly Buffer[]> {
+async function nativeHashes(host: LoginHost, { server, user, address }: LoginRequest): Promise<readonly Buffer[]> {
   if (server === null) return [];
   // If the server is gone, the login goes on with caching_sha2_password and then finds the next server.
   const account = await host.accounts.find(server, user, address).catch(() => 'unknown' as const);
@@ -128,7 +144,7 @@ async function nativeHashes(host: SplitHost, { server, user, address }: LoginReq
  */
 async function nativePassword(
   exchange: LoginExchange,
-  host: SplitHost,
+  host: LoginHost,
   { plugin, authResponse, nonce }: LoginRequest,
   hashes: readonly Buffer[],
 ): Promise<Pick<Credentials, 'password' | 'passwordIsSha1'>> {

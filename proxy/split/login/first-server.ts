@@ -1,12 +1,14 @@
 /** Finds the server at which a client's own login is tried. */
+
 import { reasonOf } from '../../../base/errors.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
-import { encodeEarlyError } from '../../client-error.ts';
-import type { HeaderSource } from '../../proxy-header.ts';
-import { BackendSession, ServerRefused } from '../backend.ts';
-import type { ClientChannel } from '../channel.ts';
-import type { SplitHost } from '../host.ts';
-import { LOGIN_ERROR, LoginRefused, portError } from './login-errors.ts';
+import { encodeEarlyError } from '../../net/client-error.ts';
+import type { HeaderSource } from '../../net/proxy-header.ts';
+import { LOGIN_ERROR, LoginRefused, portError } from '../accounts/login-errors.ts';
+import { BackendSession } from '../connections/backend-session.ts';
+import type { ClientChannel } from '../connections/client-channel.ts';
+import { ServerConnection, ServerRefused } from '../connections/server-connection.ts';
+import type { ServersHost } from '../servers/host.ts';
 
 export const RETRY_MS = 100;
 
@@ -16,7 +18,7 @@ export const RETRY_MS = 100;
  */
 export async function firstServer(
   channel: ClientChannel,
-  host: SplitHost,
+  host: ServersHost,
   client: HeaderSource,
   sequence: number,
   deadline: number = host.clock.now() + host.limits.writeWaitMs,
@@ -25,13 +27,14 @@ export async function firstServer(
     new LoginRefused(sequence === 0 ? encodeEarlyError(errno, why) : portError(errno, sqlState, why), sequence);
   let reason = '';
   while (!channel.ended) {
+    if (host.view.closed !== undefined) throw refusal(LOGIN_ERROR.SHUTDOWN, '08S01', host.view.closed);
     const master = host.routeMaster();
     const route = master.kind === 'target' ? master : host.routeReplica();
     const leftMs = deadline - host.clock.now();
     if (route.kind === 'target') {
       const epoch = master.kind === 'target' ? route.epoch : 0;
       try {
-        return await BackendSession.dialForClient(route.target, epoch, host.backend, client);
+        return new BackendSession(await ServerConnection.dialForClient(route.target, epoch, host.backend, client));
       } catch (error) {
         reason = reasonOf(error);
         if (master.kind !== 'target') host.pauseReplica(route.target.node);

@@ -1,4 +1,5 @@
 /** Greets a client in a server's name, and learns who the client is. session-login.ts goes on from there. */
+
 import { AUTH_PLUGIN } from '../../../mysql/protocol/auth.ts';
 import { CAPABILITY, CHARSET_UTF8MB4, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import type { ChangeUser } from '../../../mysql/protocol/change-user.ts';
@@ -10,14 +11,13 @@ import {
   parseHandshakeResponse,
   SCRAMBLE_BYTES,
 } from '../../../mysql/protocol/handshake.ts';
-import type { HeaderSource } from '../../proxy-header.ts';
-import type { BackendSession } from '../backend.ts';
-import type { ClientChannel } from '../channel.ts';
-import type { SplitHost } from '../host.ts';
-import { newSessionId, sessionAttribute } from '../kill.ts';
-import type { Identity } from '../servers.ts';
-import { authenticate, LoginExchange } from './authenticate.ts';
-import { LOGIN_ERROR } from './login-errors.ts';
+import type { HeaderSource } from '../../net/proxy-header.ts';
+import { LOGIN_ERROR } from '../accounts/login-errors.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import type { ClientChannel } from '../connections/client-channel.ts';
+import { newSessionId, sessionAttribute } from '../servers/kill.ts';
+import type { Identity } from '../servers/session-opener.ts';
+import { authenticate, LoginExchange, type LoginHost } from './authenticate.ts';
 
 /** The capabilities of a server that clients are offered. The port cannot pass on a second factor. */
 const OFFERED =
@@ -79,11 +79,11 @@ export type Greeted = Readonly<{
 export function greet(
   channel: ClientChannel,
   server: BackendSession,
-  host: SplitHost,
+  host: LoginHost,
   client: HeaderSource,
 ): Promise<Greeted | null> {
   const nonce = newNonce(host);
-  const { greeting } = server;
+  const { greeting } = server.connection;
   const offered = ((greeting.capabilities & OFFERED) | CAPABILITY.SSL) >>> 0;
   const sessionId = newSessionId(host.random);
   const hello = encodeHandshake({
@@ -106,7 +106,7 @@ export function greet(
 
 /** The greeting that a client got, and its answer. */
 type Introduction = Readonly<{ response: HandshakeResponse; offered: number; nonce: Buffer; sessionId: number }>;
-type Parties = Readonly<{ channel: ClientChannel; server: BackendSession; host: SplitHost; client: HeaderSource }>;
+type Parties = Readonly<{ channel: ClientChannel; server: BackendSession; host: LoginHost; client: HeaderSource }>;
 
 /** Does the same for a client that the dump port has greeted. `sequence` is that of the next packet to the client. */
 export function continueGreeting(
@@ -162,7 +162,7 @@ async function identify(
 /** Does the same for COM_CHANGE_USER. */
 export function greetAgain(
   channel: ClientChannel,
-  host: SplitHost,
+  host: LoginHost,
   client: HeaderSource,
   change: ChangeUser,
   before: Readonly<{ identity: Identity; capabilities: number }>,
@@ -220,7 +220,7 @@ function attributesFor(
 }
 
 /** Returns 20 random bytes. As in mysqld, none is 0 or a dollar sign. */
-function newNonce(host: SplitHost): Buffer {
+function newNonce(host: LoginHost): Buffer {
   return Buffer.from(
     host
       .random(SCRAMBLE_BYTES)

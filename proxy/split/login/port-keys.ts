@@ -1,9 +1,8 @@
-import { constants, generateKeyPair, type KeyObject, privateDecrypt } from 'node:crypto';
+// This file provides the TLS certificate and the RSA key of the statement-aware port.
+
+import { constants, generateKeyPair, type KeyObject, privateDecrypt, randomBytes, webcrypto } from 'node:crypto';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { promisify } from 'node:util';
-import { makeSelfSigned } from './self-signed.ts';
-
-// This file provides the TLS certificate and the RSA key of the statement-aware port.
 
 /** Returns the current certificate and key of the port. They may be rotated while it runs. Null means none yet. */
 export type PortCertificate = () => SecureContext | null;
@@ -57,4 +56,28 @@ export class PortKeys {
     }));
     return this.#rsa;
   }
+}
+
+const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
+const DAY_MS = 86_400_000;
+const VALID_DAYS = 3650;
+
+/**
+ * Generates a self-signed certificate, as mysqld does for itself. It encrypts the connection but proves no identity.
+ * The library is loaded on demand, which keeps workers small.
+ */
+export async function makeSelfSigned(name: string, wallMs: number): Promise<Readonly<{ key: string; cert: string }>> {
+  await import('reflect-metadata');
+  const { PemConverter, X509CertificateGenerator } = await import('@peculiar/x509');
+  const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+  const certificate = await X509CertificateGenerator.createSelfSigned({
+    serialNumber: `4${randomBytes(15).toString('hex').slice(1)}`,
+    name: `CN=${name}`,
+    notBefore: new Date(wallMs - DAY_MS),
+    notAfter: new Date(wallMs + VALID_DAYS * DAY_MS),
+    signingAlgorithm: ALGORITHM,
+    keys,
+  });
+  const key = PemConverter.encode(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey), 'PRIVATE KEY');
+  return { key, cert: certificate.toString('pem') };
 }

@@ -1,19 +1,27 @@
-/** The part of a client's login that involves a server. greet.ts has the exchange with the client before it. */
+// Runs the part of a client's login that involves a server. greet.ts has the exchange with the client before it.
+
 import { PhxError } from '../../../base/errors.ts';
 import { CAPABILITY, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import { encodePackets } from '../../../mysql/protocol/packet.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encodeTrackedOk, parseTrackedOk } from '../../../mysql/protocol/session-track.ts';
-import { encodeEarlyError } from '../../client-error.ts';
-import { type BackendSession, ServerRefused } from '../backend.ts';
-import type { ClientChannel } from '../channel.ts';
-import type { SplitHost } from '../host.ts';
-import { type Servers, SessionOver } from '../servers.ts';
+import { encodeEarlyError } from '../../net/client-error.ts';
+import { LOGIN_ERROR, LoginRefused, portError } from '../accounts/login-errors.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import type { ClientChannel } from '../connections/client-channel.ts';
+import { ServerRefused } from '../connections/server-connection.ts';
+import type { Servers } from '../servers/servers.ts';
+import { SessionOver } from '../servers/session-opener.ts';
+import type { LoginHost } from './authenticate.ts';
 import { firstServer, RETRY_MS } from './first-server.ts';
 import type { Greeted } from './greet.ts';
-import type { Guest } from './guest.ts';
-import { LOGIN_ERROR, LoginRefused, portError } from './login-errors.ts';
 import { tlsRefusal } from './tls-requirement.ts';
+
+/** A further check of a login that a server has accepted. */
+export interface LoginCheck {
+  /** Returns an ERR packet if the client is refused all the same. */
+  refusal(server: BackendSession): Promise<Buffer | null>;
+}
 
 /** A server says these while it hands over its role or stops. The next master takes the login. */
 const SERVER_IS_LEAVING: ReadonlySet<number> = new Set([LOGIN_ERROR.SHUTDOWN, LOGIN_ERROR.OFFLINE_MODE]);
@@ -27,14 +35,15 @@ const CERTIFICATE_HINT =
  */
 export async function inLoginSlot(
   channel: ClientChannel,
-  { logins, clock, limits }: SplitHost,
+  { logins, limits }: LoginHost,
   address: string,
   logIn: () => Promise<boolean>,
 ): Promise<boolean> {
   const hungUp = new AbortController();
   let held = false;
+  let hasLoggedIn = false;
   const release = (): void => {
-    if (held) logins.end(address);
+    if (held) logins.end(address, hasLoggedIn);
     held = false;
   };
   channel.onEnded = () => {
@@ -42,10 +51,11 @@ export async function inLoginSlot(
     release();
   };
   try {
-    held = await logins.beginWithin(address, clock, limits.writeWaitMs, hungUp.signal);
+    held = await logins.beginWithin(address, limits.writeWaitMs, hungUp.signal);
     if (hungUp.signal.aborted) return false;
     if (!held) throw new LoginRefused(encodeEarlyError(LOGIN_ERROR.TOO_MANY_CONNECTIONS, logins.refusal(address)), 0);
-    return await logIn();
+    hasLoggedIn = await logIn();
+    return hasLoggedIn;
   } finally {
     channel.onEnded = () => {};
     release();
@@ -58,11 +68,11 @@ export async function inLoginSlot(
  */
 export async function logInAtServer(
   channel: ClientChannel,
-  host: SplitHost,
+  host: LoginHost,
   servers: Servers,
   greeted: Greeted,
   first: BackendSession,
-  guest: Pick<Guest, 'refusal'> | null = null,
+  guest: LoginCheck | null = null,
 ): Promise<Buffer | null> {
   const { credentials, client } = greeted.identity;
   const deadline = host.clock.now() + host.limits.writeWaitMs;
@@ -74,9 +84,9 @@ export async function logInAtServer(
       host.savedLogins.accepted(credentials);
       return welcome(greeted, server);
     }
-    servers.lostInUse(server);
-    servers.dropReplica();
-    server.close();
+    servers.master.lostInUse(server);
+    servers.replica.drop();
+    server.connection.close();
     const { errno } = parseErr(err);
     if (!SERVER_IS_LEAVING.has(errno) || host.clock.now() >= deadline) {
       if (errno !== LOGIN_ERROR.ACCESS_DENIED) throw new LoginRefused(err, greeted.sequence);
@@ -85,7 +95,7 @@ export async function logInAtServer(
       const hint = Buffer.from(channel.hasCertificate ? CERTIFICATE_HINT : '');
       throw new LoginRefused(Buffer.concat([err, hint]), greeted.sequence);
     }
-    if (server.epoch === 0) host.pauseReplica(server.target.node);
+    if (!server.isMaster) host.pauseReplica(server.target.node);
     await host.nextView(RETRY_MS);
     server = await firstServer(channel, host, client, greeted.sequence, deadline);
   }
@@ -94,10 +104,10 @@ export async function logInAtServer(
 
 /** Returns null if the session is open, and otherwise an ERR that says why it is not. */
 async function tryServer(
-  host: SplitHost,
+  host: LoginHost,
   servers: Servers,
   server: BackendSession,
-  guest: Pick<Guest, 'refusal'> | null,
+  guest: LoginCheck | null,
 ): Promise<Buffer | null> {
   const { credentials, client } = servers.identity;
   try {
@@ -117,6 +127,9 @@ async function tryServer(
 
 /** The client gets the server's own OK. Its status flags tell drivers, for example, how to escape strings. */
 function welcome({ capabilities, last, sequence }: Greeted, server: BackendSession): Buffer {
-  const ok = encodeTrackedOk(parseTrackedOk(server.loginOk), hasCapability(capabilities, CAPABILITY.SESSION_TRACK));
+  const ok = encodeTrackedOk(
+    parseTrackedOk(server.connection.loginOk),
+    hasCapability(capabilities, CAPABILITY.SESSION_TRACK),
+  );
   return encodePackets(last === null ? [ok] : [last, ok], sequence & 0xff);
 }

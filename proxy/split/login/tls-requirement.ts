@@ -7,10 +7,10 @@
  */
 import { ruleHolds } from '../../../base/rules.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
-import { type BackendSession, ServerRefused } from '../backend.ts';
-import type { AccountLookup } from './account-lookup.ts';
-import type { Credentials } from './credentials.ts';
-import { LOGIN_ERROR, portError } from './login-errors.ts';
+import type { AccountLookup } from '../accounts/account-lookup.ts';
+import { LOGIN_ERROR, portError } from '../accounts/login-errors.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import { type Credentials, ServerRefused } from '../connections/server-connection.ts';
 
 type Requirement = 'none' | 'account' | 'server' | 'unknown';
 
@@ -24,7 +24,8 @@ export async function tlsRefusal(
   clientAddress: string,
   accounts: AccountLookup,
 ): Promise<Buffer | null> {
-  if (credentials.overTls === true || !server.secure || !ruleHolds('tls-is-required-of-the-client')) return null;
+  if (credentials.overTls === true || !server.connection.secure || !ruleHolds('tls-is-required-of-the-client'))
+    return null;
   let requirement = await askSession(server);
   if (requirement === 'unknown') {
     const account = await accounts.find(server.target, credentials.user, clientAddress);

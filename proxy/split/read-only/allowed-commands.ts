@@ -1,11 +1,12 @@
-import { COMMAND } from '../../../mysql/protocol/command.ts';
-import { lex, type TextMode, type Token } from '../sql/lexer.ts';
-
 /**
  * What a read-only connection may send while the master serves it. The master runs each statement with
  * transaction_read_only on, which stops writes inside of functions and views. This list stops what that variable does
  * not: administration, XA, and statements that could switch the variable off and write in one go.
  */
+
+import { COMMAND } from '../../../mysql/protocol/command.ts';
+import { lex, type TextMode, type Token } from '../sql/lexer.ts';
+
 export type Permission =
   | Readonly<{ kind: 'refused'; what: string }>
   /** The command may open tables or run stored functions. */

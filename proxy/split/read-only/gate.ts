@@ -1,14 +1,16 @@
+// This file refuses the commands that a read-only connection must not run on the master.
+
 import { ruleHolds } from '../../../base/rules.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { queryTextAt } from '../../../mysql/protocol/statement.ts';
-import { ServerRefused } from '../backend.ts';
-import type { Command } from '../channel.ts';
-import type { Runner } from '../runner.ts';
-import type { Servers } from '../servers.ts';
+import type { Command } from '../connections/client-channel.ts';
+import { ServerRefused } from '../connections/server-connection.ts';
+import type { Servers } from '../servers/servers.ts';
+import { SessionOver } from '../servers/session-opener.ts';
 import type { TextMode } from '../sql/lexer.ts';
+import { settle } from '../state/master-reports.ts';
+import type { OwnAnswers } from '../statement/own-answers.ts';
 import { type Permission, permissionOfCommand, permissionOfText } from './allowed-commands.ts';
-
-// This file refuses the commands that a read-only connection must not run on the master.
 
 /** ER_OPTION_PREVENTS_STATEMENT, which is also what a replica answers to a write. */
 const READ_ONLY_ERRNO = 1290;
@@ -22,24 +24,40 @@ export async function passesReadOnlyGate(
   command: Command,
   hasAttributes: boolean,
   servers: Servers,
-  runner: Runner,
+  answers: OwnAnswers,
 ): Promise<boolean> {
   const permission = permissionOf(command, hasAttributes, servers.state.textMode);
   if (permission.kind === 'refused' && ruleHolds('read-only-commands-are-listed')) {
     const why = `this connection to the read-only port was opened without a healthy replica, and cannot run ${permission.what}`;
-    await runner.sayError(READ_ONLY_ERRNO, 'HY000', why, command);
+    await answers.error(command, READ_ONLY_ERRNO, 'HY000', why);
     return false;
   }
   // Some drivers switch multiple statements on as a matter of course. They get their OK, but the option stays off.
   if (command.payload[0] === COMMAND.SET_OPTION) command.payload.fill(MULTI_STATEMENTS_OFF, 1);
   if (permission.kind === 'inert') return true;
   try {
-    await servers.keepReadOnly();
+    await keepReadOnly(servers);
     return true;
   } catch (error) {
     if (!(error instanceof ServerRefused)) throw error;
-    await runner.sayError(READ_ONLY_ERRNO, 'HY000', `the session cannot be made read-only: ${error.message}`, command);
+    await answers.error(command, READ_ONLY_ERRNO, 'HY000', `the session cannot be made read-only: ${error.message}`);
     return false;
+  }
+}
+
+/** Makes sure that the next command cannot write on the master. Rejects with SessionOver or ServerRefused. */
+async function keepReadOnly({ state, master: link }: Servers): Promise<void> {
+  const master = link.session;
+  if (master === null) return;
+  try {
+    // The OK of our own SET would swallow what the master has yet to report about a failed statement.
+    if (state.unreported) await settle(state, master);
+    if ((await link.readOnly?.prepare(master)) === false) {
+      throw new SessionOver('a connection to the read-only port began a transaction that could write');
+    }
+  } catch (error) {
+    if (master.lost === null) throw error;
+    link.lostWhileAsked(master);
   }
 }
 

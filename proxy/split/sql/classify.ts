@@ -1,3 +1,5 @@
+// Step 1 of a statement: decides from its SQL text where it may run and what it may leave in the session.
+
 import { type KillRequest, parseKill } from './kill-statement.ts';
 import { isSign, isWord, lex, type TextMode, TOO_MANY_TOKENS, type Token, textOf } from './lexer.ts';
 import {
@@ -9,9 +11,6 @@ import {
   WORDS_BEFORE_PARENTHESIS,
 } from './sql-functions.ts';
 import { type TableName, tableNames } from './table-names.ts';
-import { NO_USER_VARIABLES, type UserVariables, userVariables } from './user-variables.ts';
-
-/** Decides from a command's SQL text where it may run and what it may leave in the session. */
 
 /**
  * In doubt, a statement goes to the master and counts as leaving state. What the server reports afterwards is not
@@ -25,9 +24,9 @@ export type Statement = Readonly<{
   /** The rate limit that it counts against. */
   cost: 'read' | 'write' | 'none';
   /** Why the session's later reads must stay on the master, or '' if they need not. */
-  pins: string;
+  whyOnlyMaster: string;
   /** Why the session cannot move to another master afterwards, or '' if it can. */
-  fragile: string;
+  whyEndsWithMaster: string;
   /**
    * For each statement of the text: it cannot run a trigger or a stored function. If the server reports a change of the
    * session after such a statement, the text and the reported variables say all about it.
@@ -66,12 +65,17 @@ export type Statement = Readonly<{
 /** The stored functions of `[split] read_functions`, in upper case, with or without their schema. */
 export type KnownFunctions = ReadonlySet<string>;
 
+/** Names are in lower case, as MySQL ignores their case. */
+type UserVariables = Readonly<{ read: readonly string[]; set: readonly string[] }>;
+
+const NO_USER_VARIABLES: UserVariables = { read: [], set: [] };
+
 const NONE: Statement = {
   route: 'master',
   replayable: false,
   cost: 'none',
-  pins: '',
-  fragile: '',
+  whyOnlyMaster: '',
+  whyEndsWithMaster: '',
   selfContained: [false],
   usesInsertId: false,
   locksRows: false,
@@ -93,12 +97,15 @@ const NONE: Statement = {
 export const UNKNOWN_STATEMENT: Statement = {
   ...NONE,
   cost: 'write',
-  pins: 'a statement this port cannot read',
-  fragile: 'a statement this port cannot read',
+  whyOnlyMaster: 'a statement this port cannot read',
+  whyEndsWithMaster: 'a statement this port cannot read',
 };
 
 /** A text that the port has not read to its end. */
 export const UNREAD_STATEMENT: Statement = { ...UNKNOWN_STATEMENT, stepwise: true, locksTables: true };
+
+/** A command without SQL text. The server reports what it changes. */
+export const WITHOUT_SQL: Statement = { ...NONE, locksRows: true, selfContained: [true] };
 
 const READS: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'TABLE']);
 const WRITES_ROWS: ReadonlySet<string> = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE']);
@@ -149,7 +156,7 @@ export const isSystemSchema = (name: string): boolean => SYSTEM_SCHEMAS.has(name
  * A statement that begins with this word is long because of its rows or values. The port assumes that the unread part
  * leaves nothing in the session.
  */
-export const isOfRows = (word: string): boolean => WRITES_ROWS.has(word) || word === 'SELECT';
+const isOfRows = (word: string): boolean => WRITES_ROWS.has(word) || word === 'SELECT';
 
 /** `several` says whether the client may send more than one statement in a text. */
 export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = new Set(), several = true): Statement {
@@ -174,7 +181,11 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
     const why = `text with ${lexed.doubt}`;
     // A single SELECT that is refused has done nothing. The mysql client sends `select $$` after each login.
     const stepwise = sql.includes(';') || firstWord(lexed.tokens) !== 'SELECT';
-    return { ...join(all, { ...UNKNOWN_STATEMENT, fragile: why, pins: why }), stepwise, locksTables: all.locksTables };
+    return {
+      ...join(all, { ...UNKNOWN_STATEMENT, whyEndsWithMaster: why, whyOnlyMaster: why }),
+      stepwise,
+      locksTables: all.locksTables,
+    };
   }
   const statement = judgeOne(sql, parts[0] ?? [], known);
   if (lexed.hint === 'master') return { ...statement, route: 'master' };
@@ -187,6 +198,15 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
   return tables.length === 0 ? statement : { ...statement, tables };
 }
 
+/** Judges a statement that is too long to be read whole. `head` is the beginning of its text. */
+export function classifyLong(head: Buffer, mode: TextMode, known: KnownFunctions, several: boolean): Statement {
+  const first = /^\s*([a-z]+)\b/i.exec(head.toString('latin1', 0, 64))?.[1] ?? '';
+  if (several || !isOfRows(first.toUpperCase())) return UNREAD_STATEMENT;
+  const { usesInsertId, variables, namedLocks } = classify(head, mode, known, several);
+  const whyEndsWithMaster = variables.read.length + variables.set.length > 0 ? 'user variables' : '';
+  return { ...UNKNOWN_STATEMENT, whyOnlyMaster: '', whyEndsWithMaster, usesInsertId, variables, namedLocks };
+}
+
 /** For a text whose words are in doubt. */
 function mentionsWriteLock(sql: Buffer): boolean {
   const text = sql.toString('latin1');
@@ -197,8 +217,8 @@ function join(a: Statement, b: Statement): Statement {
   return {
     ...NONE,
     cost: a.cost === 'write' || b.cost === 'write' ? 'write' : a.cost === 'read' ? 'read' : b.cost,
-    pins: a.pins || b.pins,
-    fragile: a.fragile || b.fragile,
+    whyOnlyMaster: a.whyOnlyMaster || b.whyOnlyMaster,
+    whyEndsWithMaster: a.whyEndsWithMaster || b.whyEndsWithMaster,
     usesInsertId: a.usesInsertId || b.usesInsertId,
     namedLocks: a.namedLocks || b.namedLocks,
     tracking: [...new Set([...a.tracking, ...b.tracking])],
@@ -278,7 +298,7 @@ function judgeKind(first: string, tokens: readonly Token[], found: Found): State
   if (CONTROLS.has(first)) return { ...NONE, ...judgeControl(first, tokens, found) };
   if (tokens.length === 0) return NONE;
   if (first === 'GET' && hasWord(tokens, 'DIAGNOSTICS')) {
-    return { ...NONE, fragile: 'user variables', follows: true, asksWarnings: true };
+    return { ...NONE, whyEndsWithMaster: 'user variables', follows: true, asksWarnings: true };
   }
   return join(UNKNOWN_STATEMENT, { ...NONE, ...found.marks });
 }
@@ -287,10 +307,10 @@ function judgeChange(first: string, tokens: readonly Token[], found: Found): Par
   const { marks } = found;
   if (first === 'CALL' || first === 'EXECUTE') {
     const why = first === 'CALL' ? 'a stored procedure was called' : 'a statement prepared by SQL was executed';
-    return { ...marks, pins: why, fragile: why, stepwise: true, redefines: first === 'EXECUTE' };
+    return { ...marks, whyOnlyMaster: why, whyEndsWithMaster: why, stepwise: true, redefines: first === 'EXECUTE' };
   }
   if ((first === 'CREATE' || first === 'ALTER' || first === 'DROP') && hasWord(tokens, 'TEMPORARY')) {
-    return { ...marks, pins: 'temporary tables', fragile: 'temporary tables' };
+    return { ...marks, whyOnlyMaster: 'temporary tables', whyEndsWithMaster: 'temporary tables' };
   }
   // In a definition, names and types before parentheses only look like functions.
   const asksFunctions =
@@ -298,16 +318,16 @@ function judgeChange(first: string, tokens: readonly Token[], found: Found): Par
     first === 'LOAD' ||
     (first === 'CREATE' && isWord(tokens[1], 'TABLE') && hasWord(tokens, 'SELECT'));
   if (asksFunctions) return marks;
-  const { pins, fragile, ...rest } = marks;
-  return found.userVariables ? { ...rest, fragile: 'user variables' } : rest;
+  const { whyOnlyMaster, whyEndsWithMaster, ...rest } = marks;
+  return found.userVariables ? { ...rest, whyEndsWithMaster: 'user variables' } : rest;
 }
 
 function judgeControl(first: string, tokens: readonly Token[], found: Found): Partial<Statement> {
   const { marks } = found;
-  const leaves = (why: string, pins = true): Partial<Statement> => ({
+  const leaves = (why: string, keepsReads = true): Partial<Statement> => ({
     ...marks,
-    ...(pins ? { pins: why } : {}),
-    fragile: why,
+    ...(keepsReads ? { whyOnlyMaster: why } : {}),
+    whyEndsWithMaster: why,
   });
   switch (first) {
     case 'SET':
@@ -316,12 +336,12 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
     case 'SHOW': {
       const words = tokens.filter(({ kind }) => kind === 'word').map((token) => (token as { text: string }).text);
       const asksAbout = words[1] === 'WARNINGS' || words[1] === 'ERRORS' || words[1] === 'COUNT';
-      const { pins } = marks; // An account's name looks like a user variable.
+      const { whyOnlyMaster } = marks; // An account's name looks like a user variable.
       return {
         route: asksAbout ? 'follow' : 'master',
         follows: asksAbout,
-        pins,
-        fragile: pins,
+        whyOnlyMaster,
+        whyEndsWithMaster: whyOnlyMaster,
         asksWarnings: asksAbout,
       };
     }
@@ -350,7 +370,13 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
 type Found = Readonly<{
   marks: Pick<
     Statement,
-    'pins' | 'fragile' | 'usesInsertId' | 'tracking' | 'follows' | 'asksWarnings' | 'callsReadFunction'
+    | 'whyOnlyMaster'
+    | 'whyEndsWithMaster'
+    | 'usesInsertId'
+    | 'tracking'
+    | 'follows'
+    | 'asksWarnings'
+    | 'callsReadFunction'
   >;
   userVariables: boolean;
   locks: boolean;
@@ -402,9 +428,9 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
     if (token.kind === 'word' && token.text === 'LAST_INSERT_ID') usesInsertId = true;
   });
   const why = unknownFunction === '' ? '' : `the function ${unknownFunction.slice(0, 64)}, which may write`;
-  const fragile = why || (userVariables ? 'user variables' : '');
+  const whyEndsWithMaster = why || (userVariables ? 'user variables' : '');
   return {
-    marks: { pins: why, fragile, usesInsertId, tracking, follows, asksWarnings, callsReadFunction },
+    marks: { whyOnlyMaster: why, whyEndsWithMaster, usesInsertId, tracking, follows, asksWarnings, callsReadFunction },
     userVariables,
     locks,
     writesOrLocks,
@@ -471,4 +497,29 @@ function mayBeHinted(tokens: readonly Token[]): boolean {
   if (!READS.has(first) && first !== 'SHOW') return false;
   const found = lookInto(tokens, first, new Set());
   return !found.writesOrLocks && !found.locks && !hasWord(tokens, 'UPDATE', 'DELETE', 'INSERT');
+}
+
+/** In other statements a variable may be a target (CALL, LOAD DATA), or the host of an account. */
+const WITH_EXPRESSIONS = ['SELECT', 'WITH', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE', 'DO', 'SET'];
+const PLAIN_NAME = /^@['"`]?([\w.$]{1,64})['"`]?$/;
+
+/** A variable that the statement both reads and sets counts as set. Names with unusual characters are left out. */
+function userVariables(sql: Buffer, tokens: readonly Token[], first: string): UserVariables {
+  const read = new Set<string>();
+  const set = new Set<string>();
+  const isSet = first === 'SET';
+  const reads = WITH_EXPRESSIONS.includes(first) && !(isSet && isWord(tokens[1], 'PASSWORD', 'ROLE', 'DEFAULT'));
+  let afterInto = false;
+  tokens.forEach((token, i) => {
+    if (token.kind !== 'userVariable') {
+      if (!isSign(token, ',')) afterInto = isWord(token, 'INTO');
+      return;
+    }
+    const name = PLAIN_NAME.exec(sql.toString('latin1', token.from, token.to))?.[1]?.toLowerCase();
+    if (name === undefined) return;
+    const assigned =
+      isSign(tokens[i + 1], ':') || (isSet && isSign(tokens[i + 1], '=') && (i === 1 || isSign(tokens[i - 1], ',')));
+    (reads && !assigned && !afterInto ? read : set).add(name);
+  });
+  return { read: [...read].filter((name) => !set.has(name)), set: [...set] };
 }

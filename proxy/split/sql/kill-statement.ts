@@ -1,6 +1,6 @@
-import { isSign, isWord, type Token, textOf } from './lexer.ts';
-
 /** Recognises KILL statements whose connection id is a literal or a parameter. */
+
+import { isSign, isWord, type Token, textOf } from './lexer.ts';
 
 export type KillRequest = Readonly<{
   what: 'QUERY' | 'CONNECTION';

@@ -1,8 +1,8 @@
-/**
- * Splits SQL text into tokens for classify.ts. It knows no grammar. If MySQL could read the text differently, `doubt`
- * says why, and the statement goes to the master. See the manual: 11.1 Literal Values, 11.2 Schema Object Names and
- * 11.7 Comments.
- */
+// Prepares the tokens of a statement for classify.ts. It joins variables to their @, and finds the port's hint. If MySQL
+// could read the text differently, `doubt` says why, and the statement goes to the master.
+
+import { quotedEnd, Tokenizer, wordEnd } from '../../../mysql/sql/tokenizer.ts';
+
 export type Token = Readonly<{ from: number; to: number }> & TokenKind;
 
 type TokenKind = Readonly<
@@ -50,147 +50,84 @@ export const TOO_MANY_TOKENS = `more than ${TOKENS_MAX} tokens`;
 /** Longer quoted text cannot be a name that matters here. */
 const QUOTED_TEXT_MAX = 256;
 const HINT = /^phxsql:([a-z]+)$/;
+const SCOPE = /^(SESSION|GLOBAL|LOCAL|PERSIST|PERSIST_ONLY)$/;
 
 const NON_ASCII = /[\x80-\xff]/;
-const bytesOf = (text: string): ReadonlySet<number> => new Set(Buffer.from(text));
-const QUOTE = 0x27;
-const DOUBLE_QUOTE = 0x22;
-const BACKQUOTE = 0x60;
-const BACKSLASH = 0x5c;
-const AT = 0x40;
-const SLASH = 0x2f;
-const STAR = 0x2a;
-const HASH = 0x23;
-const MINUS = 0x2d;
-const PLUS = 0x2b;
-const BANG = 0x21;
-const DOLLAR = 0x24;
-const DOT = 0x2e;
-const NEWLINE = 0x0a;
-const SPACES = bytesOf(' \t\n\r\v\f');
-
-const WORD = new Uint8Array(256);
-for (const byte of Buffer.from('0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_$abcdefghijklmnopqrstuvwxyz')) WORD[byte] = 1;
-for (let byte = 0x80; byte < 0x100; byte += 1) WORD[byte] = 1;
+const [QUOTE, BACKQUOTE, AT, SLASH, MINUS, PLUS, DOLLAR, DOT] = Buffer.from("'`@/-+$.");
+const UNCLOSED_QUOTE = 'a quote without an end';
 
 /** Never throws. */
 export function lex(sql: Buffer, mode: TextMode): Lexed {
   const tokens: Token[] = [];
-  const end = sql.length;
-  let at = 0;
+  const tokenizer = new Tokenizer(sql, mode);
   let hint = '';
-  let doubt = '';
-  /** True inside an executable comment, whose text is read like any other. */
-  let executable = false;
-  const doubtful = (why: string): void => {
-    if (doubt === '') doubt = why;
-  };
-  const wordEnd = (from: number): number => {
-    let to = from;
-    while (to < end && WORD[sql[to]!] === 1) to += 1;
-    return to;
-  };
-  const upper = (from: number, to: number): string => {
-    const text = sql.toString('latin1', from, to);
-    // Only ASCII words can be keywords. Converting others would turn ß into SS.
-    return NON_ASCII.test(text) ? text : text.toUpperCase();
-  };
-
-  /** The index after the quote that closes the one at `from`, or the end of the text if none does. */
-  const quotedEnd = (from: number, quote: number): number => {
-    const escapes = mode.backslashEscapes && (quote === QUOTE || (quote === DOUBLE_QUOTE && !mode.ansiQuotes));
-    let to = from + 1;
-    while (to < end) {
-      const byte = sql[to]!;
-      if (byte === BACKSLASH && escapes) {
-        to += 2;
-      } else if (byte === quote) {
-        if (sql[to + 1] !== quote) return to + 1;
-        to += 2;
-      } else {
-        to += 1;
-      }
-    }
-    doubtful('a quote without an end');
-    return end;
-  };
-
-  if (mode.charset === 'other' && sql.some((byte) => byte >= 0x80)) doubtful('characters of an uncommon character set');
-  while (at < end) {
-    const byte = sql[at]!;
-    if (tokens.length > TOKENS_MAX) {
-      doubtful(TOO_MANY_TOKENS);
-      break;
-    }
-    if (SPACES.has(byte)) {
-      at += 1;
-    } else if (WORD[byte] === 1) {
-      const to = wordEnd(at);
+  let doubt =
+    mode.charset === 'other' && sql.some((byte) => byte >= 0x80) ? 'characters of an uncommon character set' : '';
+  while (tokenizer.to < sql.length) {
+    if (tokens.length > TOKENS_MAX) return { tokens, hint, doubt: doubt || TOO_MANY_TOKENS };
+    if (!tokenizer.next()) break;
+    const { kind, from, to, closed } = tokenizer;
+    const byte = sql[from]!;
+    if (kind === 'word') {
+      const text = upper(sql, from, to);
       // $$...$$ quotes the body of a routine in another language.
-      if (byte === DOLLAR) doubtful('a dollar sign');
-      const text = upper(at, to);
-      if (mode.charset !== 'utf8' && NON_ASCII.test(text)) doubtful('letters that may be blanks');
-      if (hidesWord(text, sql[at - 1], tokens)) doubtful('letters behind a number');
-      tokens.push({ kind: 'word', text, from: at, to });
-      at = to;
-    } else if (byte === QUOTE) {
-      const to = quotedEnd(at, QUOTE);
-      tokens.push({ kind: 'string', from: at, to });
-      at = to;
-    } else if (byte === DOUBLE_QUOTE || byte === BACKQUOTE) {
-      const to = quotedEnd(at, byte);
-      const long = to - at > QUOTED_TEXT_MAX;
-      tokens.push({ kind: 'quoted', text: long ? '' : upper(at + 1, to - 1), from: at, to });
-      at = to;
-    } else if (byte === AT && sql[at + 1] === AT) {
-      let from = at + 2;
-      if (sql[from] === BACKQUOTE) {
-        doubtful('a quoted system variable');
-        at = quotedEnd(from, BACKQUOTE);
-        continue;
-      }
-      let to = wordEnd(from);
-      if (sql[to] === DOT && /^(SESSION|GLOBAL|LOCAL|PERSIST|PERSIST_ONLY)$/.test(upper(from, to))) {
-        from = to + 1;
-        to = wordEnd(from);
-      }
-      tokens.push({ kind: 'systemVariable', text: upper(from, to), from: at, to });
-      at = to;
+      if (byte === DOLLAR) doubt ||= 'a dollar sign';
+      if (mode.charset !== 'utf8' && NON_ASCII.test(text)) doubt ||= 'letters that may be blanks';
+      if (hidesWord(text, sql[from - 1], tokens)) doubt ||= 'letters behind a number';
+      tokens.push({ kind, text, from, to });
+    } else if (kind === 'string' || kind === 'name') {
+      if (!closed) doubt ||= UNCLOSED_QUOTE;
+      if (byte === QUOTE) tokens.push({ kind: 'string', from, to });
+      else
+        tokens.push({
+          kind: 'quoted',
+          text: to - from > QUOTED_TEXT_MAX ? '' : upper(sql, from + 1, to - 1),
+          from,
+          to,
+        });
     } else if (byte === AT) {
-      const from = at;
-      const next = sql[at + 1];
-      if (next === QUOTE || next === DOUBLE_QUOTE || next === BACKQUOTE) at = quotedEnd(at + 1, next);
-      else {
-        at = wordEnd(at + 1);
-        // @a.b is one name.
-        while (sql[at] === DOT) at = wordEnd(at + 1);
-      }
-      tokens.push({ kind: 'userVariable', from, to: at });
-    } else if (byte === HASH || (byte === MINUS && sql[at + 1] === MINUS && endsDash(sql[at + 2]))) {
-      const to = sql.indexOf(NEWLINE, at);
-      at = to < 0 ? end : to + 1;
-    } else if (byte === SLASH && sql[at + 1] === STAR) {
-      if (sql[at + 2] === BANG) {
-        executable = true;
-        doubtful('an executable comment');
-        at += 3;
-        while (at < end && sql[at]! >= 0x30 && sql[at]! <= 0x39) at += 1;
-      } else {
-        const to = sql.indexOf('*/', at + 2, 'latin1');
-        if (to < 0) doubtful('a comment without an end');
-        if (hint === '') hint = HINT.exec(sql.toString('latin1', at + 2, to < 0 ? end : to).trim())?.[1] ?? '';
-        at = to < 0 ? end : to + 2;
-      }
-    } else if (executable && byte === STAR && sql[at + 1] === SLASH) {
-      executable = false;
-      at += 2;
-    } else {
-      if (byte < 0x20) doubtful('a control character');
-      tokens.push({ kind: 'sign', text: String.fromCharCode(byte), from: at, to: at + 1 });
-      at += 1;
+      const why = readVariable(sql, mode, tokenizer, tokens);
+      doubt ||= why;
+    } else if (kind === 'sign') {
+      if (byte < 0x20) doubt ||= 'a control character';
+      tokens.push({ kind, text: String.fromCharCode(byte), from, to });
+    } else if (kind === 'version start') doubt ||= 'an executable comment';
+    else if (kind === 'comment' && byte === SLASH) {
+      if (!closed) doubt ||= 'a comment without an end';
+      hint ||= HINT.exec(sql.toString('latin1', from + 2, closed ? to - 2 : to).trim())?.[1] ?? '';
     }
   }
   return { tokens, hint, doubt };
+}
+
+/** Adds the variable at whose @ the tokenizer stands, and moves it behind the name. Returns a doubt, or ''. */
+function readVariable(sql: Buffer, mode: TextMode, tokenizer: Tokenizer, tokens: Token[]): string {
+  const { from } = tokenizer;
+  if (sql[from + 1] !== AT) {
+    const afterQuotes = quotedEnd(sql, from + 1, mode);
+    let to = wordEnd(sql, from + 1, mode);
+    // @a.b is one name.
+    while (sql[to] === DOT) to = wordEnd(sql, to + 1, mode);
+    tokenizer.to = Math.min(Math.max(to, afterQuotes), sql.length);
+    tokens.push({ kind: 'userVariable', from, to: tokenizer.to });
+    return afterQuotes > sql.length ? UNCLOSED_QUOTE : '';
+  }
+  let name = from + 2;
+  if (sql[name] === BACKQUOTE) {
+    tokenizer.to = Math.min(quotedEnd(sql, name, mode), sql.length);
+    return 'a quoted system variable';
+  }
+  const firstEnd = wordEnd(sql, name, mode);
+  if (sql[firstEnd] === DOT && SCOPE.test(upper(sql, name, firstEnd))) name = firstEnd + 1;
+  tokenizer.to = wordEnd(sql, name, mode);
+  tokens.push({ kind: 'systemVariable', text: upper(sql, name, tokenizer.to), from, to: tokenizer.to });
+  return '';
+}
+
+function upper(sql: Buffer, from: number, to: number): string {
+  const text = sql.toString('latin1', from, to);
+  // Only ASCII words can be keywords. Converting others would turn ß into SS.
+  return NON_ASCII.test(text) ? text : text.toUpperCase();
 }
 
 /**
@@ -204,11 +141,6 @@ function hidesWord(word: string, before: number | undefined, tokens: readonly To
   if (before === DOT) return true;
   const exponent = tokens.at(-2);
   return (before === PLUS || before === MINUS) && exponent?.kind === 'word' && /^\d+E$/.test(exponent.text);
-}
-
-/** `--` begins a comment only before a blank, a control character, or the end. */
-function endsDash(byte: number | undefined): boolean {
-  return byte === undefined || byte <= 0x20 || byte === 0x7f;
 }
 
 export const isSign = (token: Token | undefined, text: string): boolean =>

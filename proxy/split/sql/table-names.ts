@@ -1,6 +1,6 @@
-import { isSign, isWord, type TextMode, type Token, textOf } from './lexer.ts';
-
 /** Finds the names in a read that may be tables or views. It may name too many, such as a common table expression. */
+
+import { isSign, isWord, type TextMode, type Token, textOf } from './lexer.ts';
 
 /** `schema` is '' if the statement names none. */
 export type TableName = Readonly<{ schema: string; name: string }>;

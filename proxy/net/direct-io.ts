@@ -1,0 +1,58 @@
+/**
+ * Reads and writes a net.Socket without TLS past Node's streams. That saves the statement-aware port about a fifth of
+ * its processor time for point selects. The stream still handles the end, errors and back-pressure.
+ *
+ * Like wire.ts this relies on the insides of Node 24, and the proxy's tests fail if they change.
+ */
+
+import { writeSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import { PhxError } from '../../base/errors.ts';
+
+type Inside = { _handle: { fd: number; useUserBuffer(buffer: Buffer): void } | null } & Record<symbol, unknown>;
+
+/**
+ * Hands the kernel as much of the first `length` bytes as it takes at once, and returns how many that were. It writes
+ * nothing to a socket that has TLS, is closing, or still holds bytes that must go first.
+ */
+export function tryWriteTo(socket: Socket, bytes: Buffer, length: number): number {
+  const handle = (socket as unknown as Inside)._handle;
+  if (handle === null || socket instanceof TLSSocket || socket.writableLength > 0 || !socket.writable) return 0;
+  try {
+    return writeSync(handle.fd, bytes, 0, length);
+  } catch {
+    // The socket is full or broken. The caller's ordinary write of the rest finds out which.
+    return 0;
+  }
+}
+
+/**
+ * Gives an accepted socket what `onread` of net.connect gives an outgoing one. Instead of allocating 64 KiB and
+ * emitting 'data' for each read, it reads into `buffer`, where the bytes stay until `onBytes` returns. Call it once for
+ * a socket.
+ */
+export function readInto(socket: Socket, buffer: Buffer, onBytes: (length: number) => void): void {
+  // What the stream has buffered comes first, and each read emits it as 'data'.
+  while (socket.readableLength > 0) socket.read();
+  const inside = socket as unknown as Inside;
+  if (inside._handle === null) return;
+  inside[symbolOf(socket, 'kBuffer')] = buffer;
+  inside[symbolOf(socket, 'kBufferCb')] = onBytes;
+  inside._handle.useUserBuffer(buffer);
+}
+
+function symbolOf(socket: Socket, name: string): symbol {
+  const found = Object.getOwnPropertySymbols(socket).find(({ description }) => description === name);
+  if (found !== undefined) return found;
+  throw new PhxError('UNAVAILABLE', `The sockets of Node ${process.version} have no ${name}.`, {
+    hint: 'run it with Node 24',
+  });
+}
+
+/** A copy of `bytes` from `from` to `to`. Unlike Buffer.from(subarray) it makes only one object. */
+export function copyOf(bytes: Buffer, from: number, to: number): Buffer {
+  const copy = Buffer.allocUnsafe(to - from);
+  bytes.copy(copy, 0, from, to);
+  return copy;
+}

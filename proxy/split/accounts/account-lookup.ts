@@ -1,0 +1,196 @@
+/** Reads from a server's mysql.user which account a client's login would get there. */
+
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { plainAddress } from '../../../base/connections-by-subnet.ts';
+import { isLoopback } from '../../../base/topology.ts';
+import { matchAccounts } from '../../../mysql/account-match.ts';
+import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
+import { parseErr } from '../../../mysql/protocol/result.ts';
+import type { Backend } from '../../routing/view.ts';
+import { BackendSession } from '../connections/backend-session.ts';
+import { literal } from '../connections/own-sql.ts';
+import { type BackendHost, type OwnAnswer, ServerConnection, ServerRefused } from '../connections/server-connection.ts';
+import { LOGIN_ERROR } from './login-errors.ts';
+
+export type Account = Readonly<{
+  user: string;
+  host: string;
+  plugin: string;
+  /** The hash of the password, and that of a retained old one. Each character stands for one byte. */
+  hashes: readonly string[];
+  requires: 'nothing' | 'tls' | 'certificate';
+  locked: boolean;
+  expired: boolean;
+  /** The server runs with require_secure_transport. */
+  serverRequiresTls: boolean;
+}>;
+
+/** 'unknown' means that the port may not read the accounts, as during an upgrade, or that two of them fit equally. */
+export type LookupResult = Account | 'none' | 'unknown';
+
+type Rows = OwnAnswer['rows'];
+
+/** An unused connection is closed after this time. */
+const IDLE_MS = 2000;
+/** A server that refused the port's own account is not asked again for this long. */
+const REFUSED_PAUSE_MS = 30_000;
+const CAPABILITIES = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.PLUGIN_AUTH;
+/**
+ * Undoes the server's defaults and its init_connect. With autocommit off, every query would read the snapshot of the
+ * first one, and PAD_CHAR_TO_FULL_LENGTH would add blanks to the names of accounts.
+ */
+const OWN_SETTINGS = 'SET NAMES utf8mb4, autocommit=1, sql_mode=0, sql_big_selects=ON, max_execution_time=0';
+const LOCAL_CLIENT = { address: '127.0.0.1', port: 0 };
+/** These errors say that the server cannot take any login now, and nothing about the port's account. */
+const SERVER_UNAVAILABLE: ReadonlySet<number> = new Set([
+  LOGIN_ERROR.TOO_MANY_CONNECTIONS,
+  LOGIN_ERROR.SHUTDOWN,
+  LOGIN_ERROR.OFFLINE_MODE,
+]);
+
+export class AccountLookup {
+  readonly #host: BackendHost;
+  readonly #passwords: () => readonly string[];
+  readonly #readers = new Map<string, AccountReader>();
+
+  /** `passwords` are those of the port's own account. There are several while the cluster secret is replaced. */
+  constructor(host: BackendHost, passwords: () => readonly string[]) {
+    this.#host = host;
+    this.#passwords = passwords;
+  }
+
+  /** Runs a query as the port's own account. Resolves with null if the server does not allow it. */
+  query(target: Backend, sql: string): Promise<Rows | null> {
+    const key = `${target.host}:${target.port}`;
+    const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords);
+    this.#readers.set(key, reader);
+    return reader.read(sql);
+  }
+
+  /** The result is never older than the call. Rejects with MYSQL_DOWN or ServerRefused. */
+  async find(target: Backend, user: string, clientAddress: string): Promise<LookupResult> {
+    // The client wrote the name in a character set other than UTF-8.
+    if (user.includes('\ufffd')) return 'unknown';
+    const rows = await this.query(target, accountsSql(user));
+    if (rows === null) return 'unknown';
+    const proxyAddress = rows[0]?.[0] ?? '';
+    const serverSeesClient = this.#host.sendsHeader && !isLoopback(clientAddress);
+    const address = plainAddress(serverSeesClient ? clientAddress : proxyAddress);
+    const candidates = matchAccounts(rows.map(accountOf), user, address);
+    return candidates.length > 1 ? 'unknown' : (candidates[0] ?? 'none');
+  }
+}
+
+/** One connection to one server. Its queries run in turn, and callers that wait for the same query share it. */
+class AccountReader {
+  readonly #target: Backend;
+  readonly #host: BackendHost;
+  readonly #passwords: () => readonly string[];
+  /** The queries that have not started yet, by their text. */
+  readonly #queued = new Map<string, PromiseWithResolvers<Rows | null>>();
+  #running = false;
+  #session: BackendSession | null = null;
+  #refusedUntil = 0;
+  #cancelIdle: () => void = () => {};
+
+  constructor(target: Backend, host: BackendHost, passwords: () => readonly string[]) {
+    this.#target = target;
+    this.#host = host;
+    this.#passwords = passwords;
+  }
+
+  /** Resolves with null if the server does not let the port read its accounts. */
+  read(sql: string): Promise<Rows | null> {
+    const query = this.#queued.get(sql) ?? Promise.withResolvers<Rows | null>();
+    this.#queued.set(sql, query);
+    if (!this.#running) void this.#runQueue();
+    return query.promise;
+  }
+
+  async #runQueue(): Promise<void> {
+    this.#running = true;
+    this.#cancelIdle();
+    for (const [sql, query] of this.#queued) {
+      this.#queued.delete(sql);
+      try {
+        query.resolve(await this.#query(sql));
+      } catch (error) {
+        // The other callers would only wait for the same failure, one after the other.
+        for (const each of [query, ...this.#queued.values()]) each.reject(error);
+        this.#queued.clear();
+      }
+    }
+    this.#running = false;
+    if (this.#session !== null) this.#cancelIdle = this.#host.clock.after(IDLE_MS, () => this.#disconnect());
+  }
+
+  async #query(sql: string): Promise<Rows | null> {
+    const { clock, connectMs } = this.#host;
+    if (clock.now() < this.#refusedUntil) return null;
+    let cancel = (): void => {};
+    try {
+      const session = this.#session?.lost === null ? this.#session : await this.#connect();
+      if (session === null) return null;
+      this.#session = session;
+      // A frozen server must cost the caller no more time than a failed connect would.
+      cancel = clock.after(connectMs, () => session.connection.fail('it does not answer'));
+      return (await session.query(sql)).rows;
+    } catch (error) {
+      this.#disconnect();
+      if (!(error instanceof ServerRefused) || SERVER_UNAVAILABLE.has(parseErr(error.err).errno)) throw error;
+      return null;
+    } finally {
+      cancel();
+    }
+  }
+
+  async #connect(): Promise<BackendSession | null> {
+    for (const password of this.#passwords()) {
+      const session = new BackendSession(await ServerConnection.dial(this.#target, 0, this.#host, LOCAL_CLIENT));
+      this.#session = session;
+      const refused = await session.login({
+        credentials: { user: INTERNAL_ACCOUNTS.proxy, password: Buffer.from(password), overTls: true },
+        database: '',
+        capabilities: CAPABILITIES,
+        charset: CHARSET_UTF8MB4,
+        attributes: {},
+      });
+      if (refused === null) {
+        await session.query(OWN_SETTINGS);
+        return session;
+      }
+      this.#disconnect();
+      if (SERVER_UNAVAILABLE.has(parseErr(refused).errno)) throw new ServerRefused('read the accounts', refused);
+    }
+    this.#refusedUntil = this.#host.clock.now() + REFUSED_PAUSE_MS;
+    return null;
+  }
+
+  #disconnect(): void {
+    this.#session?.connection.close();
+    this.#session = null;
+  }
+}
+
+/** An anonymous account matches every user name. The LIMIT overrides a global sql_select_limit. */
+function accountsSql(user: string): string {
+  return `SELECT SUBSTRING_INDEX(USER(), '@', -1), User, Host, plugin, HEX(authentication_string),
+      HEX(User_attributes->>'$.additional_password'), ssl_type, account_locked, password_expired,
+      @@require_secure_transport
+    FROM mysql.user WHERE User IN ('', ${literal(user)}) LIMIT 10000`;
+}
+
+function accountOf(row: Rows[number]): Account {
+  const [, user, host, plugin, hash, oldHash, sslType, locked, expired, serverRequiresTls] = row;
+  const hashes = [hash ?? '', ...(oldHash ? [oldHash] : [])];
+  return {
+    user: user ?? '',
+    host: host ?? '',
+    plugin: plugin ?? '',
+    hashes: hashes.map((hex) => Buffer.from(hex, 'hex').toString('latin1')),
+    requires: !sslType ? 'nothing' : sslType === 'ANY' ? 'tls' : 'certificate',
+    locked: locked === 'Y',
+    expired: expired === 'Y',
+    serverRequiresTls: serverRequiresTls === '1',
+  };
+}

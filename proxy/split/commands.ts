@@ -1,0 +1,156 @@
+// Turns each command of a logged-in client into a classified statement, and hands that to statement/runner.ts.
+
+import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+import { encodeErr } from '../../mysql/protocol/result.ts';
+import { queryTextAt } from '../../mysql/protocol/statement.ts';
+import type { BackendSession } from './connections/backend-session.ts';
+import type { Command } from './connections/client-channel.ts';
+import { QUERY_INTERRUPTED } from './connections/server-connection.ts';
+import type { SplitHost } from './host.ts';
+import { serverCapabilities } from './login/greet.ts';
+import { type CommandSession, PreparedCommands, type SessionParts } from './prepared-commands.ts';
+import { isSessionId, killSession, sessionIdOf } from './servers/kill.ts';
+import { classify, classifyLong, type Statement, UNREAD_STATEMENT, WITHOUT_SQL } from './sql/classify.ts';
+import type { KillRequest } from './sql/kill-statement.ts';
+import { type Job, unchanged } from './statement/relay.ts';
+
+/** The commands of replication clients, which have to use the dump port (I7). */
+const REFUSED_COMMANDS: ReadonlySet<number> = new Set([
+  COMMAND.BINLOG_DUMP,
+  COMMAND.BINLOG_DUMP_GTID,
+  COMMAND.REGISTER_REPLICA,
+]);
+
+const UNKNOWN_COMMAND = encodeErr({ errno: 1047, sqlState: '08S01', message: 'Unknown command' });
+const INTERRUPTED = encodeErr({
+  errno: QUERY_INTERRUPTED,
+  sqlState: '70100',
+  message: 'Query execution was interrupted',
+});
+
+export class Commands implements CommandSession {
+  readonly #host: SplitHost;
+  readonly #parts: SessionParts;
+  readonly #preparedCommands: PreparedCommands;
+  #capabilities: number;
+
+  constructor(host: SplitHost, parts: SessionParts, capabilities: number) {
+    this.#host = host;
+    this.#parts = parts;
+    this.#capabilities = capabilities;
+    this.#preparedCommands = new PreparedCommands(parts, this);
+  }
+
+  /** What the client has negotiated. COM_SET_OPTION can change it. */
+  get capabilities(): number {
+    return this.#capabilities;
+  }
+
+  get hasAttributes(): boolean {
+    return hasCapability(this.#capabilities, CAPABILITY.QUERY_ATTRIBUTES);
+  }
+
+  /** Answers one command. Rejects with SessionOver. */
+  serve(command: Command): Promise<void> {
+    if (command.payload[0] === COMMAND.QUERY) return this.#query(command);
+    return this.#preparedCommands.serve(command) ?? this.#serveOther(command);
+  }
+
+  #query(command: Command): Promise<void> {
+    let text: Buffer | null;
+    try {
+      text = command.payload.subarray(queryTextAt(command.payload, this.hasAttributes));
+    } catch {
+      text = null; // The query attributes cannot be parsed here, so the master will judge the command.
+    }
+    const statement = text === null ? UNREAD_STATEMENT : this.classify(text, command);
+    const { kill } = statement;
+    if (kill !== null && kill.id !== null) return this.kill(kill.what, kill.id, statement, unchanged(command));
+    return this.limited(statement, command) ?? this.#parts.runner.run(statement, 'results', unchanged(command));
+  }
+
+  classify(text: Buffer, command: Command): Statement {
+    const several = hasCapability(this.#capabilities, CAPABILITY.MULTI_STATEMENTS);
+    const { textMode } = this.#parts.servers.state;
+    return (command.long === null ? classify : classifyLong)(text, textMode, this.#host.functions, several);
+  }
+
+  /** Returns null if the statement may run. Otherwise the client is told that it has exceeded a rate limit. */
+  limited(statement: Statement, command: Command): Promise<void> | null {
+    const { servers, runner } = this.#parts;
+    const message = this.#host.rates.take(servers.state.database, statement.cost, this.#host.clock.now());
+    return message === null
+      ? null
+      : runner.answers.refuse(command, encodeErr({ errno: 1226, sqlState: '42000', message }));
+  }
+
+  /** Runs KILL, as a statement or as COM_PROCESS_KILL. A session of this port may be busy on any server. */
+  async kill(what: KillRequest['what'], id: number, statement: Statement, job: Job): Promise<void> {
+    const { channel, servers, runner } = this.#parts;
+    const sessionId = isSessionId(id) ? id : await sessionIdOf(servers, id);
+    if (sessionId === null) return runner.run(statement, 'results', job);
+    const refusal = await killSession(servers, what, sessionId);
+    // As in MySQL, a session that kills itself hears that its KILL was interrupted.
+    const self = sessionId === servers.identity.sessionId;
+    const err = self ? INTERRUPTED : refusal;
+    if (err === null) runner.answers.ok();
+    else await runner.answers.refuse(job.command, err);
+    if (self && what === 'CONNECTION') channel.end(null);
+  }
+
+  async #serveOther(command: Command): Promise<void> {
+    const { runner, prepared } = this.#parts;
+    const { payload } = command;
+    const job = unchanged(command);
+    switch (payload[0]) {
+      case COMMAND.PING:
+        return this.#ping(job);
+      case COMMAND.RESET_CONNECTION:
+        await runner.reset(command);
+        return prepared.clear();
+      case COMMAND.FIELD_LIST:
+        return runner.run(WITHOUT_SQL, 'rows', job);
+      case COMMAND.PROCESS_INFO:
+        return runner.run(WITHOUT_SQL, 'results', job);
+      case COMMAND.STATISTICS:
+        return runner.run(WITHOUT_SQL, 'text', job);
+      case COMMAND.SET_OPTION:
+        return runner.run(WITHOUT_SQL, 'ok', {
+          ...job,
+          onOk: (_, master) => this.#setMultiStatements(master, payload[1] === 0),
+        });
+      case COMMAND.PROCESS_KILL:
+        if (payload.length !== 5) return runner.run(WITHOUT_SQL, 'ok', job);
+        return this.kill('CONNECTION', payload.readUInt32LE(1), WITHOUT_SQL, job);
+      case COMMAND.INIT_DB:
+      case COMMAND.REFRESH:
+      case COMMAND.DEBUG:
+      case COMMAND.SHUTDOWN:
+        return runner.run(WITHOUT_SQL, 'ok', job);
+      default:
+        if (!REFUSED_COMMANDS.has(payload[0]!)) return runner.answers.refuse(command, UNKNOWN_COMMAND);
+        return runner.answers.error(
+          command,
+          1227,
+          '42000',
+          'replicas and CDC clients attach to the dump port of a node',
+        );
+    }
+  }
+
+  /** Any connected server answers a ping. Without one the port answers itself, because the session is still alive. */
+  async #ping(job: Job): Promise<void> {
+    const { servers, runner } = this.#parts;
+    if (servers.state.lostLocks.suspect) await servers.master.checkLocks();
+    const backend = servers.master.session ?? servers.replica.session;
+    return backend === null ? runner.answers.ok() : runner.runOn(backend, 'ok', job);
+  }
+
+  #setMultiStatements(master: BackendSession, on: boolean): void {
+    master.noteMultiStatements(on);
+    const others = this.#capabilities & ~CAPABILITY.MULTI_STATEMENTS;
+    this.#capabilities = (on ? others | CAPABILITY.MULTI_STATEMENTS : others) >>> 0;
+    this.#parts.servers.identity.capabilities = serverCapabilities(this.#capabilities);
+  }
+}

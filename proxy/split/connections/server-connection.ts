@@ -1,0 +1,560 @@
+// Connects the statement-aware port to one mysqld, and carries the packets.
+
+import { constants, publicEncrypt } from 'node:crypto';
+import { connect, type Socket } from 'node:net';
+import { checkServerIdentity, connect as connectTls } from 'node:tls';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import type { Clock } from '../../../base/ports.ts';
+import { isLoopback } from '../../../base/topology.ts';
+import { CAPABILITY, hasCapability } from '../../../mysql/protocol/capabilities.ts';
+import { type ClientLoginOptions, type LoginCredentials, logIn } from '../../../mysql/protocol/client-login.ts';
+import { COMMAND } from '../../../mysql/protocol/command.ts';
+import { type Handshake, parseHandshake } from '../../../mysql/protocol/handshake.ts';
+import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
+import { isErr, parseErr } from '../../../mysql/protocol/result.ts';
+import { type QueryResult, ResultReader } from '../../../mysql/protocol/result-reader.ts';
+import { parseEofAsOk, parseTrackedOk, type TrackedOk } from '../../../mysql/protocol/session-track.ts';
+import { encodeQueryFor } from '../../../mysql/protocol/statement.ts';
+import type { ConnectionIds } from '../../net/connection-ids.ts';
+import { copyOf, tryWriteTo } from '../../net/direct-io.ts';
+import { lookup } from '../../net/lookup.ts';
+import { type HeaderSource, headerFor } from '../../net/proxy-header.ts';
+import { HeldReads } from '../../routing/held-reads.ts';
+import type { LeaseGuard } from '../../routing/lease-guard.ts';
+import type { ReadConfirmer, ReadHolder } from '../../routing/read-confirmer.ts';
+import type { Backend } from '../../routing/view.ts';
+import type { Reply } from './reply.ts';
+
+/** The error of a statement that KILL QUERY has ended. */
+export const QUERY_INTERRUPTED = 1317;
+
+const KEEPALIVE_MS = 30_000;
+/** The largest packet that may answer one of the port's own queries. */
+const OWN_ANSWER_BYTES_MAX = 8 * 1024 * 1024;
+/** How many packets may arrive unasked. */
+const INBOX_MAX = 17;
+/** The timeout of a login, and of the port's own queries beyond the time that they are meant to wait. */
+const OWN_ANSWER_MS = 10_000;
+/** How long a server has to close after COM_QUIT. */
+const CLOSE_MS = 1000;
+const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.PLUGIN_AUTH;
+
+type Opened = Readonly<{
+  target: Backend;
+  epoch: number;
+  greeting: Handshake;
+  secure: boolean;
+  socket: Socket;
+  host: BackendHost;
+}>;
+
+/** What the port needs to log in at servers for a client. The password is overwritten when the session ends. */
+export type Credentials = LoginCredentials &
+  Readonly<{
+    /** The client's connection uses TLS, so its connections to servers must too. */
+    overTls?: boolean;
+  }>;
+
+export type Login = Pick<ClientLoginOptions, 'capabilities' | 'charset' | 'attributes'> &
+  Readonly<{ credentials: Credentials; database: string }>;
+
+export const encryptForServer = (key: string, bytes: Buffer): Buffer =>
+  publicEncrypt({ key, padding: constants.RSA_PKCS1_OAEP_PADDING }, bytes);
+
+export type BackendHost = Readonly<{
+  clock: Clock;
+  guard: LeaseGuard;
+  ids: ConnectionIds;
+  /**
+   * With fresh_reads = "quorum", the master's answers are held until a majority has confirmed its epoch. Null if the
+   * lease is enough.
+   */
+  confirmer: ReadConfirmer | null;
+  /** All server connections of a worker read into this buffer. Each chunk is copied before the event loop turns. */
+  readBuffer: Buffer;
+  connectMs: number;
+  /** Whether servers get the client's address in a PROXY header. */
+  sendsHeader: boolean;
+  /**
+   * The authorities that must have signed the servers' certificates. Null accepts any certificate, because MySQL's
+   * default ones are self-signed.
+   */
+  serverCa: (() => Buffer) | null;
+  /** Whether a certificate must also name the host that was dialled. */
+  serverNames: boolean;
+}>;
+
+/** The answer to one of the port's own queries. `ok` is its last packet. See BackendSession.reportAfter. */
+export type OwnAnswer = Readonly<{ rows: readonly (readonly (string | null)[])[]; ok: TrackedOk }>;
+
+/** The server has refused one of the port's own queries. `err` is its ERR packet. */
+export class ServerRefused extends PhxError {
+  readonly err: Buffer;
+
+  constructor(what: string, err: Buffer) {
+    super('MYSQL_PROTOCOL', `${what}: ${parseErr(err).message}`);
+    this.err = err;
+  }
+
+  get errno(): number {
+    return this.err.readUInt16LE(1);
+  }
+}
+
+/** Whether KILL QUERY has hit one of the port's own statements. It was meant for the client's. */
+export const wasInterrupted = (error: unknown): error is ServerRefused & { errno: typeof QUERY_INTERRUPTED } =>
+  error instanceof ServerRefused && error.errno === QUERY_INTERRUPTED;
+
+type Relaying = Readonly<{
+  kind: 'relaying';
+  reply: Reply;
+  to: (bytes: readonly Buffer[]) => void;
+  resolve: () => void;
+  reject: (error: Error) => void;
+}>;
+
+/** While it is 'asking', the packets answer a command of the port's own and are collected. */
+type Activity = Readonly<{ kind: 'greeted' | 'idle' | 'asking' }> | Relaying;
+
+const IDLE: Activity = { kind: 'idle' };
+const ASKING: Activity = { kind: 'asking' };
+
+/**
+ * The socket to one mysqld, with TLS, the lease check and back-pressure. It can be lost at any time. What the session
+ * on it holds is kept in backend-session.ts.
+ *
+ *   greeted ──login──► idle ◄──► asking
+ *                        ▲─────► relaying
+ */
+export class ServerConnection implements ReadHolder {
+  readonly target: Backend;
+  /**
+   * 0 for a replica. For a master, the epoch in which it was chosen. Its answers are void once that epoch is over (I5).
+   */
+  readonly epoch: number;
+  readonly greeting: Handshake;
+  secure: boolean;
+  /** The OK packet with which the server accepted the login. */
+  loginOk: Buffer = Buffer.alloc(0);
+  /** How the server frames its results. It is what the client has negotiated, so that packets can pass as they are. */
+  eofPackets = false;
+  optionalMetadata = false;
+  /** Called if the session ends while it is idle. `farewell` is an ERR packet that the server sent unasked. */
+  onLost: (reason: string, farewell: Buffer | null, byServer: boolean) => void = () => {};
+  #socket: Socket;
+  readonly #host: BackendHost;
+  #attributes = false;
+  readonly #reader = new PacketReader({ maxPayloadBytes: OWN_ANSWER_BYTES_MAX });
+  #waiting: { resolve: (payload: Buffer) => void; reject: (error: Error) => void } | null = null;
+  readonly #inbox: Buffer[] = [];
+  #activity: Activity = { kind: 'greeted' };
+  readonly #held = new HeldReads();
+  #clientFull = false;
+  #lost: PhxError | null = null;
+  /** Why the server has closed, if its last bytes are still held for a majority. */
+  #lastWord: string | null = null;
+  #farewell: Buffer | null = null;
+  #drainWaiters: (() => void)[] = [];
+
+  private constructor(options: Opened) {
+    this.target = options.target;
+    this.epoch = options.epoch;
+    this.greeting = options.greeting;
+    this.secure = options.secure;
+    this.#socket = options.socket;
+    this.#host = options.host;
+  }
+
+  /** Dials for a client's account, whose sessions a KILL from another port could hit. Rejects as `dial` does. */
+  static async dialForClient(
+    target: Backend,
+    epoch: number,
+    host: BackendHost,
+    client: HeaderSource,
+  ): Promise<ServerConnection> {
+    for (let skipped = 0; ; skipped += 1) {
+      const session = await ServerConnection.dial(target, epoch, host, client);
+      if (!host.ids.mustSkip(target.node, session.greeting.connectionId, skipped)) return session;
+      await host.ids.skip(target.node, (bytes) => {
+        session.#socket.write(bytes);
+        return session.whenClosed();
+      });
+    }
+  }
+
+  /**
+   * Connects and waits for the greeting. The login will use TLS unless the server is on this machine. Rejects with
+   * MYSQL_DOWN or ServerRefused.
+   */
+  static async dial(
+    target: Backend,
+    epoch: number,
+    host: BackendHost,
+    client: HeaderSource,
+  ): Promise<ServerConnection> {
+    let session: ServerConnection | null = null;
+    let received: (chunk: Buffer) => void = () => {};
+    const socket: Socket = connect({
+      host: target.host,
+      port: target.port,
+      lookup,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEPALIVE_MS,
+      ...(isLoopback(target.host)
+        ? {
+            onread: {
+              buffer: host.readBuffer,
+              callback: (length: number) => {
+                received(copyOf(host.readBuffer, 0, length));
+                return true;
+              },
+            },
+          }
+        : {}),
+    });
+    if (host.sendsHeader) socket.once('connect', () => socket.write(headerFor(client, socket)));
+    const first = new PacketReader({ maxPayloadBytes: OWN_ANSWER_BYTES_MAX });
+    try {
+      const greeting = await new Promise<Buffer>((resolve, reject) => {
+        const cancel = host.clock.after(host.connectMs, () => reject(new Error('it does not answer')));
+        const failed = (why: string): void => {
+          cancel();
+          reject(new Error(why));
+        };
+        received = (chunk) => {
+          first.push(chunk);
+          try {
+            const packet = first.next();
+            if (packet === null) return;
+            cancel();
+            resolve(packet.payload);
+          } catch (error) {
+            failed(reasonOf(error));
+          }
+        };
+        socket.on('data', (chunk) => received(chunk));
+        socket.once('error', (error) => failed(error.message));
+        socket.once('close', () => failed('it closed the connection before its greeting'));
+      });
+      if (isErr(greeting)) throw new ServerRefused(`dial mysqld of node ${target.node}`, greeting);
+      const parsed = parseHandshake(greeting);
+      const secure = !isLoopback(target.host);
+      // All our servers offer TLS. Somebody in between has removed the flag, and would read the password next.
+      if (secure && !hasCapability(parsed.capabilities, CAPABILITY.SSL)) throw new Error('it offers no TLS');
+      session = new ServerConnection({ target, epoch, greeting: parsed, host, socket, secure });
+    } catch (error) {
+      socket.destroy();
+      if (error instanceof ServerRefused) throw error;
+      throw new PhxError(
+        'MYSQL_DOWN',
+        `mysqld of node ${target.node} (${target.host}:${target.port}): ${reasonOf(error)}`,
+      );
+    }
+    const opened = session;
+    received = (chunk) => opened.#receive(chunk);
+    socket.removeAllListeners('error');
+    socket.removeAllListeners('close');
+    opened.#listen(socket);
+    return opened;
+  }
+
+  get lost(): string | null {
+    return this.#lost?.message ?? null;
+  }
+
+  get busy(): boolean {
+    return this.#activity.kind === 'relaying' || this.#activity.kind === 'asking';
+  }
+
+  /** Logs in. Returns null on success, or the server's ERR packet. Rejects with MYSQL_DOWN or MYSQL_AUTH. */
+  login(options: Login): Promise<Buffer | null> {
+    return this.#within(0, () => this.#login(options));
+  }
+
+  /** Applies a timeout, because a machine that freezes after its greeting neither answers nor closes. */
+  async #within<T>(waitMs: number, asked: () => Promise<T>): Promise<T> {
+    const cancel = this.#host.clock.after(OWN_ANSWER_MS + waitMs, () => this.#fail('it does not answer', true));
+    try {
+      return await asked();
+    } finally {
+      cancel();
+    }
+  }
+
+  async #login(options: Login): Promise<Buffer | null> {
+    const capabilities = (options.capabilities & this.greeting.capabilities) >>> 0;
+    if (!hasCapability(capabilities, NEEDED)) {
+      throw new PhxError('MYSQL_AUTH', `mysqld of node ${this.target.node} lacks SESSION_TRACK or PLUGIN_AUTH`);
+    }
+    this.#attributes = hasCapability(capabilities, CAPABILITY.QUERY_ATTRIBUTES);
+    this.eofPackets = !hasCapability(capabilities, CAPABILITY.DEPRECATE_EOF);
+    this.optionalMetadata = hasCapability(capabilities, CAPABILITY.OPTIONAL_RESULTSET_METADATA);
+    this.secure ||= options.credentials.overTls === true && hasCapability(this.greeting.capabilities, CAPABILITY.SSL);
+    const { greeting, secure } = this;
+    this.#activity = ASKING;
+    const result = await logIn(
+      {
+        send: (payload, sequence) => this.#send(payload, sequence),
+        next: () => this.#next(),
+        startTls: secure ? () => this.#startTls() : undefined,
+      },
+      { ...options, capabilities, greeting, secure, encrypt: encryptForServer },
+    );
+    if (result.kind === 'refused') return result.err;
+    if (result.kind === 'unable') {
+      const advice = result.needsMore === true ? '; use the read-write or the read-only port' : '';
+      throw new PhxError('MYSQL_AUTH', `mysqld of node ${this.target.node}: ${result.why}${advice}`);
+    }
+    this.loginOk = result.ok;
+    this.#activity = IDLE;
+    return null;
+  }
+
+  encodeQuery(sql: string): Buffer {
+    return encodeQueryFor(sql, this.#attributes);
+  }
+
+  /** Runs any command that is answered like a query. Rejects with ServerRefused or MYSQL_DOWN. */
+  command(payload: Buffer, what: string, waitMs: number): Promise<OwnAnswer> {
+    return this.#within(waitMs, () => this.#command(payload, what));
+  }
+
+  async #command(payload: Buffer, what: string): Promise<OwnAnswer> {
+    this.#activity = ASKING;
+    this.#send(payload, 0);
+    const reader = new ResultReader({ deprecateEof: !this.eofPackets, optionalMetadata: this.optionalMetadata });
+    let result: QueryResult | null = null;
+    let last: Buffer = payload;
+    while (result === null) {
+      last = await this.#next();
+      result = reader.push(last);
+    }
+    this.#activity = IDLE;
+    if (result.kind === 'err') throw new ServerRefused(what.slice(0, 100), last);
+    const ok = this.eofPackets && result.kind === 'rows' ? parseEofAsOk(last) : parseTrackedOk(last);
+    return { rows: result.kind === 'rows' ? result.rows : [], ok };
+  }
+
+  /** Sends a command that is answered with one packet, which it drops. Rejects with MYSQL_DOWN. */
+  roundTrip(payload: readonly number[]): Promise<void> {
+    return this.#within(0, async () => {
+      this.#activity = ASKING;
+      this.#send(Buffer.from(payload), 0);
+      await this.#next();
+      this.#activity = IDLE;
+    });
+  }
+
+  /** Waits until `answered` settles, but at most `ms`. Never rejects. */
+  waitAtMost(ms: number, answered: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#host.clock.after(ms, resolve);
+      const settled = (): void => {
+        cancel();
+        resolve();
+      };
+      answered.then(settled, settled);
+    });
+  }
+
+  /**
+   * Passes the server's bytes to `reply` until that is done. The caller sends the command with write(). Rejects with
+   * MYSQL_DOWN.
+   */
+  relay(reply: Reply, to: (bytes: readonly Buffer[]) => void): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#lost !== null) reject(this.#lost);
+      else this.#activity = { kind: 'relaying', reply, to, resolve, reject };
+    });
+  }
+
+  /** Gives up on the current answer, so that `relay` rejects with `error`. The session can then only be closed. */
+  stopWaiting(error: Error): void {
+    if (this.#activity.kind === 'relaying') this.#activity.reject(error);
+  }
+
+  /** Sends a whole command. */
+  send(payload: Uint8Array): void {
+    this.#send(payload, 0);
+  }
+
+  /**
+   * Returns null if there is room for more. Otherwise the promise resolves when there is, or when the session is lost.
+   */
+  write(bytes: Buffer): Promise<void> | null {
+    if (this.#lost !== null) return null;
+    const taken = tryWriteTo(this.#socket, bytes, bytes.length);
+    if (taken === bytes.length || this.#socket.write(taken === 0 ? bytes : bytes.subarray(taken))) return null;
+    return new Promise((resolve) => this.#drainWaiters.push(resolve));
+  }
+
+  /** Stops reading while the client cannot take more. */
+  pause(): void {
+    this.#clientFull = true;
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    if (!this.#clientFull) return;
+    this.#clientFull = false;
+    if (!this.#held.full) this.#socket.resume();
+  }
+
+  /** Ends the session at once, whatever it is doing. */
+  fail(reason: string): void {
+    this.#fail(reason, false);
+  }
+
+  /** Ends the session, with COM_QUIT if it is idle. */
+  close(): void {
+    this.onLost = () => {};
+    if (this.#lost === null && this.#activity.kind === 'idle') {
+      this.#socket.end(encodePacket(Buffer.from([COMMAND.QUIT]), 0));
+      this.#lost = new PhxError('CANCELLED', 'closed by us');
+      this.#host.clock.after(CLOSE_MS, () => this.#socket.destroy());
+      return;
+    }
+    this.#fail('closed by us', false);
+  }
+
+  /** After close(), this resolves once the server no longer counts the session against MAX_USER_CONNECTIONS. */
+  async whenClosed(): Promise<void> {
+    if (!this.#socket.destroyed) await new Promise((resolve) => this.#socket.once('close', resolve));
+  }
+
+  async #startTls(): Promise<void> {
+    const { serverCa, serverNames } = this.#host;
+    const plain = this.#socket;
+    plain.pause();
+    for (const event of ['data', 'error', 'end', 'close', 'drain'] as const) plain.removeAllListeners(event);
+    plain.on('error', () => {}); // The TLS socket reports the error too.
+    const secure = connectTls({
+      socket: plain,
+      // A certificate's name is often arbitrary, so by default only its authority is checked.
+      rejectUnauthorized: serverCa !== null,
+      checkServerIdentity: (_, certificate) =>
+        serverNames ? checkServerIdentity(this.target.host, certificate) : undefined,
+      ...(serverCa === null ? {} : { ca: serverCa() }),
+    });
+    await new Promise<void>((resolve, reject) => {
+      secure.once('secureConnect', resolve);
+      secure.once('error', reject);
+      secure.once('close', () => reject(new Error('it closed the connection')));
+    }).catch((error: unknown) => {
+      this.#fail(`TLS: ${reasonOf(error)}`, true);
+      throw this.#lost;
+    });
+    secure.removeAllListeners('error');
+    secure.removeAllListeners('close');
+    secure.on('data', (chunk: Buffer) => this.#receive(chunk));
+    this.#listen(secure);
+    this.#socket = secure;
+  }
+
+  #listen(socket: Socket): void {
+    socket.on('error', (error) => this.#closedByServer(error.message));
+    socket.on('end', () => this.#closedByServer('it closed the connection'));
+    socket.on('close', () => this.#closedByServer('it closed the connection'));
+    socket.on('drain', () => this.#releaseDrain());
+  }
+
+  /** The server's last bytes still count, and may be waiting for a majority. */
+  #closedByServer(reason: string): void {
+    this.#lastWord ??= reason;
+    if (this.#held.empty) this.#fail(this.#lastWord, true);
+  }
+
+  #send(payload: Uint8Array, sequence: number): void {
+    if (this.#lost === null) this.#socket.write(encodePacket(payload, sequence & 0xff));
+  }
+
+  #next(): Promise<Buffer> {
+    const ready = this.#inbox.shift();
+    if (ready !== undefined) return Promise.resolve(ready);
+    if (this.#lost !== null) return Promise.reject(this.#lost);
+    return new Promise((resolve, reject) => {
+      this.#waiting = { resolve, reject };
+    });
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.#lost !== null) return;
+    // I5: the lease is checked for each chunk, after it was read from the master's socket.
+    if (this.epoch > 0 && !this.#host.guard.mayForward(this.epoch)) {
+      this.#fail(`the lease of node ${this.target.node} (epoch ${this.epoch}) is not confirmed`, false);
+      return;
+    }
+    const { confirmer } = this.#host;
+    if (this.epoch === 0 || confirmer === null) {
+      this.#take(chunk);
+      return;
+    }
+    this.#held.add(confirmer.hold(this), chunk);
+    if (this.#held.full) this.#socket.pause();
+  }
+
+  /** Implements ReadHolder: a majority has answered. */
+  confirmed(ticket: number, epoch: number): boolean {
+    if (this.#lost !== null || !this.#held.covers(ticket)) return this.#lost === null && !this.#held.empty;
+    if (epoch !== this.epoch) {
+      this.#fail(`a majority knows of epoch ${epoch}, this session is of epoch ${this.epoch}`, false);
+      return false;
+    }
+    for (const bytes of this.#held.release(ticket)) this.#take(bytes);
+    if (!this.#held.full && !this.#clientFull) this.#socket.resume();
+    if (this.#held.empty && this.#lastWord !== null) this.#fail(this.#lastWord, true);
+    return this.#lost === null && !this.#held.empty;
+  }
+
+  #take(chunk: Buffer): void {
+    if (this.#lost !== null) return;
+    try {
+      if (this.#activity.kind === 'relaying') this.#pass(chunk, this.#activity);
+      else this.#collect(chunk);
+    } catch (error) {
+      this.#fail(reasonOf(error), false);
+    }
+  }
+
+  #pass(chunk: Buffer, { reply, to, resolve }: Relaying): void {
+    to(reply.push(chunk));
+    if (this.#lost !== null || !reply.done) return;
+    this.#activity = IDLE;
+    resolve();
+  }
+
+  #collect(chunk: Buffer): void {
+    this.#reader.push(chunk);
+    for (let packet = this.#reader.next(); packet !== null; packet = this.#reader.next()) {
+      const waiting = this.#waiting;
+      this.#waiting = null;
+      if (waiting !== null) waiting.resolve(packet.payload);
+      else if (this.#activity.kind !== 'asking' && isErr(packet.payload)) this.#farewell = Buffer.from(packet.payload);
+      else this.#inbox.push(packet.payload);
+      if (this.#inbox.length > INBOX_MAX)
+        throw new PhxError('MYSQL_PROTOCOL', 'the server sent packets that answer no command');
+    }
+  }
+
+  #releaseDrain(): void {
+    for (const resolve of this.#drainWaiters.splice(0)) resolve();
+  }
+
+  #fail(reason: string, byServer: boolean): void {
+    if (this.#lost !== null) return;
+    const error = new PhxError('MYSQL_DOWN', `mysqld of node ${this.target.node}: ${reason}`);
+    this.#lost = error;
+    this.#host.confirmer?.forget(this);
+    this.#socket.destroy();
+    this.#releaseDrain();
+    const activity = this.#activity;
+    const waiting = this.#waiting;
+    this.#waiting = null;
+    waiting?.reject(error);
+    if (activity.kind === 'relaying') {
+      this.#activity = IDLE;
+      activity.reject(error);
+    } else if (activity.kind !== 'asking') this.onLost(error.message, this.#farewell, byServer);
+  }
+}

@@ -1,0 +1,61 @@
+/** Lets a returning client log in without sending its password. */
+
+import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from 'node:crypto';
+import { recoverCachingSha2 } from '../../../mysql/protocol/auth.ts';
+import type { Credentials } from '../connections/server-connection.ts';
+
+type Entry = Readonly<{ stage2: Buffer; iv: Buffer; sealed: Buffer; tag: Buffer }>;
+
+const USERS_MAX = 1000;
+/** An account has two passwords after ALTER USER … RETAIN CURRENT PASSWORD. */
+const PASSWORDS_PER_USER = 2;
+const sha256 = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
+
+/**
+ * Serves the fast path of caching_sha2_password. Like mysqld, it keeps SHA256(SHA256(password)). It also keeps the
+ * password, encrypted with a key that is derived from SHA256(password). Only a client's answer to a nonce reveals that
+ * value, so the cache alone gives no access. Each worker has its own cache, in memory.
+ */
+export class CredentialCache {
+  readonly #entries = new Map<string, readonly Entry[]>();
+
+  /** Call it after a server has accepted the password. */
+  remember(credentials: Credentials): void {
+    const { user, password, passwordIsSha1 } = credentials;
+    if (password.length === 0 || passwordIsSha1 === true) return;
+    const stage1 = sha256(password);
+    const iv = randomBytes(12);
+    const cipher = createCipheriv('aes-256-gcm', keyOf(stage1), iv);
+    const sealed = Buffer.concat([cipher.update(password), cipher.final()]);
+    const entries = [{ stage2: sha256(stage1), iv, sealed, tag: cipher.getAuthTag() }, ...this.#others(credentials)];
+    stage1.fill(0);
+    this.#entries.delete(user);
+    this.#entries.set(user, entries.slice(0, PASSWORDS_PER_USER));
+    if (this.#entries.size > USERS_MAX) this.#entries.delete(this.#entries.keys().next().value as string);
+  }
+
+  /** Returns the password if `response` proves that the client knows it. After null, ask the client for it. */
+  recall(user: string, nonce: Uint8Array, response: Uint8Array): Buffer | null {
+    for (const entry of this.#entries.get(user) ?? []) {
+      const stage1 = recoverCachingSha2(entry.stage2, nonce, response);
+      if (stage1 === null) continue;
+      const decipher = createDecipheriv('aes-256-gcm', keyOf(stage1), entry.iv);
+      decipher.setAuthTag(entry.tag);
+      stage1.fill(0);
+      return Buffer.concat([decipher.update(entry.sealed), decipher.final()]);
+    }
+    return null;
+  }
+
+  /** A server has refused this password. The user's other passwords stay, so one client's typo affects no other. */
+  forget(credentials: Credentials): void {
+    if (this.#entries.has(credentials.user)) this.#entries.set(credentials.user, this.#others(credentials));
+  }
+
+  #others({ user, password }: Credentials): readonly Entry[] {
+    const stage2 = sha256(sha256(password));
+    return (this.#entries.get(user) ?? []).filter((entry) => !entry.stage2.equals(stage2));
+  }
+}
+
+const keyOf = (stage1: Uint8Array): Buffer => createHmac('sha256', stage1).update('phxsql password at rest').digest();

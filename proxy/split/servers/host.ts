@@ -1,0 +1,53 @@
+// Defines what the server sessions of a client need from their port (split-port.ts).
+
+import type { Clock } from '../../../base/ports.ts';
+import type { Route } from '../../routing/router.ts';
+import type { ProxyView } from '../../routing/view.ts';
+import type { AccountLookup } from '../accounts/account-lookup.ts';
+import type { SavedLogins } from '../accounts/saved-logins.ts';
+import type { BackendHost } from '../connections/server-connection.ts';
+import type { ReadFloor } from '../consistency/read-floor.ts';
+import type { ViewCache } from '../state/views.ts';
+
+/** Times are in milliseconds. */
+export type ServerLimits = Readonly<{
+  /** How long a statement, or a new client, waits for a master. */
+  writeWaitMs: number;
+  /** How long one attempt to reach a mysqld may take. */
+  backendConnectMs: number;
+  /** How long a read waits for its replica to execute what it must see. Then the master runs it. */
+  replicaWaitMs: number;
+  /** After a replica was too slow or unreachable, reads do not wait for it for this long. */
+  replicaPauseMs: number;
+  /** How long a statement waits for the master to commit what a replica may already have shown. */
+  masterWaitMs: number;
+  /**
+   * A read-only connection stops running transactions on the master once a replica has been healthy for this long.
+   */
+  replicaSettleMs: number;
+  /** A replica that lags more than this gets no reads. */
+  lagMsMax: number;
+}>;
+
+export interface ServersHost {
+  readonly clock: Clock;
+  readonly limits: ServerLimits;
+  readonly backend: BackendHost;
+  readonly accounts: AccountLookup;
+  readonly savedLogins: SavedLogins;
+  readonly views: ViewCache;
+  /** Which writes of other connections a read must see. */
+  readonly floor: ReadFloor;
+  /** The sessions belong to the read-only port, which had no healthy replica for them. They must not write. */
+  readonly readOnly: boolean;
+  /** For how long a healthy replica has been available without a break, in milliseconds. */
+  readonly replicaHealthyMs: number;
+  readonly view: ProxyView;
+  routeMaster(): Route;
+  routeReplica(): Route;
+  /** Waits for the next view, but for `ms` at most. */
+  nextView(ms: number): Promise<void>;
+  /** Makes `routeReplica` leave out a replica for a while, because it was unreachable or too slow. */
+  pauseReplica(node: number): void;
+  isPaused(node: number): boolean;
+}

@@ -1,0 +1,194 @@
+// Keeps a client's session on the master, and opens it again on the next master after a failover.
+
+import { type ErrorCode, PhxError } from '../../../base/errors.ts';
+import type { Backend } from '../../routing/view.ts';
+import { isPassing } from '../accounts/login-errors.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import { ServerRefused } from '../connections/server-connection.ts';
+import type { SessionState } from '../state/session-state.ts';
+import type { ServersHost } from './host.ts';
+import { ReadOnlyMaster } from './read-only-master.ts';
+import type { ReplicaLink } from './replica-link.ts';
+import { type SessionOpener, SessionOver } from './session-opener.ts';
+
+/**
+ * A master that closes an idle session without a word has either died or run KILL. If it is still master of the same
+ * epoch and takes logins, it was KILL, and the client's session ends.
+ *
+ *   none ──login──► open ──lost──► none ──next command for the master──► open
+ *                     └──closed by the server──► perhaps killed ──checked──► closed ──a new epoch──► open
+ */
+type State =
+  | Readonly<{ kind: 'none' }>
+  | Readonly<{ kind: 'open'; session: BackendSession }>
+  | Readonly<{ kind: 'perhaps killed' | 'closed'; epoch: number }>;
+
+export type MasterEvents = Readonly<{
+  /** A server session is gone. */
+  forget: (backend: BackendSession) => void;
+  /** The client's session has to end. `farewell` is the server's own last error, if it sent one. */
+  over: (reason: string, farewell: Buffer | null) => void;
+}>;
+
+type Parts = Readonly<{ host: ServersHost; client: SessionState; opener: SessionOpener; replica: ReplicaLink }>;
+
+const RETRY_MS = 100;
+const CHECK_FOR_KILL_MS = 500;
+/** The errors that a retry cannot fix. */
+const LASTING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['MYSQL_AUTH', 'MYSQL_PROTOCOL', 'TOO_LARGE']);
+
+export class MasterLink {
+  /** This is set for a connection of the read-only port. */
+  readonly readOnly: ReadOnlyMaster | null;
+  readonly #parts: Parts;
+  readonly #on: MasterEvents;
+  #state: State = { kind: 'none' };
+
+  constructor(parts: Parts, on: MasterEvents) {
+    this.#parts = parts;
+    this.#on = on;
+    this.readOnly = parts.host.readOnly ? new ReadOnlyMaster(parts.host, parts.client, on.over) : null;
+  }
+
+  get session(): BackendSession | null {
+    return this.#state.kind === 'open' ? this.#state.session : null;
+  }
+
+  get perhapsKilled(): boolean {
+    return this.#state.kind === 'perhaps killed';
+  }
+
+  /** Returns the open session, or waits for a master to open one. Rejects with NO_MASTER or SessionOver. */
+  async ready(): Promise<BackendSession> {
+    const { host, opener } = this.#parts;
+    const deadline = host.clock.now() + host.limits.writeWaitMs;
+    for (;;) {
+      if (this.session !== null) return this.session;
+      if (opener.closed) throw new SessionOver('the client is gone');
+      if (host.view.closed !== undefined) throw new SessionOver(host.view.closed);
+      const route = host.routeMaster();
+      const leftMs = deadline - host.clock.now();
+      const opened = route.kind === 'wait' ? route.reason : await this.#open(route.target, route.epoch);
+      if (typeof opened !== 'string') return opened;
+      if (leftMs <= 0) {
+        throw new PhxError('NO_MASTER', `no master within ${Math.round(host.limits.writeWaitMs)} ms: ${opened}`);
+      }
+      await host.nextView(Math.min(leftMs, route.kind === 'wait' ? leftMs : RETRY_MS));
+    }
+  }
+
+  /** Returns the new session, or why it failed this time. Rejects with SessionOver. */
+  async #open(target: Backend, epoch: number): Promise<BackendSession | string> {
+    const { opener } = this.#parts;
+    let session: BackendSession | null = null;
+    try {
+      await this.#checkLocksOn(target, true);
+      session = await opener.open(target, epoch);
+      if (this.#wasClosedIn(epoch)) throw new SessionOver(`node ${target.node} had ended the session`);
+      await opener.restore(session);
+      await this.readOnly?.open(session);
+      this.adopt(session);
+      return session;
+    } catch (error) {
+      session?.connection.close();
+      if (error instanceof SessionOver) throw error;
+      if (error instanceof ServerRefused && !isPassing(error)) {
+        throw new SessionOver(`node ${target.node} did not take the session over: ${error.message}`);
+      }
+      if (error instanceof PhxError && !LASTING.has(error.code)) return error.message;
+      throw new SessionOver((error as Error).message);
+    }
+  }
+
+  adopt(session: BackendSession): void {
+    session.connection.onLost = (reason, farewell, byServer) =>
+      this.#lostWhileIdle(session, reason, farewell, byServer);
+    this.#state = { kind: 'open', session };
+  }
+
+  /** Gives up a session that was lost during a command. The caller decides what to tell the client. */
+  lostInUse(session: BackendSession): void {
+    if (this.session !== session) return;
+    this.#state = { kind: 'none' };
+    this.#on.forget(session);
+  }
+
+  /** Does the same after a query of the port. Throws SessionOver if the client cannot go on with the next master. */
+  lostWhileAsked(session: BackendSession): void {
+    this.lostInUse(session);
+    const why = this.#parts.client.lostWithMaster;
+    if (why !== '') throw new SessionOver(`${session.lost}, and ${why}`);
+  }
+
+  #lostWhileIdle(session: BackendSession, reason: string, farewell: Buffer | null, byServer: boolean): void {
+    if (this.session !== session) return;
+    const { host, client, replica } = this.#parts;
+    const { epoch } = session.connection;
+    const silently = byServer && farewell === null;
+    this.lostInUse(session);
+    if (silently) this.#state = { kind: 'closed', epoch };
+    const busyElsewhere = (replica.session?.usedAt ?? 0) > session.usedAt;
+    if (client.lostWithMaster !== '') this.#on.over(`${reason}, and ${client.lostWithMaster}`, farewell);
+    else if (farewell !== null && !busyElsewhere) this.#on.over(reason, farewell);
+    else if (silently) {
+      this.#state = { kind: 'perhaps killed', epoch };
+      host.clock.after(CHECK_FOR_KILL_MS, () => void this.#endIfKilled());
+    }
+  }
+
+  async #endIfKilled(): Promise<void> {
+    try {
+      await this.checkForKill();
+    } catch (error) {
+      if (!(error instanceof SessionOver)) return;
+      this.#on.over(error.message, null);
+      // A read that still runs on the replica belongs to the killed session.
+      this.#parts.replica.session?.connection.fail(error.message);
+    }
+  }
+
+  /** Rejects with SessionOver if the server that closed the session is still master of the same epoch. */
+  async checkForKill(): Promise<void> {
+    const { host, opener } = this.#parts;
+    const route = host.routeMaster();
+    if (!opener.closed && route.kind === 'target' && this.#wasClosedIn(route.epoch)) {
+      await this.#open(route.target, route.epoch);
+    }
+    if (this.#state.kind === 'perhaps killed') this.#state = { kind: 'closed', epoch: this.#state.epoch };
+  }
+
+  #wasClosedIn(epoch: number): boolean {
+    return 'epoch' in this.#state && this.#state.epoch === epoch;
+  }
+
+  /** Rejects with SessionOver if the client may have lost a named lock. Without a server to ask, that stays open. */
+  async checkLocks(): Promise<void> {
+    const { host } = this.#parts;
+    const master = host.routeMaster();
+    const route = master.kind === 'target' ? master : host.routeReplica();
+    if (route.kind === 'wait') return;
+    await this.#checkLocksOn(route.target, route === master).catch((error: unknown) => {
+      if (!(error instanceof PhxError)) throw error;
+    });
+  }
+
+  /** Rejects with SessionOver if the client may have lost a named lock, and otherwise as a query does. */
+  async #checkLocksOn(target: Backend, isMaster: boolean): Promise<void> {
+    const { host, client } = this.#parts;
+    const why = await client.lostLocks.check(host.accounts, target, isMaster);
+    if (why !== '') throw new SessionOver(why);
+  }
+
+  /** Ends the session if the port's new view forbids it. */
+  onView(): void {
+    const connection = this.session?.connection;
+    const { epoch, closedEpoch, reason } = this.#parts.host.view;
+    if (connection === undefined || (connection.epoch === epoch && epoch > closedEpoch)) return;
+    connection.fail(`it is no longer master: ${closedEpoch >= epoch ? reason : `epoch ${epoch} began`}`);
+  }
+
+  close(): void {
+    this.session?.connection.close();
+    this.#state = { kind: 'none' };
+  }
+}

@@ -1,0 +1,128 @@
+// Opens, keeps up to date and drops a client's session on a replica.
+
+import { COMMAND } from '../../../mysql/protocol/command.ts';
+import type { Backend } from '../../routing/view.ts';
+import { isPassing } from '../accounts/login-errors.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import { ServerRefused } from '../connections/server-connection.ts';
+import type { SessionState } from '../state/session-state.ts';
+import type { ServersHost } from './host.ts';
+import type { SessionOpener } from './session-opener.ts';
+
+/**
+ * A replica that refuses the client may lack its account or database so far, so none is tried for a while.
+ *
+ *   none ──first read──► open ──lost, lagging or elected──► none
+ *     └────────────────────┴──the replica refuses the client──► refused ──after a pause──► open
+ */
+type State =
+  | Readonly<{ kind: 'none' }>
+  | Readonly<{ kind: 'open'; session: BackendSession }>
+  | Readonly<{ kind: 'refused'; until: number }>;
+
+export class ReplicaLink {
+  readonly #host: ServersHost;
+  readonly #client: SessionState;
+  readonly #opener: SessionOpener;
+  readonly #onDropped: (replica: BackendSession) => void;
+  #state: State = { kind: 'none' };
+
+  constructor(
+    host: ServersHost,
+    client: SessionState,
+    opener: SessionOpener,
+    onDropped: (replica: BackendSession) => void,
+  ) {
+    this.#host = host;
+    this.#client = client;
+    this.#opener = opener;
+    this.#onDropped = onDropped;
+  }
+
+  get session(): BackendSession | null {
+    return this.#state.kind === 'open' ? this.#state.session : null;
+  }
+
+  /** The open session, if its replica is healthy and lags at most `lagMsMax`. */
+  healthy(lagMsMax = this.#host.limits.lagMsMax): BackendSession | null {
+    const { session } = this;
+    if (session === null || session.lost !== null) return null;
+    const { elected, replicas } = this.#host.view;
+    const { node } = session.target;
+    return node !== elected && replicas.some((each) => each.node === node && each.lagMs <= lagMsMax) ? session : null;
+  }
+
+  /** Returns a session on a healthy replica, which it opens if necessary, or null if there is none. */
+  async ready(): Promise<BackendSession | null> {
+    const open = this.healthy();
+    // DROP DATABASE can leave the client without a database, and no command brings another session into that state.
+    if (open !== null && (this.#client.database !== '' || open.database === '')) return open;
+    this.drop();
+    if (this.#state.kind === 'refused' && this.#host.clock.now() < this.#state.until) return null;
+    const route = this.#host.routeReplica();
+    if (route.kind === 'wait') return null;
+    let session: BackendSession | null = null;
+    try {
+      session = await this.#opener.open(route.target, 0);
+      await this.#opener.restore(session);
+      this.adopt(session);
+      return session;
+    } catch (error) {
+      // The client need not hear of this, because the master can answer.
+      session?.connection.close();
+      if (!this.#opener.closed) this.giveUp(route.target, error);
+      return null;
+    }
+  }
+
+  adopt(session: BackendSession): void {
+    session.connection.onLost = () => {
+      if (this.session === session) this.drop();
+    };
+    this.#state = { kind: 'open', session };
+  }
+
+  /** Whether `session` has the database and the variables of the client's session. */
+  isUpToDate({ copied, autocommit }: BackendSession): boolean {
+    return copied === this.#client.version && autocommit === this.#client.autocommit;
+  }
+
+  /** Rejects as a query does. */
+  async bringUpToDate(session: BackendSession): Promise<void> {
+    if (session.copied === 'needs a reset') {
+      await session.command(Buffer.from([COMMAND.RESET_CONNECTION]));
+      await this.#opener.track(session);
+      session.noteCopied('nothing');
+    }
+    if (this.isUpToDate(session)) return;
+    const { database } = this.#client;
+    if (session.database !== database && database !== '') await session.use(database);
+    await this.#opener.restore(session);
+  }
+
+  /** Drops a replica that has failed. If it only refused this client, other clients may still use it. */
+  giveUp({ node }: Backend, error: unknown): void {
+    this.drop();
+    if (error instanceof ServerRefused && !isPassing(error)) {
+      this.#state = { kind: 'refused', until: this.#host.clock.now() + this.#host.limits.replicaPauseMs };
+    } else this.#host.pauseReplica(node);
+  }
+
+  drop(): void {
+    const { session } = this;
+    if (session === null) return;
+    this.#state = { kind: 'none' };
+    this.#onDropped(session);
+    session.connection.close();
+  }
+
+  /** Ends the session if the port's new view forbids it. */
+  onView(): void {
+    const { session } = this;
+    if (session === null) return;
+    const lost = this.#host.view.lostReplicas.find(({ node }) => node === session.target.node);
+    // A read in progress there is repeated elsewhere, because that machine may never answer.
+    if (lost !== undefined) session.connection.fail(lost.reason);
+    else if (!session.connection.busy && this.healthy() === null) this.drop();
+  }
+}

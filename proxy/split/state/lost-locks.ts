@@ -1,0 +1,83 @@
+/**
+ * Notices when a session may have lost a named lock in a failover.
+ *
+ * MySQL does not report a GET_LOCK() in a trigger or view, and the old master can no longer be asked. But every server
+ * has the same definitions, so the port asks another one whether any trigger or view can take a lock at all.
+ */
+
+import { PhxError } from '../../../base/errors.ts';
+import { ruleHolds } from '../../../base/rules.ts';
+import { SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../../mysql/stored-locks.ts';
+import type { Backend } from '../../routing/view.ts';
+import type { AccountLookup } from '../accounts/account-lookup.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import type { Statement } from '../sql/classify.ts';
+
+export class LostLocks {
+  /**
+   * The session has lost a master on which it may have run stored code, and this kind of server has yet to clear it. A
+   * replica may lack the newest trigger, so the next master is asked in any case.
+   */
+  #awaits: 'nobody' | 'any server' | 'the master' = 'nobody';
+  #ranStoredCode = false;
+  #failures = 0;
+
+  /** No server has cleared the session yet. */
+  get suspect(): boolean {
+    return this.#awaits === 'any server';
+  }
+
+  /** The master has run `statement`. */
+  ran(statement: Statement): void {
+    if (statement.selfContained.includes(false)) this.#ranStoredCode = true;
+  }
+
+  masterLost(): void {
+    if (this.#ranStoredCode && ruleHolds('hidden-lock-ends-with-its-master')) this.#awaits = 'any server';
+    this.#ranStoredCode = false;
+  }
+
+  reset(): void {
+    this.#awaits = 'nobody';
+    this.#ranStoredCode = false;
+  }
+
+  /**
+   * Returns why the session cannot go on, or '' if it can. A server without the function, as during an upgrade, clears
+   * the session. Rejects with MYSQL_DOWN or ServerRefused.
+   */
+  async check(accounts: AccountLookup, target: Backend, isMaster: boolean): Promise<string> {
+    if (this.#awaits === 'nobody') return '';
+    try {
+      const rows = await accounts.query(target, `SELECT mysql.${STORED_LOCKS_FUNCTION}() LIMIT 1`);
+      if (rows !== null && rows[0]?.[0] !== '0') return LOST;
+    } catch (error) {
+      this.#failures += 1;
+      if (error instanceof PhxError && this.#failures >= FAILURES_MAX) return LOST;
+      throw error;
+    }
+    this.#awaits = isMaster ? 'nobody' : 'the master';
+    this.#failures = 0;
+    return '';
+  }
+}
+
+/**
+ * Returns true if the session certainly holds no named lock. The port's own account looks that up, because the client's
+ * may not, and a query in the session would replace its warnings. Rejects if the session has ended.
+ */
+export async function holdsNoLock(accounts: AccountLookup, master: BackendSession): Promise<boolean> {
+  const sql = `SELECT mysql.${SESSION_LOCKS_FUNCTION}(${master.connection.greeting.connectionId}) LIMIT 1`;
+  const rows = await accounts.query(master.target, sql).catch((error: unknown) => {
+    if (error instanceof PhxError) return null;
+    throw error;
+  });
+  if (rows?.[0]?.[0] !== '0') return false;
+  // A session that a switchover has just ended holds no locks either.
+  await master.confirmAlive();
+  return true;
+}
+
+const LOST = 'the master is gone, and a trigger or view may have taken a lock with GET_LOCK() for this session there';
+/** A session that cannot be cleared after this many attempts ends. */
+const FAILURES_MAX = 5;

@@ -1,0 +1,40 @@
+// Makes the master report the changes of a session that its answers have left out so far.
+
+import { COMMAND } from '../../../mysql/protocol/command.ts';
+import type { TrackedOk } from '../../../mysql/protocol/session-track.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import { type Statement, UNKNOWN_STATEMENT } from '../sql/classify.ts';
+import { REPORT_COLLATION, type SessionState } from './session-state.ts';
+
+/** Whether the master has to report something before it runs `statement`, whose answer would hide it. */
+export function mustSettle({ unreported, collation, engines }: SessionState, statement: Statement): boolean {
+  if (statement.follows) return false;
+  return engines.pending || collation !== 'reported' || (unreported && statement.selfContained[0] === true);
+}
+
+/** With `keepWarnings`, whatever would clear the warnings waits. Rejects as a query does. */
+export async function settle(state: SessionState, master: BackendSession, keepWarnings = false): Promise<void> {
+  if (state.unreported) learnFromOwnQuery(state, (await master.command(Buffer.from([COMMAND.PING]))).ok);
+  if (keepWarnings) return;
+  if (state.engines.pending) await state.engines.restore(master);
+  if (state.collation === 'reported') return;
+  state.learn(null, (await master.query(REPORT_COLLATION)).ok);
+  state.collation = 'reported';
+}
+
+/** Takes the answer to a query of the port that changes nothing itself. Any change in it is the client's. */
+export function learnFromOwnQuery(state: SessionState, ok: TrackedOk): void {
+  state.learn(UNKNOWN_STATEMENT, ok);
+  state.tracking.note(ok);
+}
+
+/** The client's statement names these session_track_* variables. It finds them as the server would have them. */
+export async function handOverTracking(
+  state: SessionState,
+  master: BackendSession,
+  names: readonly string[],
+): Promise<void> {
+  state.leave('session_track_* was set', 'session_track_* was set');
+  const fresh = state.tracking.take(names);
+  if (fresh.length > 0) await master.query(`SET SESSION ${fresh.map((name) => `${name}=DEFAULT`).join(', ')}`);
+}

@@ -1,0 +1,365 @@
+/** Follows the state of a client's session from the master's OK packets, so that other servers can be given it. */
+
+import { ruleHolds } from '../../../base/rules.ts';
+import { SERVER_STATUS, SESSION_STATUS_FLAGS } from '../../../mysql/protocol/capabilities.ts';
+import { INITIAL_VARIABLES, type TrackedOk } from '../../../mysql/protocol/session-track.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import { literal } from '../connections/own-sql.ts';
+import type { Statement } from '../sql/classify.ts';
+import type { TextMode } from '../sql/lexer.ts';
+import { ClientTracking } from './client-tracking.ts';
+import { EngineSubstitution } from './engine-substitution.ts';
+import { LastStatement } from './last-statement.ts';
+import { LostLocks } from './lost-locks.ts';
+import { LostVariables } from './lost-variables.ts';
+
+/** The settings that decide what SQL text means: the database, and variables in the order in which to set them. */
+export type TextContext = Readonly<{ database: string; variables: Readonly<Record<string, string>> }>;
+
+/**
+ * The kinds of state, and what they mean for routing:
+ *
+ *   database, autocommit, RESTORED variables     are set on a replica before it reads, and on a new master
+ *   transaction, LOCK TABLES, SET TRANSACTION    keep reads on the master while they last, and are lost with it
+ *   `whyOnlyMaster`                              says why every read stays on the master from now on
+ *   `whyEndsWithMaster`                          says why the session ends with its master
+ *
+ * COM_RESET_CONNECTION and COM_CHANGE_USER clear all of it.
+ */
+export class SessionState {
+  database: string;
+  /** The SESSION_STATUS_FLAGS of the master's last answer. */
+  status: number = SERVER_STATUS.AUTOCOMMIT;
+  /** LOCK TABLES is in effect. */
+  tablesLocked = false;
+  /** The characteristics of the current transaction, or those that SET TRANSACTION has set for the next. */
+  characteristics = '';
+  whyOnlyMaster = '';
+  #whyEndsWithMaster = '';
+  /** The session may hold a named lock. Unlike the other reasons to end with the master, this one can pass. */
+  namedLocks = false;
+  /** Grows with each change that another server would have to copy. */
+  version = 0;
+  /** A server has reported the session's initial settings. */
+  begun = false;
+  /** The client has sent COM_RESET_CONNECTION, which also undoes what the login had set. */
+  wasReset = false;
+  /** The last result ended with an ERR or EOF packet, which reports no changes. The master's next OK packet does. */
+  unreported = false;
+  /** SET NAMES and the like change the collation without reporting it. 'guessed': the statement's text gave it. */
+  collation: 'reported' | 'guessed' | 'unknown' = 'reported';
+  /** Where the value of LAST_INSERT_ID() is. */
+  insertId: 'none' | 'on the master' | 'lost' = 'none';
+  readonly tracking = new ClientTracking();
+  readonly lastStatement = new LastStatement();
+  readonly lostLocks = new LostLocks();
+  readonly lostVariables = new LostVariables();
+  readonly engines = new EngineSubstitution();
+  /** SET NAMES ... COLLATE also sets the collation in the metadata of results, which no variable shows. */
+  #resultsCollation = '';
+  /** The INITIAL_VARIABLES as assignments, with the values that the session began with. */
+  #initial: readonly string[] = [];
+  readonly #variables = new Map<string, string>();
+  /** The reported values of the TEXT_VARIABLES. */
+  #text: Readonly<Record<string, string>> = {};
+  #textMode: TextMode = { backslashEscapes: true, ansiQuotes: false, charset: 'other' };
+  /** The initial settings. They apply after a reset, until a server has reported the new ones. */
+  #atFirst = { text: this.#text, mode: this.#textMode, status: this.status };
+
+  constructor(database: string) {
+    this.database = database;
+  }
+
+  get whyEndsWithMaster(): string {
+    return this.#whyEndsWithMaster || (this.namedLocks ? 'user locks' : '');
+  }
+
+  /** Whether named locks are the only reason why the session would end with its master. */
+  get hasOnlyNamedLocks(): boolean {
+    return this.namedLocks && this.#whyEndsWithMaster === '';
+  }
+
+  get inTransaction(): boolean {
+    return (this.status & SERVER_STATUS.IN_TRANS) !== 0;
+  }
+
+  get autocommit(): boolean {
+    return (this.status & SERVER_STATUS.AUTOCOMMIT) !== 0;
+  }
+
+  /** Assignments that make a new session on any server begin as this one did, whatever that server's defaults are. */
+  get initialSettings(): readonly string[] {
+    return this.#initial;
+  }
+
+  get textMode(): TextMode {
+    return this.#textMode;
+  }
+
+  get textContext(): TextContext {
+    return { database: this.database, variables: this.#text };
+  }
+
+  /** Why a read has to go to the master now, or '' if it need not. */
+  get readsAtMaster(): string {
+    if (this.inTransaction) return 'a transaction is open';
+    if (!this.autocommit) return 'autocommit is off';
+    if (this.tablesLocked) return 'tables are locked';
+    if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
+    return this.whyOnlyMaster;
+  }
+
+  /** Why the session would end with its master, or '' if it could go on with the next one. */
+  get lostWithMaster(): string {
+    if (this.inTransaction) return 'a transaction was open';
+    if (this.tablesLocked) return 'tables were locked';
+    if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
+    return (
+      this.whyEndsWithMaster ||
+      (this.collation === 'unknown' ? 'the collation of the connection was not known yet' : '')
+    );
+  }
+
+  /** Takes the initial settings from the answer to TRACK_EVERYTHING. */
+  begin(ok: TrackedOk): void {
+    const values = new Map<string, string>();
+    for (const change of ok.changes) {
+      if (change.kind !== 'variable') continue;
+      this.#read(change.name, change.value);
+      values.set(change.name, change.value);
+    }
+    this.#initial = INITIAL_VARIABLES.filter((name) => values.has(name)).map((name) =>
+      settingOf(name, values.get(name)!),
+    );
+    if (values.get('sql_auto_is_null') === 'ON') this.leave('the variable sql_auto_is_null', '');
+    this.status = ok.status & SESSION_STATUS_FLAGS;
+    this.tracking.begin(ok);
+    this.begun = true;
+    this.#atFirst = { text: this.#text, mode: this.#textMode, status: this.status };
+  }
+
+  /**
+   * Learns from an OK packet of the master, and returns the GTID set in it, if any. `statement` is null for a command
+   * that runs no SQL. `result` counts the results of one command from 0.
+   */
+  learn(statement: Statement | null, ok: TrackedOk, result = 0): string | null {
+    let gtids: string | null = null;
+    let changed = false;
+    for (const change of ok.changes) {
+      switch (change.kind) {
+        case 'gtids':
+          gtids = change.text;
+          break;
+        case 'schema':
+          this.database = change.name;
+          this.version += 1;
+          break;
+        case 'variable':
+          this.#set(change.name, change.value);
+          if (change.name === 'character_set_connection') this.#guessCollation(statement?.collation ?? null);
+          if (change.name === 'character_set_results') this.#resultsCollation = statement?.collation ?? '';
+          if (change.name === 'collation_connection') this.collation = 'reported';
+          break;
+        case 'characteristics':
+          this.characteristics = change.statements;
+          break;
+        case 'transaction':
+          this.tablesLocked = change.state[7] === 'L';
+          break;
+        case 'state':
+          changed = true;
+          break;
+        case 'other':
+          break;
+      }
+    }
+    this.status = ok.status & SESSION_STATUS_FLAGS;
+    // One flag stands for all changes, so a reported variable or schema does not rule out a temporary table beside it.
+    const explained = !this.unreported && (statement === null || statement.selfContained[result] === true);
+    this.unreported = false;
+    if (changed && !explained && ruleHolds('hidden-change-keeps-reads-on-master'))
+      this.leave(UNKNOWN_CHANGE, UNKNOWN_CHANGE);
+    return gtids;
+  }
+
+  /** `named` is the collation in the statement's text, '' for the character set's default, or null if it says none. */
+  #guessCollation(named: string | null): void {
+    this.#variables.delete('collation_connection');
+    const { collation_connection: _, ...others } = this.#text;
+    this.#text = others;
+    if (named !== null && named !== '') this.#set('collation_connection', named);
+    this.collation = named === null ? 'unknown' : 'guessed';
+  }
+
+  /** Records what a statement may have left, even if it failed. The first reasons are kept. */
+  leave(whyOnlyMaster: string, whyEndsWithMaster: string): void {
+    this.whyOnlyMaster ||= whyOnlyMaster;
+    this.#whyEndsWithMaster ||= whyEndsWithMaster;
+  }
+
+  /** Notes what was lost with a server session. */
+  forget(backend: BackendSession): void {
+    this.lastStatement.forget(backend);
+    if (!backend.isMaster) return;
+    this.lostVariables.masterLost();
+    this.lostLocks.masterLost();
+    if (this.insertId === 'on the master') this.insertId = 'lost';
+  }
+
+  /** The client has sent COM_RESET_CONNECTION, so it no longer relies on anything that a lost master could take away. */
+  beforeReset(): void {
+    this.insertId = 'none';
+    for (const part of [this.lastStatement, this.lostVariables, this.lostLocks, this.engines, this.tracking])
+      part.reset();
+  }
+
+  /** Resets the state as COM_RESET_CONNECTION does, which keeps the database. */
+  reset(): void {
+    this.status = this.#atFirst.status;
+    this.begun = false;
+    this.wasReset = true;
+    this.unreported = false;
+    this.collation = 'reported';
+    this.tracking.reset();
+    this.tablesLocked = false;
+    this.characteristics = '';
+    this.whyOnlyMaster = '';
+    this.#whyEndsWithMaster = '';
+    this.namedLocks = false;
+    this.#variables.clear();
+    this.#resultsCollation = '';
+    this.#text = this.#atFirst.text;
+    this.#textMode = this.#atFirst.mode;
+    this.version += 1;
+  }
+
+  /**
+   * The statement that sets the session's variables on another server, or null if none is needed. `autocommit` is that
+   * server's current value.
+   */
+  restoreStatement(autocommit: boolean): string | null {
+    const byNames = this.#resultsCollation !== '';
+    const settings = [...this.#variables]
+      .filter(([name]) => !byNames || name !== 'character_set_results')
+      // Setting a character set sets the collation that goes with it.
+      .sort(([a], [b]) => Number(a === 'collation_connection') - Number(b === 'collation_connection'))
+      .map(([name, value]) => settingOf(name, value));
+    if (this.autocommit !== autocommit) settings.push(`autocommit=${Number(this.autocommit)}`);
+    if (byNames) {
+      const names = `NAMES '${this.#variables.get('character_set_results')}' COLLATE '${this.#resultsCollation}'`;
+      return `SET ${[names, ...settings].join(', ')}`;
+    }
+    return settings.length === 0 ? null : `SET SESSION ${settings.join(', ')}`;
+  }
+
+  #set(name: string, value: string): void {
+    this.#read(name, value);
+    if (name === 'autocommit' || name === 'statement_id' || name.startsWith('session_track_')) return;
+    if (!RESTORED.has(name) || /['\\]/.test(value)) {
+      this.leave(`the variable ${name}`, `the variable ${name}`);
+      return;
+    }
+    // The order matters: setting max_join_size, for example, changes sql_big_selects.
+    this.#variables.delete(name);
+    this.#variables.set(name, value);
+    this.version += 1;
+  }
+
+  #read(name: string, value: string): void {
+    if (TEXT_VARIABLES.includes(name)) {
+      const all = { ...this.#text, [name]: value };
+      this.#text = Object.fromEntries(TEXT_VARIABLES.filter((each) => each in all).map((each) => [each, all[each]!]));
+    }
+    if (name === 'sql_mode') {
+      const modes = value.split(',');
+      this.#textMode = {
+        ...this.#textMode,
+        backslashEscapes: !modes.includes('NO_BACKSLASH_ESCAPES'),
+        ansiQuotes: modes.includes('ANSI_QUOTES') || modes.includes('ANSI'),
+      };
+    }
+    if (name === 'character_set_client') this.#textMode = { ...this.#textMode, charset: kindOfCharset(value) };
+  }
+}
+
+const UNKNOWN_CHANGE = 'a change of the session that this port does not know';
+
+/** An assignment for a SET statement. */
+export function settingOf(name: string, value: string): string {
+  if (name === 'character_set_results' && value === '') return `${name}=NULL`;
+  return `${name}=${/^-?\d+(\.\d+)?$/.test(value) ? value : literal(value)}`;
+}
+
+const CHARACTER_SETS = [
+  'character_set_client',
+  'character_set_connection',
+  'character_set_results',
+  'collation_connection',
+];
+
+/** Makes the server report the collation. Unlike a SELECT, it leaves ROW_COUNT() and FOUND_ROWS() as any SET does. */
+export const REPORT_COLLATION = 'SET SESSION collation_connection=@@SESSION.collation_connection';
+
+/** The variables that decide what SQL text means. The collation is last, because setting a character set changes it. */
+const TEXT_VARIABLES = ['sql_mode', 'character_set_client', 'character_set_connection', 'collation_connection'];
+
+/**
+ * Session variables that need no privilege and mean the same on every server. Setting any other keeps the session on
+ * the master. sql_auto_is_null is not here, because it makes IS NULL find the last inserted row, which a replica does
+ * not know.
+ */
+const RESTORED: ReadonlySet<string> = new Set([
+  ...CHARACTER_SETS,
+  ...['sql_mode', 'time_zone', 'lc_time_names', 'lc_messages', 'transaction_isolation', 'transaction_read_only'],
+  ...['max_execution_time', 'group_concat_max_len', 'max_join_size', 'sql_select_limit', 'sql_big_selects'],
+  ...['sql_safe_updates', 'div_precision_increment', 'default_week_format', 'net_read_timeout'],
+  ...['net_write_timeout', 'net_retry_count', 'wait_timeout', 'interactive_timeout', 'lock_wait_timeout'],
+  ...['innodb_lock_wait_timeout', 'foreign_key_checks', 'unique_checks', 'optimizer_switch', 'optimizer_prune_level'],
+  ...['optimizer_search_depth', 'join_buffer_size', 'sort_buffer_size', 'read_buffer_size', 'read_rnd_buffer_size'],
+  ...['tmp_table_size', 'max_heap_table_size', 'sql_quote_show_create', 'sql_notes', 'sql_warnings', 'max_error_count'],
+  ...[
+    'cte_max_recursion_depth',
+    'windowing_use_high_precision',
+    'eq_range_index_dive_limit',
+    'max_length_for_sort_data',
+  ],
+  ...['max_sort_length', 'range_optimizer_max_mem_size', 'updatable_views_with_limit', 'max_sp_recursion_depth'],
+  ...['max_points_in_geometry', 'explicit_defaults_for_timestamp', 'information_schema_stats_expiry'],
+]);
+
+/** swe7 is left out, because it has a letter where the others have the backslash. */
+const SINGLE_BYTE: ReadonlySet<string> = new Set([
+  ...[
+    'latin1',
+    'latin2',
+    'latin5',
+    'latin7',
+    'ascii',
+    'binary',
+    'cp1250',
+    'cp1251',
+    'cp1256',
+    'cp1257',
+    'cp850',
+    'cp852',
+  ],
+  ...[
+    'cp866',
+    'dec8',
+    'greek',
+    'hebrew',
+    'hp8',
+    'keybcs2',
+    'koi8r',
+    'koi8u',
+    'macce',
+    'macroman',
+    'armscii8',
+    'geostd8',
+  ],
+]);
+
+function kindOfCharset(name: string): TextMode['charset'] {
+  if (name === 'utf8mb4' || name === 'utf8mb3' || name === 'utf8') return 'utf8';
+  return SINGLE_BYTE.has(name) ? 'single' : 'other';
+}

@@ -1,0 +1,74 @@
+// Answers a client in the port's own name, where no server does.
+
+import { PhxError } from '../../../base/errors.ts';
+import { encodePacket } from '../../../mysql/protocol/packet.ts';
+import { encodeOk, parseErr } from '../../../mysql/protocol/result.ts';
+import { portError } from '../accounts/login-errors.ts';
+import { type ClientChannel, type Command, endsCommand } from '../connections/client-channel.ts';
+import { literal } from '../connections/own-sql.ts';
+import type { Reply } from '../connections/reply.ts';
+import type { Servers } from '../servers/servers.ts';
+
+/** SIGNAL takes no longer message. */
+const SIGNAL_TEXT_MAX = 128;
+
+export class OwnAnswers {
+  readonly #channel: ClientChannel;
+  readonly #servers: Servers;
+
+  constructor(channel: ClientChannel, servers: Servers) {
+    this.#channel = channel;
+    this.#servers = servers;
+  }
+
+  ok(): void {
+    this.#channel.write(encodePacket(encodeOk({ status: this.#servers.state.status }), 1));
+  }
+
+  /** Answers with an error that is marked as the port's own. */
+  error(command: Command, errno: number, sqlState: string, why: string): Promise<void> {
+    return this.refuse(command, portError(errno, sqlState, why));
+  }
+
+  /** Answers a command that no server has run with this ERR packet. */
+  async refuse(command: Command, err: Buffer): Promise<void> {
+    const sequence = (await this.discard(command)) + 1;
+    this.#servers.state.lastStatement.refused(err);
+    this.#channel.write(encodePacket(err, sequence & 0xff));
+  }
+
+  /** Ends an answer of which the client has a part. */
+  cutOff(reply: Reply, reason: string): void {
+    if (!reply.atBoundary) this.#channel.destroy();
+    else this.#channel.write(reply.errorPacket(portError(1053, '08S01', `the answer was cut off: ${reason}`)));
+  }
+
+  /** Reads and drops the rest of a long command. Returns the sequence number of the command's last packet. */
+  async discard(command: Command): Promise<number> {
+    if (command.long === null) return command.sequence;
+    const { sequence } = await this.#channel.passPackets(
+      endsCommand,
+      () => null,
+      () => {},
+    );
+    return sequence;
+  }
+
+  /** Raises the port's last error on a server too, so that SHOW WARNINGS finds it there. */
+  async addToWarnings(err: Buffer): Promise<void> {
+    const servers = this.#servers;
+    const { lastStatement } = servers.state;
+    const last = lastStatement.serverFor(true);
+    const backend = typeof last === 'object' ? last : (servers.master.session ?? servers.replica.session);
+    if (backend === null) return;
+    const { errno, sqlState, message } = parseErr(err);
+    const text = literal(message.slice(0, SIGNAL_TEXT_MAX));
+    const signal = `SIGNAL SQLSTATE '${sqlState}' SET MYSQL_ERRNO = ${errno}, MESSAGE_TEXT = ${text}`;
+    lastStatement.ranOn(backend);
+    await servers
+      .visit(backend.target, (own) => own.query(signal))
+      .catch((error: unknown) => {
+        if (!(error instanceof PhxError)) throw error;
+      });
+  }
+}

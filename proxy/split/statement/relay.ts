@@ -1,0 +1,252 @@
+// Step 4 of a statement: sends it to the chosen server, and passes the answer to the client.
+
+import { PhxError } from '../../../base/errors.ts';
+import { encodePacket } from '../../../mysql/protocol/packet.ts';
+import type { TrackedOk } from '../../../mysql/protocol/session-track.ts';
+import { type Prepared, withStatementId } from '../../../mysql/protocol/statement.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import { type ClientChannel, type Command, endOfFile, endsCommand } from '../connections/client-channel.ts';
+import { type FollowUp, Reply, type ReplyShape } from '../connections/reply.ts';
+import type { ServerConnection } from '../connections/server-connection.ts';
+import type { Servers } from '../servers/servers.ts';
+import type { Statement } from '../sql/classify.ts';
+import { AnswerNotes } from './note-state.ts';
+
+/** A whole payload, or a long command that is streamed, with the statement id to put into it. */
+export type Outgoing = Buffer | Readonly<{ statementId: number | null }>;
+
+/** A client's command, and what is special about it. */
+export type Job = Readonly<{
+  command: Command;
+  /** Adapts the command to the server that gets it. */
+  outgoing: (backend: BackendSession) => Outgoing | Promise<Outgoing>;
+  onOk?: (ok: TrackedOk, backend: BackendSession) => void;
+  /** For COM_STMT_PREPARE, returns the statement id that the client gets. */
+  statementId?: (prepared: Prepared, backend: BackendSession) => number;
+}>;
+
+export const unchanged = (command: Command): Job => ({
+  command,
+  outgoing: () => (command.long === null ? command.payload : { statementId: null }),
+});
+
+/** An ERR packet that ends the answer stays in `reply`, because the caller may have a better answer. */
+export type Outcome = Readonly<{ reply: Reply }> &
+  Readonly<
+    | { kind: 'answered' }
+    | { kind: 'server lost'; reason: string }
+    /** The command exceeded max_allowed_packet, so the server has closed. `sequence` is the number for the error. */
+    | { kind: 'too large'; sequence: number }
+    /** The client has got nothing of a replica's answer, because tables were locked before it began. */
+    | { kind: 'discarded' }
+  >;
+
+/** A shorter command is written in one piece, before the server can refuse it. */
+const LARGE_COMMAND_BYTES = 64 * 1024;
+/** How long a server gets to refuse a packet by its header. A packet of exactly the limit is sometimes accepted. */
+const REFUSAL_MS = 2000;
+const HEADER_BYTES = 4;
+
+/** Back-pressure works both ways: neither side is read while the other one cannot take more. */
+export class Relay {
+  readonly #channel: ClientChannel;
+  readonly #servers: Servers;
+  #current: ServerConnection | null = null;
+
+  readonly #shown = (ok: TrackedOk): TrackedOk => {
+    const { tracking } = this.#servers.state;
+    return tracking.listens ? tracking.shown(ok) : ok;
+  };
+
+  constructor(channel: ClientChannel, servers: Servers) {
+    this.#channel = channel;
+    this.#servers = servers;
+    channel.onDrain = () => this.#current?.resume();
+  }
+
+  /** Rejects if the client breaks the protocol, or if a command of the port fails before the client's is sent. */
+  async run(backend: BackendSession, shape: ReplyShape, statement: Statement | null, job: Job): Promise<Outcome> {
+    const { command, statementId } = job;
+    const { connection } = backend;
+    const servers = this.#servers;
+    const adapted = job.outgoing(backend);
+    const outgoing = adapted instanceof Promise ? await adapted : adapted;
+    const large = command.payload.length > LARGE_COMMAND_BYTES;
+    if (large && backend.packetLimit === null && statement?.follows === false) await backend.askPacketLimit();
+    if (backend.rowCountCleared && shape !== 'prepared') {
+      // A stored routine may begin with ROW_COUNT(), which the text that calls it does not show.
+      const mayAsk = shape === 'results' && (statement === null || statement.follows || statement.whyOnlyMaster !== '');
+      if (mayAsk) await backend.restoreRowCount().catch(() => {}); // The relay below reports a lost server.
+      backend.forgetRowCount();
+    }
+    const short = Buffer.isBuffer(outgoing) && !large;
+    const notes = new AnswerNotes(servers, backend, statement, command);
+    // Only a read is sure not to ask for a file, and to have no row count that a follow-up would replace.
+    const reads = shape === 'rows' || (shape === 'results' && statement?.cost === 'read' && !statement.stepwise);
+    const followUp =
+      connection.eofPackets && backend.isMaster ? this.#followUp(backend, notes, reads, short) : undefined;
+    const reply = new Reply({
+      shape,
+      eofPackets: connection.eofPackets,
+      optionalMetadata: connection.optionalMetadata,
+      followUp,
+      tracks: servers.state.tracking.listens,
+      shown: this.#shown,
+      amend: (ok) => notes.amend(ok),
+      onOk: (ok, complete) => {
+        notes.resultEnded(ok, complete);
+        job.onOk?.(ok, backend);
+      },
+      statementId: statementId === undefined ? undefined : (prepared) => statementId(prepared, backend),
+    });
+    this.#current = connection;
+    backend.usedAt = servers.host.clock.now();
+    // A replica has taken its snapshot by the time that it answers, so its first bytes decide.
+    let discarded = !backend.isMaster && statement?.cost === 'read' ? undefined : false;
+    let file: Promise<void> | null = null;
+    const answered = connection.relay(reply, (pieces) => {
+      discarded ??= servers.tableLocks.lockedSinceRead;
+      if (discarded) return;
+      if (!this.#channel.writeAll(pieces)) connection.pause(); // The client's 'drain' event resumes it.
+      if (!reply.takeFileRequest()) return;
+      file = this.#passFile(connection, reply.serverSequence).catch((error: Error) => connection.stopWaiting(error));
+    });
+    let errorSequence: number | undefined;
+    try {
+      // A short command needs no wait for room, because nothing more is sent before its answer.
+      if (short) {
+        const packet = encodePacket(outgoing, 0);
+        void connection.write(followUp?.sent === true ? Buffer.concat([packet, followUp.packet()]) : packet);
+      } else {
+        answered.catch(() => {}); // It is awaited below, unless sending fails first.
+        errorSequence = await this.#send(backend, command, outgoing, { reply, answered });
+      }
+      await answered;
+      if (file !== null) await file;
+    } catch (error) {
+      const reason = backend.lost;
+      if (reason === null) throw error;
+      if (reply.error === null)
+        return discarded ? { kind: 'discarded', reply } : { kind: 'server lost', reply, reason };
+      // The server has closed after its error, and only the answer to the follow-up is missing.
+      connection.onLost(reason, null, true);
+      return { kind: 'answered', reply };
+    } finally {
+      this.#current = null;
+      if (reply.passed && (shape === 'results' || shape === 'rows')) notes.showedRows();
+    }
+    // The answer is complete, so a server that was paused for a slow client can be read again.
+    connection.resume();
+    notes.answerEnded(shape, reply.error !== null);
+    if (errorSequence !== undefined) return { kind: 'too large', reply, sequence: errorSequence };
+    return discarded ? { kind: 'discarded', reply } : { kind: 'answered', reply };
+  }
+
+  /** The caller sends it right behind a short read, which saves a round trip. */
+  #followUp(
+    master: BackendSession,
+    notes: AnswerNotes,
+    reads: boolean,
+    short: boolean,
+  ): FollowUp & { packet(): Buffer } {
+    const { inTransaction, autocommit } = this.#servers.state;
+    const packet = (): Buffer => master.followUpPacket(reads && (inTransaction || !autocommit));
+    return {
+      packet,
+      sent: reads && short,
+      send: () => void master.connection.write(packet()),
+      onUnused: (ok) => void notes.learn(ok),
+    };
+  }
+
+  /** Sends a command that has no answer, for the statement with this id on the server. Rejects with MYSQL_DOWN. */
+  async sendOnly(backend: BackendSession, command: Command, statementId: number): Promise<void> {
+    const outgoing = command.long === null ? withStatementId(command.payload, statementId) : { statementId };
+    await this.#send(backend, command, outgoing, null);
+  }
+
+  /**
+   * Sends a command. If the server refuses it as too large, returns the sequence number that the client expects next.
+   *
+   * MySQL refuses a packet by its header and closes the connection. Writing more would cause a reset, and Node would
+   * drop the unread error with the socket. So the body of a packet that reaches the limit waits for the server's
+   * verdict.
+   */
+  async #send(
+    backend: BackendSession,
+    command: Command,
+    outgoing: Outgoing,
+    answer: Readonly<{ reply: Reply; answered: Promise<void> }> | null,
+  ): Promise<number | undefined> {
+    let announced = 0;
+    const refused = (): boolean => answer?.reply.done ?? false;
+    const writeHeader = async (header: Buffer): Promise<void> => {
+      announced += header.readUIntLE(0, 3);
+      await backend.connection.write(header);
+      if (answer === null || announced < (backend.packetLimit ?? Number.POSITIVE_INFINITY)) return;
+      await backend.connection.waitAtMost(REFUSAL_MS, answer.answered);
+    };
+    if (Buffer.isBuffer(outgoing)) {
+      const packet = encodePacket(outgoing, 0);
+      await writeHeader(packet.subarray(0, HEADER_BYTES));
+      if (refused()) return command.sequence + 1;
+      await backend.connection.write(packet.subarray(HEADER_BYTES));
+      return undefined;
+    }
+    let dropped = false;
+    let at = 0;
+    const id = Buffer.alloc(4);
+    if (outgoing.statementId !== null) id.writeUInt32LE(outgoing.statementId);
+    let inHeader = false;
+    const { complete, sequence } = await this.#channel.passPackets(
+      endsCommand,
+      (bytes) => {
+        dropped ||= refused();
+        if (dropped) return null;
+        const mayChange = !inHeader && outgoing.statementId !== null && at < ID_END;
+        const passed = mayChange ? Buffer.from(bytes) : bytes;
+        if (mayChange) {
+          for (let i = 0; i < passed.length; i += 1) {
+            const place = at + i;
+            if (place >= ID_START && place < ID_END) passed[i] = id[place - ID_START]!;
+          }
+        }
+        if (backend.lost !== null) throw new PhxError('MYSQL_DOWN', backend.lost);
+        if (inHeader) {
+          inHeader = false;
+          return writeHeader(bytes);
+        }
+        at += bytes.length;
+        return backend.connection.write(passed);
+      },
+      () => {
+        inHeader = true;
+      },
+    );
+    if (!complete) throw new PhxError('CANCELLED', `the client left in the middle of command ${command.payload[0]}`);
+    return dropped ? sequence + 1 : undefined;
+  }
+
+  /**
+   * Passes on the client's file for LOAD DATA LOCAL INFILE. Its packets are numbered anew, because a client that
+   * compresses counts frames instead.
+   */
+  async #passFile(connection: ServerConnection, requestSequence: number): Promise<void> {
+    let sequence = requestSequence;
+    const { complete } = await this.#channel.passPackets(
+      endOfFile(),
+      (bytes) => connection.write(bytes),
+      (header) => {
+        sequence += 1;
+        header[3] = sequence & 0xff;
+      },
+    );
+    if (complete || connection.lost !== null) return;
+    connection.fail('the client left in the middle of a file');
+    throw new PhxError('CANCELLED', 'the client left in the middle of a file');
+  }
+}
+
+/** Where the statement id is in a command's payload. */
+const ID_START = 1;
+const ID_END = 5;
