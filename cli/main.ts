@@ -16,6 +16,7 @@ const INTERNAL: Readonly<Record<string, Load>> = {
   archiver: () => import('./processes/archiver.ts'),
   proxy: () => import('./processes/proxy.ts'),
   manager: () => import('./processes/manager.ts'),
+  kubernetes: () => import('./kubernetes/main.ts'), // The pods and jobs of the Helm chart run this.
 };
 
 /** A background process does not load the commands that people use, so that a node starts sooner. */

@@ -18,9 +18,11 @@ export function addTimeouts(command: Command): void {
   for (const each of command.commands) {
     if (each.commands.length > 0) addTimeouts(each);
     else if (!each.options.some(({ long }) => long === '--timeout')) {
+      // Chaos freezes nodes on purpose, and must keep its schedule.
+      const usual = nameOf(each) === 'chaos' ? 'one round' : '15';
       each.option(
         '--timeout <seconds>',
-        'how long to wait for nodes that are slow to answer (default: 15)',
+        `how long to wait for nodes that are slow to answer (default: ${usual})`,
         atLeastOne,
       );
     }

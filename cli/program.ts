@@ -177,7 +177,8 @@ function addNodeCommand(program: Command): void {
       'after',
       `
 The node runs in the foreground and logs to stdout: as JSON lines, or as text on a terminal. SIGHUP reloads its
-configuration. SIGTERM or SIGINT shuts it down cleanly, and a second one kills it.
+configuration. SIGTERM or SIGINT shuts it down cleanly, and a master switches over first.
+A second signal kills it.
 
 Examples:
   phxsql node --config /etc/phxsql/node.toml

@@ -113,7 +113,7 @@ function protocolText(status: ClusterStatus): string {
 export function statusLine(status: ClusterStatus): string {
   const nodes = status.nodes.map((node) => `node ${node.id} ${stateText(node)}${shortReason(node)}`).join(', ');
   const master = status.master === null ? 'no master' : `master ${status.master}`;
-  return oneLine(worded(`${master}, epoch ${status.epoch}: ${nodes}`));
+  return oneLine(worded(`${master}${isVerbose() ? `, epoch ${status.epoch}` : ''}: ${nodes}`));
 }
 
 const SERVING: ReadonlySet<NodeState['state']> = new Set(['master', 'slave', 'witness']);

@@ -11,12 +11,18 @@ export const ENTRY = fileURLToPath(
  * one. The builds from nodejs.org have theirs built in. Without one, Node compiles its own modules at each start.
  */
 export function snapshotFlags(node = process.execPath): readonly string[] {
-  const file = `${node}-${process.version}.snapshot`;
+  // A package replaces Node.js and its snapshot together. The name has no version there, so that a supervisor which
+  // outlives an upgrade still finds the file when it restarts a process.
+  const file = [`${node}-${process.version}.snapshot`, `${node}.snapshot`].find(isReadable);
+  return file === undefined ? [] : [`--snapshot-blob=${file}`];
+}
+
+function isReadable(file: string): boolean {
   try {
     accessSync(file, constants.R_OK);
-    return [`--snapshot-blob=${file}`];
+    return true;
   } catch {
-    return [];
+    return false;
   }
 }
 

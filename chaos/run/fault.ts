@@ -48,6 +48,8 @@ export const FAULT_KINDS: readonly FaultKind[] = [
   kind('pause-node', ['freeze', 'thaw'], HOLD, 2),
   kind('starve-node', ['starve'], [8_000, 20_000]),
   kind('starve-all', ['starve'], [8_000, 20_000]),
+  kind('low-memory', ['lowMemory'], [8_000, 20_000]),
+  kind('throttle-disk', ['throttleDisk'], [8_000, 20_000]),
   kind('partition-node', ['cut'], [5_000, 20_000], 2),
   kind('partition-bridge', ['cut'], [5_000, 20_000]),
   kind('partition-one-way', ['cut'], [5_000, 20_000], 2),
@@ -63,6 +65,8 @@ export const FAULT_KINDS: readonly FaultKind[] = [
   kind('members', ['addMember', 'removeMember'], [5_000, 10_000]),
 ];
 
+const OVERLOAD = /^(starve-|low-memory|throttle-disk)/;
+
 /** The group names that --faults accepts as shorthands. */
 export const FAULT_GROUPS: Readonly<Record<string, (name: string) => boolean>> = {
   all: () => true,
@@ -71,11 +75,13 @@ export const FAULT_GROUPS: Readonly<Record<string, (name: string) => boolean>> =
   term: (name) => name.startsWith('term-'),
   stop: (name) => name.startsWith('stop-') || name === 'pause-node',
   starve: (name) => name.startsWith('starve-'),
+  overload: (name) => OVERLOAD.test(name),
   partition: (name) => name.startsWith('partition-'),
   clock: (name) => name.startsWith('clock-'),
   disk: (name) => name.startsWith('disk-'),
   // These faults also apply to a cluster of plain mysqlds, so one seed gives the same schedule for both targets.
-  common: (name) => name !== 'members' && !/^starve-|-(binlogsvr|agent|proxy|monitor|supervisor|store)$/.test(name),
+  common: (name) =>
+    name !== 'members' && !OVERLOAD.test(name) && !/-(binlogsvr|agent|proxy|monitor|supervisor|store)$/.test(name),
 };
 
 export const possible = (kinds: readonly FaultKind[], means: Means): readonly FaultKind[] =>

@@ -62,6 +62,10 @@ export class Injector {
         const end = (await means.starve?.(nodes)) ?? nothing;
         return { detail: rest === 'all' ? 'all nodes' : `node ${node}`, end };
       }
+      case 'low':
+        return { detail: `node ${node}`, end: (await means.lowMemory?.(node)) ?? nothing };
+      case 'throttle':
+        return { detail: `node ${node}`, end: (await means.throttleDisk?.(node)) ?? nothing };
       case 'partition':
         return await this.#partition(planned, rest, node, view, random);
       case 'slow': {

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Connection, createConnection } from 'mysql2/promise';
+import type { Connection } from 'mysql2/promise';
 import { reasonOf } from '../../base/errors.ts';
+import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import type { ChaosTarget, Endpoint, PortKind } from './target.ts';
 
 // This file holds the MySQL connection of a chaos client, and decides whether a failed statement may have taken effect.
@@ -121,7 +122,7 @@ export class Link {
     const { host, port, node } = endpoint;
     let connection: Connection | null = null;
     try {
-      connection = await createConnection({
+      connection = await connectToMysql({
         host,
         port,
         ...this.#target.credentials,
@@ -129,7 +130,6 @@ export class Link {
         supportBigNumbers: true,
         ...(this.#database === undefined ? {} : { database: this.#database }),
       });
-      connection.on('error', () => {}); // The next statement reports the error.
       for (const statement of this.#begin) await within(ANSWER_MS_MAX, connection.query(statement));
       this.#connection = connection;
       this.#port = `${this.#kind}:${node}`;

@@ -150,7 +150,6 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     finished = true;
     clearInterval(progress);
     await Promise.allSettled([...clients, watching]);
-    tellHelp(target, writer);
     await target.keepLogs?.(out).catch((error: unknown) => say(`logs: ${reasonOf(error)}`));
     await writer.close();
   }
@@ -192,7 +191,6 @@ async function watch(target: ChaosTarget, writer: HistoryWriter, stopped: () => 
   const passes = new Set<string | null>();
   while (!stopped()) {
     const view = await target.view().catch(() => null);
-    tellHelp(target, writer);
     if (view !== null) {
       const { master: node, epoch } = view;
       if (`${node} ${epoch}` !== known) writer.write({ type: 'master', time: writer.now(), node, epoch });
@@ -206,10 +204,6 @@ async function watch(target: ChaosTarget, writer: HistoryWriter, stopped: () => 
     await pause(WATCH_MS);
   }
   return Math.max(0, passes.size - 1);
-}
-
-function tellHelp(target: ChaosTarget, writer: HistoryWriter): void {
-  for (const text of target.helped?.() ?? []) writer.write({ type: 'help', time: writer.now(), text });
 }
 
 const nodesOf = ({ nodes }: ClusterView): string => nodes.map(({ id, state }) => `node ${id} ${state}`).join('; ');

@@ -40,6 +40,10 @@ export type Means = Readonly<{
   thaw?: (node: number) => Promise<void>;
   /** Gives the nodes a fiftieth of their processor time, until the returned function is called. */
   starve?: (nodes: readonly number[]) => Promise<() => Promise<void>>;
+  /** Leaves the node hardly any further memory, until the returned function is called. */
+  lowMemory?: (node: number) => Promise<() => Promise<void>>;
+  /** Allows the node only a few disk writes a second, until the returned function is called. */
+  throttleDisk?: (node: number) => Promise<() => Promise<void>>;
   /** Cuts exactly these links, and restores all others. */
   cut?: (cuts: readonly Cut[]) => Promise<void>;
   /** Delays all traffic between `node` and the other nodes. 0 removes the delay. */
@@ -66,8 +70,6 @@ export interface ChaosTarget {
   readonly means: Means;
   /** Undoes every fault that is still active. It may be called more than once. */
   heal(): Promise<void>;
-  /** Describes what an operator had to do since the last call. Other products may need one. */
-  helped?(): readonly string[];
   /** Copies the nodes' logs into a directory, if they are available. */
   keepLogs?(dir: string): Promise<void>;
 }

@@ -1,8 +1,10 @@
 /** Reads the definitions of a server's objects, and creates them on another server. Each character is one byte. */
-import { sqlText } from '../../agent/mysqld/sql-text.ts';
+
+import { type TextMode, tokensOf } from '../../mysql/sql/tokenizer.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, type Refusal, refusalIn } from '../import/byte-session.ts';
 import { fitTableOptions } from '../import/table-options.ts';
-import { edited, quoted, shown, type TextMode, tokensOf } from '../import/tokens.ts';
+import { edited, quoted, shown } from '../import/tokens.ts';
 
 export type Kind = 'DATABASE' | 'TABLESPACE' | 'TABLE' | 'FUNCTION' | 'PROCEDURE' | 'VIEW' | 'TRIGGER' | 'EVENT';
 

@@ -1,18 +1,18 @@
 /** Builds a data directory from a consistent snapshot of a running server, with SQL alone and several sessions at once. */
 import type { ConnectionOptions } from 'mysql2/promise';
-import { type InitialiseOptions, initialiseArgs, initialiseDatadir } from '../../agent/host/datadir/datadir.ts';
-import { OfflineServer } from '../../agent/host/offline-server.ts';
-import { TIME_ZONE_TABLES } from '../../agent/mysqld/accounts.ts';
-import { ddlArgs } from '../../agent/mysqld/my-cnf.ts';
-import { installComponents, NO_SERVER_SETTINGS } from '../../agent/mysqld/server-objects.ts';
-import { sqlText } from '../../agent/mysqld/sql-text.ts';
-import type { Fault } from '../../agent/recovery/adoption.ts';
 import type { Watched } from '../../backup/progress.ts';
 import { PhxError } from '../../base/errors.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';
+import { TIME_ZONE_TABLES } from '../../mysqld/accounts/accounts.ts';
+import type { Fault } from '../../mysqld/datadir/adoption.ts';
+import { type InitialiseOptions, initialiseArgs, initialiseDatadir } from '../../mysqld/host/datadir.ts';
+import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { installComponents, NO_SERVER_SETTINGS } from '../../mysqld/objects/server-objects.ts';
+import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import { ByteSession, Refusal } from '../import/byte-session.ts';
 import { Report } from '../import/report.ts';
 import { shown } from '../import/tokens.ts';

@@ -1,6 +1,8 @@
 /** Rewrites what SHOW CREATE TABLE says for a copy of the table under another name. */
+
+import { textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { elementsOf } from '../import/columns.ts';
-import { type Edit, edited, textOf, tokensOf } from '../import/tokens.ts';
+import { type Edit, edited } from '../import/tokens.ts';
 import { qualified, SHOWN_MODE } from './definitions.ts';
 import type { TableName } from './rows.ts';
 

@@ -1,6 +1,7 @@
 /** Copies the rows of a table from one server to another, with the bytes that they are stored in. */
-import { sqlText } from '../../agent/mysqld/sql-text.ts';
+
 import { PhxError } from '../../base/errors.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ByteSession, Warning } from '../import/byte-session.ts';
 import type { Report } from '../import/report.ts';
 import { quoted, shown } from '../import/tokens.ts';

@@ -1,7 +1,8 @@
 /** The check of `phxsql doctor` for accounts whose host part does not mean behind a proxy what it seems to. */
+
 import { lookup } from 'node:dns/promises';
-import { createConnection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { isLoopback } from '../../base/topology.ts';
 import { type AccountName, hostMatches } from '../../mysql/account-match.ts';
 import { type ProxyConfig, readNodeConfig } from '../../node/config/config.ts';
@@ -49,7 +50,7 @@ async function sourceAddress(host: string): Promise<string> {
 
 async function readAccounts(socketPath: string, clusterSecret: string): Promise<readonly AccountName[]> {
   const account = { user: INTERNAL_ACCOUNTS.agent, password: internalPassword(clusterSecret, 'agent') };
-  const connection = await createConnection({ socketPath, ...account, connectTimeout: SQL_MS });
+  const connection = await connectToMysql({ socketPath, ...account, connectTimeout: SQL_MS });
   const [rows] = await connection.query({ sql: ACCOUNTS_SQL, timeout: SQL_MS }).finally(() => connection.destroy());
   return rows as AccountName[];
 }

@@ -1,5 +1,5 @@
-import { keyRemedy } from '../../agent/tasks/keyless-tables.ts';
 import type { NodeId } from '../../base/brands.ts';
+import { keyRemedy } from '../../mysqld/objects/keyless-tables.ts';
 import { backupText } from '../../node/status/backup-status.ts';
 import { checkText } from '../../node/status/check-status.ts';
 import type { Reply } from '../../node/status/reply.ts';

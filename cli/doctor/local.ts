@@ -1,9 +1,11 @@
 import { access, constants } from 'node:fs/promises';
-import { type Connection, createConnection } from 'mysql2/promise';
-import { type Curb, findCurbs } from '../../agent/recovery/adoption.ts';
+import type { Connection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { diskSpace } from '../../base/system/disk-space.ts';
+import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import { findRevocations, type Revocation } from '../../mysqld/datadir/adoption.ts';
+import { memorySettings } from '../../mysqld/settings/memory-sizing.ts';
 import { findProgram } from '../../node/process/launcher.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 import { judgeCascades } from './logged-cascades.ts';
@@ -11,7 +13,11 @@ import { judgeWildcardGrants } from './wildcard-grants.ts';
 
 /** The checks that can only be made on a node's own machine: its disks, its programs, and its MySQL. */
 
+const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;
+const DEFAULT_POOL_BYTES = 128 * MIB;
+/** A host that is sold with 4 GiB reports a little less. */
+const LARGE_HOST_BYTES = 3 * GIB;
 /** mysqld is not started with less than 64 MiB free, and the operator should know well before that. */
 const FREE_BYTES_MIN = GIB;
 const FREE_PART_MIN = 0.1;
@@ -50,17 +56,33 @@ export function judgePrograms(): readonly Finding[] {
 
 export const ENGINES_SQL = `SELECT CONCAT(table_schema, '.', table_name) AS name, ENGINE AS engine FROM information_schema.tables
   WHERE table_type = 'BASE TABLE' AND engine <> 'InnoDB' AND table_schema NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema') LIMIT 20`;
-const accountsText = (found: readonly Curb[]): string => {
+const accountsText = (found: readonly Revocation[]): string => {
   const named = found.slice(0, NAMED_MAX).map(({ grantee, taken }) => `${grantee} (${taken.join(', ')})`);
   return `${named.join('; ')}${found.length > NAMED_MAX ? `; and ${found.length - NAMED_MAX} more` : ''}`;
 };
 
-/** Checks a node's MySQL over its local socket. */
-export async function judgeMysql(node: number, socketPath: string, clusterSecret: string): Promise<readonly Finding[]> {
+/** Warns of MySQL's default buffer pool on a node that has much more memory. */
+export function judgeBufferPool(node: number, poolBytes: number, memoryBytes: number): Finding {
+  const what = `the buffer pool has ${Math.round(poolBytes / MIB)} MiB of ${(memoryBytes / GIB).toFixed(1)} GiB of memory`;
+  if (poolBytes > DEFAULT_POOL_BYTES || memoryBytes < LARGE_HOST_BYTES) return ok('memory', node, what);
+  const size = memorySettings(memoryBytes).innodb_buffer_pool_size;
+  const remedy =
+    `Set memory = "auto" in [server] for a pool of ${size}, remove any innodb_buffer_pool_size, and run ` +
+    '`phxsql config apply`. If the node shares its host, set memory to its part, such as "1G".';
+  return warning('memory', node, what, remedy);
+}
+
+/** Checks a node's MySQL over its local socket. `memoryBytes` is null for a node that is meant to be small. */
+export async function judgeMysql(
+  node: number,
+  socketPath: string,
+  clusterSecret: string,
+  memoryBytes: number | null,
+): Promise<readonly Finding[]> {
   let connection: Connection;
   try {
     const account = { user: INTERNAL_ACCOUNTS.agent, password: internalPassword(clusterSecret, 'agent') };
-    connection = await createConnection({ socketPath, ...account, connectTimeout: SQL_MS });
+    connection = await connectToMysql({ socketPath, ...account, connectTimeout: SQL_MS });
   } catch (error) {
     return [
       warning(
@@ -77,8 +99,10 @@ export async function judgeMysql(node: number, socketPath: string, clusterSecret
       return rows as Record<string, string>[];
     };
     const engines = await ask(ENGINES_SQL);
-    const grants = await findCurbs(ask);
+    const grants = await findRevocations(ask);
+    const [pool] = await ask('SELECT @@GLOBAL.innodb_buffer_pool_size AS bytes');
     return [
+      ...(memoryBytes === null ? [] : [judgeBufferPool(node, Number(pool?.['bytes']), memoryBytes)]),
       await judgeWildcardGrants(node, ask),
       await judgeCascades(node, ask),
       engines.length === 0

@@ -1,9 +1,9 @@
 /** Turns the rows of a dump's grant tables into account statements, which go through the log like any others. */
 import * as z from 'zod';
-import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../agent/mysqld/accounts.ts';
-import { PRIVILEGE_COLUMNS } from '../../agent/mysqld/service-accounts.ts';
-import { sqlText } from '../../agent/mysqld/sql-text.ts';
 import { PhxError } from '../../base/errors.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysqld/accounts/accounts.ts';
+import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import type { GrantRow, GrantTable, GrantTables } from './grant-tables.ts';
 import { asMysqlTables } from './mariadb-accounts.ts';
 import type { Report } from './report.ts';

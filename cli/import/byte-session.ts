@@ -1,7 +1,9 @@
 /** A MySQL session in which each character of a statement or a result is one byte, so that nothing is converted. */
+
 import type { Connection as CoreConnection } from 'mysql2';
-import { type Connection, type ConnectionOptions, createConnection, type ResultSetHeader } from 'mysql2/promise';
+import type { Connection, ConnectionOptions, ResultSetHeader } from 'mysql2/promise';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { FIRST_CHARSET } from './session.ts';
 import { shown } from './tokens.ts';
 
@@ -53,8 +55,7 @@ export class ByteSession implements Disposable {
   static async open(server: string, ...logins: readonly ConnectionOptions[]): Promise<ByteSession> {
     const [login, ...others] = logins;
     try {
-      const connection = await createConnection({ ...login, ...BYTES_AS_THEY_ARE });
-      connection.on('error', () => {}); // The next statement reports it.
+      const connection = await connectToMysql({ ...login, ...BYTES_AS_THEY_ARE });
       await connection.query(`SET NAMES ${FIRST_CHARSET}`);
       // A dump's own settings are read with the same assumption.
       await connection.query("SET sql_mode = 'NO_ENGINE_SUBSTITUTION', autocommit = 1");

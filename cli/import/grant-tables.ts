@@ -1,6 +1,8 @@
 /** Collects the rows of the grant tables from a dump of schema mysql, which is never run. */
+
+import { type TextMode, type Token, textOf } from '../../mysql/sql/tokenizer.ts';
 import { elementsOf } from './columns.ts';
-import { splitAtCommas, type TextMode, type Token, textOf } from './tokens.ts';
+import { splitAtCommas } from './tokens.ts';
 
 export const MYSQL_GRANT_TABLES = [
   ...['user', 'global_grants', 'db', 'tables_priv', 'columns_priv'],

@@ -1,7 +1,7 @@
 /** Translates MariaDB's accounts and roles into the rows that MySQL's grant tables would have. */
 import * as z from 'zod';
-import { PRIVILEGE_COLUMNS } from '../../agent/mysqld/service-accounts.ts';
 import { PhxError } from '../../base/errors.ts';
+import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import type { GrantRow, GrantTable, GrantTables } from './grant-tables.ts';
 import { shown } from './tokens.ts';
 

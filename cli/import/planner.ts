@@ -3,6 +3,7 @@
  * their bytes, except those of generated columns.
  */
 import { PhxError } from '../../base/errors.ts';
+import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { AccountStatements } from './account-statements.ts';
 import { accountLabel } from './accounts.ts';
 import { type Collations, fitCollations, OLD_DEFAULT_COLLATION } from './collations.ts';
@@ -13,7 +14,7 @@ import type { Report } from './report.ts';
 import { assignmentsOf, Session } from './session.ts';
 import type { Statement } from './statements.ts';
 import { type Doubt, TableStatements } from './table-statements.ts';
-import { type Edit, edited, quoted, shown, type TextMode, type Token, textOf, tokensOf } from './tokens.ts';
+import { type Edit, edited, quoted, shown } from './tokens.ts';
 
 const SYSTEM_SCHEMAS = ['mysql', 'sys', 'performance_schema', 'information_schema', 'ndbinfo'];
 /** Every server fills these tables of schema mysql itself, so nobody misses their rows. */

@@ -1,6 +1,6 @@
 /** Cuts a stream of SQL text into statements, as the mysql client does. It holds about one statement in memory. */
 import { PhxError } from '../../base/errors.ts';
-import { commentEnd, findDelimiter, isBlank, type TextMode } from './tokens.ts';
+import { commentEnd, findDelimiter, isBlank, type TextMode } from '../../mysql/sql/tokenizer.ts';
 
 /** `sql` has neither the delimiter nor the comments before the statement. `line` is where it begins. */
 export type Statement = Readonly<{ sql: Buffer; line: number }>;

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { PhxError } from '../../base/errors.ts';
-import { writeAtomically } from '../../node/files.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import { createAuthority, DAY_MS, LEAF_DAYS } from '../../node/pki/authority.ts';
 import { caDirOf, caFileOf, caKeyFileOf, nodeFileOf } from '../../node/pki/paths.ts';
 import { certificatesIn } from '../../proto/tls-files.ts';

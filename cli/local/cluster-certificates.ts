@@ -1,7 +1,7 @@
 /** Issues and renews the certificates of all nodes in a cluster's directory. */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeAtomically } from '../../node/files.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import type { Authority, Request } from '../../node/pki/authority.ts';
 import {
   adminRequest,

@@ -6,6 +6,7 @@ import { NODE_ID_MAX, type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import { MEMBERS_MAX } from '../../binlogsvr/state/membership.ts';
@@ -13,10 +14,10 @@ import type { JoinConfig } from '../../node/config/config.ts';
 import { renderNodeConfig } from '../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../node/config/config-schema.ts';
 import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
-import { writeAtomically } from '../../node/files.ts';
 import { lastBootstrapDay } from '../../node/main/lone-bootstrap.ts';
 import { commandTls, NODE_TLS, nodeFileOf } from '../../node/pki/paths.ts';
 import type { StatusSource } from '../../node/status/status-collector.ts';
+import { withIdsOfCluster } from './new-node-settings.ts';
 import { readSharedSettings, SETTINGS_FILE } from './shared-settings.ts';
 
 /**
@@ -297,7 +298,10 @@ export function ensureNode(dir: string, cluster: Cluster, id: NodeId, join?: Joi
     rootPasswordFile: '../root.password',
     oneMachine: { mysqlInstallFile: '../mysql.json', mysqlTemplateDir: '../template' },
     ...(existsSync(nodeFileOf(nodeDirOf(dir, id))) ? { tls: NODE_TLS } : {}),
-    settings: readSharedSettings(dir),
+    settings: withIdsOfCluster(
+      readSharedSettings(dir),
+      cluster.nodes.map((node) => configFileOf(dir, node.id)),
+    ),
   });
   writeAtomically(configFileOf(dir, id), text, 'durable');
 }

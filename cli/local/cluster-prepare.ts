@@ -1,17 +1,17 @@
 /** Creates or opens the directory of a one-machine cluster, and checks it before any process starts. */
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodePaths } from '../../agent/host/node-paths.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { type Settings, withLine } from '../../node/config/input/lenient-toml.ts';
 import { checkMysqldSettings, withoutOldUnsafe } from '../../node/config/mysqld/check.ts';
 import { fixedSettingFaults } from '../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { requireNoFaults, type Verdict, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
-import { writeAtomically } from '../../node/files.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { caDirOf } from '../../node/pki/paths.ts';
 import { DirLock } from '../../node/process/dir-lock.ts';

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import { programArgs } from '../../node/entry.ts';
-import { writeAtomically } from '../../node/files.ts';
 import { Child } from '../../node/process/child.ts';
 import { Launcher } from '../../node/process/launcher.ts';
 import { knownProcesses } from '../../node/process/pids-file.ts';
@@ -29,7 +29,7 @@ export const NODE_RESTART_MS = 500;
 /** How often the manager reads cluster.json for added and removed nodes. */
 export const FOLLOW_MS = 300;
 /** Longer than the sum of a supervisor's own limits (stop-times.ts). */
-export const NODE_STOP_MS = 35_000;
+export const NODE_STOP_MS = 45_000;
 /** A process that SIGKILL does not end by then hangs in the kernel (a stalled disk). */
 export const KILL_MS = 15_000;
 

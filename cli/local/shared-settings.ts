@@ -2,13 +2,14 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
-import type { UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { PhxError } from '../../base/errors.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
+import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { nodeConfigOf } from '../../node/config/config.ts';
 import { parseLenientToml, type Settings } from '../../node/config/input/lenient-toml.ts';
 import { parseSettingsFile, readSettingsFile, type SettingsFile } from '../../node/config/input/settings-file.ts';
 import { SECRET_LENGTH_MIN } from '../../node/config/secret-file.ts';
-import { writeAtomically } from '../../node/files.ts';
+import { withoutDistinctIds } from './new-node-settings.ts';
 
 /** What phxsql writes into each node's file itself. */
 const NOT_SHARED: ReadonlySet<string> = new Set([
@@ -59,7 +60,10 @@ export function withOtherSettings(dir: string, configFile: string, settings: Set
   const header = text.slice(0, text.indexOf('\n') + 1);
   const own = Object.entries(parseLenientToml(text, configFile)).filter(([key]) => NOT_SHARED.has(key));
   const render = (shared: Settings): string => `${header}${stringify({ ...Object.fromEntries(own), ...shared })}`;
-  if (text === render(readSharedSettings(dir))) return render(settings);
+  const before = readSharedSettings(dir);
+  if (text === render(withoutDistinctIds(before))) return render(withoutDistinctIds(settings));
+  // Earlier releases did not write that setting.
+  if (text === render(before)) return render(settings);
   throw new PhxError('CONFIG_INVALID', `--settings would overwrite your edits in ${configFile}.`, {
     hint: `Make the change in ${join(dir, 'node-*', 'node.toml')}, and start the cluster without --settings.`,
   });

@@ -1,6 +1,6 @@
 /** Generates docs/CONFIG.md and the example configuration from the schema. */
 import { ENVIRONMENT_OF, environmentName } from '../../node/config/config-env.ts';
-import { RELOADED } from '../../node/config/reloaded-file.ts';
+import { RELOADED } from '../../node/config/config-schema.ts';
 import { type Setting, type Table, tables } from './settings.ts';
 
 /** Returns the text of docs/CONFIG.md, which is generated from the schema. */
@@ -23,15 +23,28 @@ export function configManual(): string {
 
 function tableText({ name, isList, text, settings }: Table): readonly string[] {
   const heading = name === '' ? 'Above the first table' : isList ? `[[${name}]]` : `[${name}]`;
-  const rows = settings.map(rowOf);
-  const table = rows.length === 0 ? [] : ['| setting | value | default | |', '|---|---|---|---|', ...rows, ''];
-  return [`## ${heading}`, '', ...(text === '' ? [] : [text, '']), ...table];
+  const lists = settings.filter(({ keys }) => keys.length > 0).flatMap(listText);
+  return [`## ${heading}`, '', ...(text === '' ? [] : [text, '']), ...rowsOf(settings), ...lists];
+}
+
+/** Describes a setting that is a list of tables, with one entry as an example. */
+function listText({ table, key, keys }: Setting): readonly string[] {
+  const heading = `[[${table}.${key}]]`;
+  const example = keys.map((each) => `${each.key} = ${EXAMPLES[`${each.table}.${each.key}`]}`);
+  return [`### ${heading}`, '', ...rowsOf(keys), '```toml', heading, ...example, '```', ''];
+}
+
+function rowsOf(settings: readonly Setting[]): readonly string[] {
+  if (settings.length === 0) return [];
+  return ['| setting | value | default | |', '|---|---|---|---|', ...settings.map(rowOf), ''];
 }
 
 function rowOf(setting: Setting): string {
   const { key, type, required, fallback, text } = setting;
   const given = required ? 'required' : fallback === undefined ? '–' : `\`${fallback}\``;
-  const environment = environmentName(setting.table, key) === null ? '' : ` (${environmentName(setting.table, key)})`;
+  // No variable sets a single key in a list of tables.
+  const variable = setting.table.includes('.') ? null : environmentName(setting.table, key);
+  const environment = variable === null ? '' : ` (${variable})`;
   const reload = RELOADED.has(`${setting.table}.${key}`) ? ' *reload*' : '';
   return `| \`${key}\` | ${type} | ${given} | ${cell(text)}${environment}${reload} |`;
 }
@@ -57,6 +70,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   secret_file: '"/etc/phxsql/secret"',
   'nodes.id': '1',
   'nodes.host': '"127.0.0.1"',
+  'server.memory': '"auto"',
   'tls.ca': '"/etc/phxsql/ca.pem"',
   'tls.cert': '"/etc/phxsql/node.pem"',
   'tls.key': '"/etc/phxsql/node.pem"',
@@ -71,6 +85,12 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'nodes.split': '54323',
   'split.tls_cert': '"/etc/phxsql/mysql.pem"',
   'split.tls_key': '"/etc/phxsql/mysql.pem"',
+  'split.access.user': '"app"',
+  'split.access.allow': '["10.20.0.0/16"]',
+  'split.access.deny': '["10.20.9.0/24"]',
+  'split.limits.database': '"shop"',
+  'split.limits.reads_per_s': '5000',
+  'split.limits.writes_per_s': '500',
   'backup.target': '"s3://backups/prod"',
   'backup.key_file': '"/etc/phxsql/backup.key"',
   'lease.lease_ms': '3000',

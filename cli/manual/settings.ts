@@ -13,6 +13,8 @@ export type Setting = Readonly<{
   /** The default value as TOML, or undefined if there is none. */
   fallback: string | undefined;
   text: string;
+  /** The keys of each entry, if the setting is a list of tables. */
+  keys: readonly Setting[];
 }>;
 
 export type Table = Readonly<{ name: string; isList: boolean; text: string; settings: readonly Setting[] }>;
@@ -60,7 +62,11 @@ function tableOf(json: Json): Json | null {
 function settingOf(table: string, key: string, json: Json, of: Json): Setting {
   const required = (of.required ?? []).includes(key) && json.default === undefined;
   const fallback = json.default === undefined ? undefined : JSON.stringify(json.default);
-  return { table, key, type: typeOf(json), required, fallback, text: json.description ?? '' };
+  const entry = tableOf(json);
+  const keys = Object.entries(entry?.properties ?? {}).map(([name, each]) =>
+    settingOf(`${table}.${key}`, name, each, entry as Json),
+  );
+  return { table, key, type: typeOf(json), required, fallback, text: json.description ?? '', keys };
 }
 
 function typeOf(json: Json): string {
@@ -73,7 +79,7 @@ function typeOf(json: Json): string {
     case 'number':
       return `number${rangeOf(json)}`;
     case 'array':
-      return `list of ${json.items?.type === 'string' ? 'texts' : 'values'}`;
+      return `list of ${json.items?.type === 'string' ? 'texts' : 'tables'}`;
     default:
       if (json.format === 'date') return 'day';
       return json.pattern === undefined ? 'text' : 'name';

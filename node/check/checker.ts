@@ -1,5 +1,5 @@
 /** The background check. The master's monitor runs it for one epoch, so it never shares an event loop with commits. */
-import { sealPassword, unsealPassword } from '../../agent/host/standby/sealed-password.ts';
+
 import { delay } from '../../base/async.ts';
 import type { NodeId } from '../../base/brands.ts';
 import {
@@ -13,6 +13,7 @@ import {
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
+import { sealPassword, unsealPassword } from '../../mysqld/host/sealed-password.ts';
 import type { CheckConfig } from '../config/check-schema.ts';
 import { alarmOf } from '../status/check-status.ts';
 import type { Collected, StatusCollector } from '../status/status-collector.ts';

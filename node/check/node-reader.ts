@@ -1,13 +1,13 @@
 /** Reads one node's data for a comparison, and keeps out of the way of DDL while it does. */
-import { type Connection, createConnection } from 'mysql2/promise';
-import { DESCRIBE_PROCEDURE } from '../../agent/mysqld/describe-procedure.ts';
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { delay, unlessAborted } from '../../base/async.ts';
 import type { Subject } from '../../base/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
-import { mysqlTls } from '../status/mysql-tls.ts';
+import { DESCRIBE_PROCEDURE } from '../../mysqld/accounts/describe-procedure.ts';
+import { logInAsClient, logInAtAdminPort } from '../../mysqld/host/admin-port.ts';
 import type { RowHash } from './compare.ts';
 import {
   DEFINITION_SQL,
@@ -88,6 +88,8 @@ export type ReaderOptions = Readonly<{
   clock: Clock;
   /** The time limit of a statement that reads a table. */
   chunkMs: number;
+  /** The reader gets in even if clients have used up max_connections. */
+  triesAdminPort?: boolean;
 }>;
 
 /** A session as `phxsql_verify`. It sees rows and definitions as they were when the snapshot was taken. */
@@ -118,7 +120,7 @@ export class NodeReader {
   static async open(address: NodeAddress, options: ReaderOptions): Promise<NodeReader> {
     let reader: NodeReader | undefined;
     try {
-      reader = new NodeReader(address, options, await logIn(address, options.security));
+      reader = new NodeReader(address, options, await logIn(address, options));
       // With wait_timeout, the server closes the snapshot of a caller that has frozen.
       const [, , [row] = []] = await reader.#run([
         `SET SESSION time_zone = '+00:00', sql_mode = '', autocommit = 1, lock_wait_timeout = 5, max_execution_time = 0,
@@ -349,7 +351,9 @@ export class NodeReader {
 
   async #onWatcher(sql: string): Promise<void> {
     if (!this.isOpen) throw new PhxError('CANCELLED', 'the session has ended');
-    this.#watcher ??= logIn(this.#address, this.#options.security);
+    // If the administrative port did not answer before, the second session does not wait for it again.
+    const triesAdminPort = this.#connection.config.port !== this.#address.mysql;
+    this.#watcher ??= logIn(this.#address, { ...this.#options, triesAdminPort });
     const watcher = this.#watcher;
     try {
       await (await watcher).query({ sql, timeout: CONNECT_MS_MAX });
@@ -399,10 +403,15 @@ function isAnswer(error: unknown): error is Readonly<{ errno: number }> {
   return errno !== undefined && sqlState !== undefined && !SESSION_ENDED.has(errno);
 }
 
-async function logIn({ host, mysql }: NodeAddress, { clusterSecret, tls }: Security): Promise<Connection> {
-  const connection = await createConnection({
-    host,
-    port: mysql,
+async function logIn({ host, mysql: port }: NodeAddress, options: ReaderOptions): Promise<Connection> {
+  const { tls } = options.security;
+  const login = loginOf(options.security);
+  const atAdminPort = options.triesAdminPort ? await logInAtAdminPort({ host, port }, tls, login) : null;
+  return atAdminPort ?? logInAsClient({ host, port }, tls, login);
+}
+
+function loginOf({ clusterSecret }: Security): ConnectionOptions {
+  return {
     connectTimeout: CONNECT_MS_MAX,
     user: INTERNAL_ACCOUNTS.verify,
     password: internalPassword(clusterSecret, 'verify'),
@@ -410,14 +419,7 @@ async function logIn({ host, mysql }: NodeAddress, { clusterSecret, tls }: Secur
     dateStrings: true,
     supportBigNumbers: true,
     bigNumberStrings: true,
-    // Nothing is prepared, and nobody reads the stack trace that mysql2 would capture for each statement.
-    maxPreparedStatements: 1,
-    trace: false,
-    ...(tls?.mysql == null ? {} : mysqlTls(tls, host, mysql)),
-  });
-  // A lost connection makes the next statement fail.
-  (connection as unknown as NodeJS.EventEmitter).on('error', () => {});
-  return connection;
+  };
 }
 
 const gtidsIn = (results: readonly (readonly Row[])[]): string =>

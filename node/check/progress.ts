@@ -2,7 +2,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import * as z from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { writeAtomically } from '../files.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 
 /** One way in which a node differs from the others. */
 const differenceSchema = z.object({

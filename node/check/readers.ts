@@ -24,6 +24,8 @@ export type Limits = HoldLimits &
     patienceMs: number;
     /** Whether nodes of an older build take part. Only an administrator may hold them. */
     withOlderBuilds: boolean;
+    /** Only a command may set it. Such sessions count against max_connections, and could keep the agent and sync out. */
+    triesAdminPort?: boolean;
   }>;
 
 /** The limits of `phxsql verify`, which may run far from the master and reads a table without a key in one piece. */
@@ -33,6 +35,7 @@ export const COMMAND_LIMITS: Limits = {
   chunkMs: 3_600_000,
   patienceMs: 60_000,
   withOlderBuilds: true,
+  triesAdminPort: true,
 };
 
 /** The sessions on the nodes that take part, with the master's first, and the reason for each node that does not. */
@@ -187,11 +190,16 @@ export class Readers implements AsyncDisposable {
   }
 
   async #connect(node: NodeAddress, isOlder: boolean): Promise<void> {
-    const { chunkMs } = this.#limits();
+    const { chunkMs, triesAdminPort = false } = this.#limits();
     const session = this.#sessions.get(node.id);
     if (session?.reader.isOpen && session.chunkMs === chunkMs) return;
     await this.#disconnect(node.id);
-    const reader = await NodeReader.open(node, { security: this.#security, clock: this.#clock, chunkMs });
+    const reader = await NodeReader.open(node, {
+      security: this.#security,
+      clock: this.#clock,
+      chunkMs,
+      triesAdminPort,
+    });
     this.#sessions.set(node.id, { reader, client: this.#clientOf(node), isOlder, chunkMs });
   }
 

@@ -1,9 +1,10 @@
 /** The main loop of `phxsql verify`. */
-import { OBJECT_KINDS } from '../../agent/mysqld/describe-procedure.ts';
+
 import { delay } from '../../base/async.ts';
 import { type Subject, subjectText } from '../../base/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
 import { isDisputed, judge } from './compare.ts';
 import { Comparison, type Mismatch } from './comparison.ts';
 import { Obstacle } from './node-reader.ts';

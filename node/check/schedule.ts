@@ -1,6 +1,7 @@
 /** Decides what the background check reads next, and counts what a pass has covered. It does no I/O. */
-import { OBJECT_KINDS } from '../../agent/mysqld/describe-procedure.ts';
+
 import { type RunningPass, type Skipped, type Subject, subjectKey, subjectText } from '../../base/check-state.ts';
+import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
 import type { ListedTable } from './node-reader.ts';
 
 /** A larger table would keep the others that have changed waiting for many minutes. */

@@ -89,7 +89,7 @@ export async function takeSnapshots(
     const began = clock.now();
     const place = await master.client.hold({ what: 'appends', ms: masterMs }, CALL_MS);
     ids.set(master, place.id);
-    if (place.epoch !== epoch) throw new PhxError('BUSY', `hold node ${master.reader.node}: epoch ${epoch} is over`);
+    if (place.epoch !== epoch) throw new PhxError('BUSY', `hold node ${master.reader.node}: the master has changed`);
     const gtids = GtidSet.parse(place.gtidSet);
     await onEach(older, (node) => holdAt(node, place));
     // mysqld commits in groups. One that has missed the last append waits for the hold itself, so waiting on is useless.

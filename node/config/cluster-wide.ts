@@ -5,10 +5,10 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { checkUserSettings, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { type ClusterSetting, type ClusterSettings, NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
-import { writeAtomically } from '../files.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
+import { checkUserSettings, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { type NodeConfig, nodeConfigOf } from './config.ts';
 import { fromText } from './config-env.ts';
 import type { Settings } from './input/lenient-toml.ts';

@@ -1,13 +1,15 @@
 import * as z from 'zod';
-import { DEFAULT_RECLONE_POLICY } from '../../agent/recovery/reclone-plan.ts';
 import { NODE_ID_MAX } from '../../base/brands.ts';
 import { CANDIDATE_LAG_MS_MIN, DEFAULT_FLOW, DELAY_MS_MAX } from '../../base/flow-policy.ts';
+import { DEFAULT_LEASE } from '../../base/topology.ts';
 import { DEFAULT_PURGE } from '../../binlogsvr/log/purge-policy.ts';
-import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
-import { networkFault } from '../../proxy/networks.ts';
+import { DEFAULT_RECLONE_POLICY } from '../../mysqld/clone/reclone-plan.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
+import { networkFault } from '../../proxy/net/networks.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
 import { backupSchema } from './backup-schema.ts';
 import { checkSchema } from './check-schema.ts';
+import { RELOADABLE } from './reloadable.ts';
 import { serverSchema } from './server-schema.ts';
 
 /**
@@ -54,7 +56,7 @@ export const nodeSchema = z.strictObject({
   ro: port.default(DEFAULT_PORTS.ro).describe('The read-only port. It leads to a healthy replica.'),
   dump: port
     .default(DEFAULT_PORTS.dump)
-    .describe('The dump port, for up to 64 MySQL replicas, CDC tools and backups at once.'),
+    .describe('The dump port, for up to 63 MySQL replicas, CDC tools and backups at once.'),
   rpc: port.default(DEFAULT_PORTS.rpc).describe('The port for the other nodes and for phxsql commands.'),
   mysql: port.default(DEFAULT_PORTS.mysql).describe('The port of mysqld, which the proxies of all nodes connect to.'),
   http: port.default(DEFAULT_PORTS.http).describe('The HTTP port, for load balancers, Prometheus and the status page.'),
@@ -66,7 +68,7 @@ export const leaseSchema = z.strictObject({
   lease_ms: millis
     .optional()
     .describe(
-      "The length of the master's lease. A longer one avoids needless failovers, and a shorter one replaces a dead master sooner.",
+      `The length of the master's lease. A longer one avoids needless failovers, and a shorter one replaces a dead master sooner. Default: ${DEFAULT_LEASE.leaseMs}.`,
     ),
   renew_ms: millis
     .optional()
@@ -90,13 +92,15 @@ export const proxySchema = z.strictObject({
     .min(0)
     .max(3_600_000)
     .default(DEFAULT_PROXY_LIMITS.writeWaitMs)
-    .describe('How long a connection to the read-write port waits for a master. Clients usually give up after 10 s.'),
+    .describe('How long a connection to the read-write port waits for a master. Clients usually give up after 10 s.')
+    .register(RELOADABLE),
   ro_wait_ms: z
     .int()
     .min(0)
     .max(3_600_000)
     .default(DEFAULT_PROXY_LIMITS.readWaitMs)
-    .describe('How long a connection to the read-only port waits for a healthy replica.'),
+    .describe('How long a connection to the read-only port waits for a healthy replica.')
+    .register(RELOADABLE),
   ro_max_lag_ms: z
     .int()
     .min(1)
@@ -104,7 +108,8 @@ export const proxySchema = z.strictObject({
     .default(DEFAULT_PROXY_LIMITS.lagMsMax)
     .describe(
       'A replica that lags more gets no new connections. It also loses its present ones if another replica lags less.',
-    ),
+    )
+    .register(RELOADABLE),
   ro_from_master: z
     .boolean()
     .default(false)
@@ -140,7 +145,8 @@ export const proxySchema = z.strictObject({
     .default(DEFAULT_PROXY_LIMITS.connectionsMax)
     .describe(
       'The limit for each port and worker. A further connection gets a MySQL error, or replaces one that has not logged in and comes from an address with more such connections.',
-    ),
+    )
+    .register(RELOADABLE),
   max_connections_per_address: z
     .int()
     .min(1)
@@ -148,34 +154,39 @@ export const proxySchema = z.strictObject({
     .optional()
     .describe(
       'How many of these may come from one address. Behind a load balancer without PROXY headers, all clients share one address. Default: max_connections.',
-    ),
+    )
+    .register(RELOADABLE),
   max_logins_per_address: z
     .int()
     .min(1)
     .max(1_000_000)
     .default(DEFAULT_PROXY_LIMITS.addressLoginsMax)
     .describe(
-      "How many connections from one address, over all ports of the node, may be logging in to mysqld at once. Further ones wait as long as for a master, and then get error 1040. This keeps a client without a password from using up mysqld's connections. The proxy cannot see inside TLS, so a TLS connection counts until mysqld has answered six times, or twice followed by silence.",
-    ),
+      "How many connections from one address, over all ports of the node, may be logging in to mysqld at once. Further ones wait. They get error 1040 if no login from that address succeeds for as long as a client waits for a master. This keeps a client without a password from using up mysqld's connections. The proxy cannot see inside TLS, so a TLS connection counts until mysqld has answered six times, or twice followed by silence.",
+    )
+    .register(RELOADABLE),
   max_waiting: z
     .int()
     .min(1)
     .max(1_000_000)
     .default(DEFAULT_PROXY_LIMITS.waitingMax)
-    .describe('How many connections may wait for a master or a replica, for each port and worker.'),
+    .describe('How many connections may wait for a master or a replica, for each port and worker.')
+    .register(RELOADABLE),
   handshake_ms: z
     .int()
     .min(100)
     .max(3_600_000)
     .default(DEFAULT_PROXY_LIMITS.handshakeMs)
-    .describe('How long a client may take to log in, and a load balancer to send its PROXY header.'),
+    .describe('How long a client may take to log in, and a load balancer to send its PROXY header.')
+    .register(RELOADABLE),
   allow_from: z
     .array(network)
     .default([])
     .describe(
       'The addresses and networks from which clients may connect to the three client ports; other clients get error 1130. ' +
         'An empty list allows every address. Behind a load balancer the address in its PROXY header counts.',
-    ),
+    )
+    .register(RELOADABLE),
   proxy_protocol_from: z
     .array(network)
     .default([])
@@ -212,7 +223,8 @@ export const splitSchema = z.strictObject({
     .min(1)
     .max(1_000_000)
     .default(DEFAULT_SPLIT_LIMITS.connectionsMax)
-    .describe('The limit for each worker. A further connection is treated as for max_connections in [proxy].'),
+    .describe('The limit for each worker. A further connection is treated as for max_connections in [proxy].')
+    .register(RELOADABLE),
   consistency: z
     .enum(['session', 'node', 'global'])
     .default('node')
@@ -224,13 +236,15 @@ export const splitSchema = z.strictObject({
     .min(0)
     .max(60_000)
     .default(DEFAULT_SPLIT_LIMITS.replicaWaitMs)
-    .describe('How long a read waits for its replica to catch up. After that it goes to the master.'),
+    .describe('How long a read waits for its replica to catch up. After that it goes to the master.')
+    .register(RELOADABLE),
   max_slave_lag_ms: z
     .int()
     .min(1)
     .max(3_600_000)
     .default(DEFAULT_SPLIT_LIMITS.lagMsMax)
-    .describe('A replica that lags more gets no reads.'),
+    .describe('A replica that lags more gets no reads.')
+    .register(RELOADABLE),
   read_functions: z
     .array(z.string().min(1))
     .default([])
@@ -240,9 +254,12 @@ export const splitSchema = z.strictObject({
   access: z
     .array(
       z.strictObject({
-        user: z.string(),
-        allow: z.array(network).default([]),
-        deny: z.array(network).default([]),
+        user: z.string().describe('The user name of the account, or "*".'),
+        allow: z
+          .array(network)
+          .default([])
+          .describe('The addresses and networks that it may connect from. An empty list allows all.'),
+        deny: z.array(network).default([]).describe('Those that it may not connect from, even if allow includes them.'),
       }),
     )
     .default([])
@@ -252,9 +269,9 @@ export const splitSchema = z.strictObject({
   limits: z
     .array(
       z.strictObject({
-        database: z.string().min(1),
-        reads_per_s: perSecond.optional(),
-        writes_per_s: perSecond.optional(),
+        database: z.string().min(1).describe('The default database of the sessions that share the limit.'),
+        reads_per_s: perSecond.optional().describe('Further reads get error 1226. Default: no limit.'),
+        writes_per_s: perSecond.optional().describe('Further writes get error 1226. Default: no limit.'),
       }),
     )
     .default([])
@@ -268,19 +285,22 @@ export const recoverySchema = z.strictObject({
   reprovision: z
     .enum(['auto', 'off'])
     .default(DEFAULT_RECLONE_POLICY.mode)
-    .describe('With off, a node with unusable data reports the reason and waits for an operator instead of cloning.'),
+    .describe('With off, a node with unusable data reports the reason and waits for an operator instead of cloning.')
+    .register(RELOADABLE),
   diverged_data: z
     .enum(['set-aside', 'erase'])
     .default(DEFAULT_RECLONE_POLICY.divergedData)
     .describe(
       'Whether data that differs from the log is erased, or kept beside the data directory. Only one such copy is kept.',
-    ),
+    )
+    .register(RELOADABLE),
   clone_max_mib_per_s: z
     .int()
     .min(0)
     .max(1_048_576)
     .default(DEFAULT_RECLONE_POLICY.cloneMaxMiBPerS)
-    .describe('The bandwidth that a clone may take from its donor. 0 means no limit.'),
+    .describe('The bandwidth that a clone may take from its donor. 0 means no limit.')
+    .register(RELOADABLE),
 });
 
 /** For a node that joins an existing cluster. */
@@ -304,7 +324,8 @@ export const flowSchema = z.strictObject({
     .min(CANDIDATE_LAG_MS_MIN)
     .max(3_600_000)
     .default(DEFAULT_FLOW.maxCandidateLagMs)
-    .describe('Commits are delayed when every node that could become master lags more than this.'),
+    .describe('Commits are delayed when every node that could become master lags more than this.')
+    .register(RELOADABLE),
   max_delay_ms: z
     .int()
     .min(0)
@@ -312,7 +333,8 @@ export const flowSchema = z.strictObject({
     .default(DEFAULT_FLOW.maxDelayMs)
     .describe(
       'The longest extra delay of a commit. With 0, commits are never delayed, and replicas may fall behind without limit.',
-    ),
+    )
+    .register(RELOADABLE),
   kill_blockers_after_ms: z
     .int()
     .min(0)
@@ -360,7 +382,8 @@ export const logSchema = z.strictObject({
     .positive()
     .max(87_600)
     .default(DEFAULT_PURGE.keepMs / HOUR_MS)
-    .describe('Older log may be purged, whatever keep_gib says. Raise it if binlog clients may be away longer.'),
+    .describe('Older log may be purged, whatever keep_gib says. Raise it if binlog clients may be away longer.')
+    .register(RELOADABLE),
   keep_gib: z
     .number()
     .positive()
@@ -368,7 +391,8 @@ export const logSchema = z.strictObject({
     .default(DEFAULT_PURGE.keepBytes / GiB)
     .describe(
       'Log beyond the newest so many GiB may be purged, however recent it is. Size it for the time that backups and binlog clients may be away.',
-    ),
+    )
+    .register(RELOADABLE),
   cap_gib: z
     .number()
     .positive()
@@ -376,7 +400,8 @@ export const logSchema = z.strictObject({
     .default(DEFAULT_PURGE.capBytes / GiB)
     .describe(
       'The log is kept up to this size for a member that is down or behind. After that the member must be cloned. It must be more than keep_gib.',
-    ),
+    )
+    .register(RELOADABLE),
 });
 
 /** The HTTP port, for load balancers, Prometheus and the status page. */
@@ -397,7 +422,11 @@ export const httpSchema = z.strictObject({
 
 /** Whether `phxsql chaos` may kill processes of this cluster, and drop its database phxsql_chaos. */
 export const chaosSchema = z.strictObject({
-  allow: z.boolean().default(false).describe('Lets phxsql chaos kill processes and drop the database phxsql_chaos.'),
+  allow: z
+    .boolean()
+    .default(false)
+    .describe('Lets phxsql chaos kill processes and drop the database phxsql_chaos.')
+    .register(RELOADABLE),
 });
 
 /**
@@ -405,13 +434,23 @@ export const chaosSchema = z.strictObject({
  * file.
  */
 export const hooksSchema = z.strictObject({
-  on_promote: path.optional().describe('Runs when this node begins to accept writes.'),
+  on_promote: path.optional().describe('Runs when this node begins to accept writes.').register(RELOADABLE),
   on_demote: path
     .optional()
-    .describe('Runs when this node stops accepting writes, and when its monitor starts while it is not the master.'),
-  on_failover: path.optional().describe('Runs on the new master after it has taken over from another node.'),
-  on_node_down: path.optional().describe('Runs on the master when another node stops answering.'),
-  timeout_ms: z.int().min(100).max(600_000).default(10_000).describe('A hook that runs longer is killed.'),
+    .describe('Runs when this node stops accepting writes, and when its monitor starts while it is not the master.')
+    .register(RELOADABLE),
+  on_failover: path
+    .optional()
+    .describe('Runs on the new master after it has taken over from another node.')
+    .register(RELOADABLE),
+  on_node_down: path.optional().describe('Runs on the master when another node stops answering.').register(RELOADABLE),
+  timeout_ms: z
+    .int()
+    .min(100)
+    .max(600_000)
+    .default(10_000)
+    .describe('A hook that runs longer is killed.')
+    .register(RELOADABLE),
 });
 
 /** PEM files, read again when they change (phxsql ca). A key and its certificate may be one file. */
@@ -547,6 +586,13 @@ const TABLES: Readonly<Record<string, z.ZodObject>> = {
   hooks: hooksSchema,
   tls: tlsSchema,
 };
+
+/** The names of the settings that take effect without a restart. */
+export const RELOADED: ReadonlySet<string> = new Set(
+  Object.entries(TABLES).flatMap(([table, { shape }]) =>
+    Object.keys(shape).flatMap((key) => (RELOADABLE.has(shape[key]) ? [`${table}.${key}`] : [])),
+  ),
+);
 
 /** Each table ('' = the file itself) with the names of its single values. */
 export function settingTables(): readonly (readonly [table: string, keys: readonly string[]])[] {

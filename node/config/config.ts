@@ -1,13 +1,8 @@
 /** Reads and checks a node's configuration. */
 import { dirname, resolve } from 'node:path';
-import { checkUserSettings, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
-import { refusalOf } from '../../agent/mysqld/mysql-settings.ts';
-import type { ServerSettings } from '../../agent/mysqld/server-objects.ts';
-import type { ReclonePolicy } from '../../agent/recovery/reclone-plan.ts';
-import { type NodeId, nodeId } from '../../base/brands.ts';
+import { nodeId } from '../../base/brands.ts';
 import type { SettingsReport } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
-import type { FlowPolicy } from '../../base/flow-policy.ts';
 import {
   isLoopback,
   type LeaseTimes,
@@ -16,13 +11,11 @@ import {
   type Security,
   type TlsFiles,
 } from '../../base/topology.ts';
-import type { PurgePolicy } from '../../binlogsvr/log/purge-policy.ts';
+import { checkUserSettings, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
+import { refusalOf } from '../../mysqld/settings/mysql-settings.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
-import type { ProxyLimits } from '../../proxy/limits.ts';
-import type { SplitLimits } from '../../proxy/split/host.ts';
-import type { SplitSettings } from '../../proxy/split/split-port.ts';
-import { type BackupConfig, backupConfigOf } from './backup-schema.ts';
-import { type CheckConfig, checkConfigOf } from './check-schema.ts';
+import { backupConfigOf } from './backup-schema.ts';
+import { checkConfigOf } from './check-schema.ts';
 import { type DerivedConfig, takeoverMsMin, withDerived } from './config-derived.ts';
 import { withEnvironment } from './config-env.ts';
 import { type ConfigFile, fileSchema, GiB, HOUR_MS } from './config-schema.ts';
@@ -33,89 +26,18 @@ import { describeIssue } from './input/schema-faults.ts';
 import { parseSettingsFile } from './input/settings-file.ts';
 import { mayHaveOldSecrets, oldSecretWarnings } from './old-secrets.ts';
 import { parseSecret, readSecret, readText, secretWarnings } from './secret-file.ts';
-import { serverSettingsOf } from './server-schema.ts';
+import { memoryBytesOf, serverSettingsOf } from './server-schema.ts';
 
-/** One node's configuration, checked, with defaults filled in and paths absolute. Frozen. */
-export type NodeConfig = Readonly<{
-  file: string;
-  cluster: string;
-  node: NodeId;
-  self: NodeAddress;
-  nodes: readonly NodeAddress[];
-  dataDir: string;
-  /** `listen` is the address that its ports bind to. Its own components connect to `local`. */
-  listen: string;
-  local: string;
-  security: Security;
-  /** The identity of commands on this machine: an administrator, if [tls] admin is set. */
-  adminSecurity: Security;
-  rootPasswordFile: string;
-  mysqlInstallFile: string | null;
-  mysqlTemplateDir: string | null;
-  /** How it joins an existing cluster. Null for an initial member. */
-  join: JoinConfig | null;
-  /** The last day on which it creates a cluster if it is listed alone and has no data. Null: any day. */
-  foundUntil: string | null;
-  lease: LeaseTimes;
-  flow: FlowPolicy;
-  replication: Readonly<{
-    batchApply: boolean;
-    groupCommitMs: number;
-    logReplicaUpdates: boolean;
-    syncMaster: boolean;
-  }>;
-  log: PurgePolicy;
-  /** Null if [backup] names no target. */
-  backup: BackupConfig | null;
-  proxy: ProxyConfig;
-  split: SplitConfig;
-  recovery: ReclonePolicy;
-  /** A supervisor of an older release does not send this. */
-  check?: CheckConfig;
-  /** `phxsql chaos` may be run against it. */
-  chaosAllowed: boolean;
-  http: HttpConfig;
-  hooks: HooksConfig;
-  mysqld: UserSettings;
-  /** What `phxsql config set` adds (cluster-wide.ts). Only the supervisor fills it in. */
-  clusterWide: Pick<SettingsReport, 'version' | 'failures'> & Readonly<{ mysqld: UserSettings }>;
-  /** What the operator should know about the secret and password files. */
-  warnings: readonly string[];
-  /** Its secret or root's password was read verbatim by an earlier release (old-secrets.ts). */
-  hasOldSecrets: boolean;
-  server: ServerSettings;
-}>;
-
-export type HooksConfig = Readonly<{ commands: Readonly<Record<HookName, string | null>>; timeoutMs: number }>;
-
-export type SplitConfig = Readonly<{
-  /** Null if the port uses the certificate of [tls] mysql, or else makes its own. */
-  certificate: Readonly<{ cert: string; key: string }> | null;
-  consistency: ConfigFile['split']['consistency'];
-  limits: Pick<SplitLimits, 'connectionsMax' | 'replicaWaitMs' | 'lagMsMax'>;
-  settings: Pick<SplitSettings, 'requireTls' | 'access' | 'rates'> & Readonly<{ functions: readonly string[] }>;
-}>;
-
-export type HttpConfig = Readonly<{
-  enabled: boolean;
-  tls: boolean;
-  tokenFile: string | null;
-  readTokenFile: string | null;
-}>;
-
-export type ProxyConfig = Readonly<{
-  workers: number;
-  batchScheduling: boolean;
-  limits: Omit<ProxyLimits, 'backendConnectMs' | 'greetingMs' | 'leaseLostMs'>;
-  /** Networks whose connections begin with a PROXY header. */
-  headersFrom: readonly string[];
-  /** mysqld is told the client's address in such a header. */
-  sendsHeader: boolean;
-  masterServesReads: boolean;
-  /** Null: it depends on whether the node has a statement-aware port. */
-  readOnlyFallback: 'master' | 'refuse' | null;
-  freshReads: 'lease' | 'quorum';
-}>;
+/**
+ * One node's configuration, checked, with defaults filled in and paths absolute. It is frozen. The supervisor sends it to
+ * components that may be of a later release, so fields may be added but not renamed.
+ */
+export type NodeConfig = Readonly<
+  Omit<ReturnType<typeof configOf>, AddedLater> & Partial<Pick<ReturnType<typeof configOf>, AddedLater>>
+>;
+/** A supervisor of an older release does not send these. */
+type AddedLater = 'check' | 'memoryBytes';
+export type ProxyConfig = NodeConfig['proxy'];
 
 export type JoinConfig = Readonly<{ kind: MemberKind; election: ElectionRule }>;
 
@@ -153,8 +75,6 @@ export function nodeConfigOf(
   files: ConfigFiles = filesBeside(path),
   text = '',
 ): NodeConfig {
-  const base = dirname(path);
-  const at = (name: string): string => resolve(base, name);
   const given = withEnvironment(settings, files.env ?? {});
   const { data, error } = fileSchema.safeParse(given.raw, { reportInput: true });
   if (error !== undefined)
@@ -184,25 +104,41 @@ export function nodeConfigOf(
   }
   if (faults.length > 0 || self === undefined) throw invalid(path, text, faults);
   checkUserSettings(raw.mysqld);
+  return deepFreeze(configOf(raw, { file: path, self, nodes, lease }, files));
+}
+
+type Identity = Readonly<{ file: string; self: NodeAddress; nodes: readonly NodeAddress[]; lease: LeaseTimes }>;
+
+/** Gives each setting the name and the unit that the components use. The result's type is NodeConfig. */
+function configOf(raw: DerivedConfig, { file, self, nodes, lease }: Identity, files: ConfigFiles) {
+  const base = dirname(file);
+  const at = (name: string): string => resolve(base, name);
   const secretText = files.secret(raw.secret_file);
   const oldSecrets = mayHaveOldSecrets(at(raw.data_dir))
     ? oldSecretWarnings(secretText, at(raw.secret_file), at(raw.root_password_file))
     : [];
-  const security = {
+  const security: Security = {
     ...parseSecret(secretText, at(raw.secret_file), oldSecrets.length > 0),
     tls: tlsFiles(raw, at, files),
   };
   const admin = raw.tls?.admin === undefined ? null : at(raw.tls.admin);
-  return deepFreeze({
-    file: path,
+  const clusterWide: Pick<SettingsReport, 'version' | 'failures'> & Readonly<{ mysqld: UserSettings }> = {
+    version: 0,
+    mysqld: {},
+    failures: [],
+  };
+  return {
+    file,
     cluster: raw.cluster,
     node: self.id,
     self,
     nodes,
     dataDir: at(raw.data_dir),
+    /** Its ports bind to `listen`, and its own components connect to `local`. */
     listen: raw.listen,
     local: localAddressOf(raw.listen),
     security,
+    /** The identity of commands on this machine: an administrator, if [tls] admin is set. */
     adminSecurity:
       admin === null || security.tls === null
         ? security
@@ -210,6 +146,7 @@ export function nodeConfigOf(
     rootPasswordFile: at(raw.root_password_file),
     mysqlInstallFile: raw.mysql_install_file === undefined ? null : at(raw.mysql_install_file),
     mysqlTemplateDir: raw.mysql_template_dir === undefined ? null : at(raw.mysql_template_dir),
+    /** It is null for an initial member. */
     join: raw.join ?? null,
     foundUntil: raw.found_until ?? null,
     lease,
@@ -229,6 +166,7 @@ export function nodeConfigOf(
       keepBytes: Math.round(raw.log.keep_gib * GiB),
       capBytes: Math.round(raw.log.cap_gib * GiB),
     },
+    /** It is null if [backup] names no target. */
     backup: backupConfigOf(raw.backup, base),
     proxy: proxyConfig(raw),
     split: splitConfig(raw, at, files),
@@ -249,20 +187,26 @@ export function nodeConfigOf(
       commands: hookCommands(raw, at),
       timeoutMs: raw.hooks.timeout_ms,
     },
-    mysqld: raw.mysqld,
-    clusterWide: { version: 0, mysqld: {}, failures: [] },
-    warnings: [...oldSecrets, ...secretWarnings(secretText, at(raw.secret_file))],
+    mysqld: raw.mysqld as UserSettings,
+    /** The memory that mysqld is sized for, or null for small defaults. */
+    memoryBytes: memoryBytesOf(raw.server),
+    /** What `phxsql config set` adds (cluster-wide.ts). Only the supervisor fills it in. */
+    clusterWide,
+    /** What the operator should know about the secret and password files. */
+    warnings: [...oldSecrets, ...secretWarnings(secretText, at(raw.secret_file))] as readonly string[],
+    /** An earlier release read its secret or root's password verbatim (old-secrets.ts). */
     hasOldSecrets: oldSecrets.length > 0,
     server: serverSettingsOf(raw.server),
-  });
+  };
 }
 
-function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, files: ConfigFiles): SplitConfig {
+function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, files: ConfigFiles) {
   const { tls_cert: cert, tls_key: key } = split;
   if (cert !== undefined) files.readFile(cert);
   if (key !== undefined) files.secret(key);
   const mysql = tls?.mysql === undefined ? null : { cert: at(tls.mysql), key: at(tls.mysql) };
   return {
+    /** If it is null, the port makes its own. */
     certificate: cert === undefined || key === undefined ? mysql : { cert: at(cert), key: at(key) },
     consistency: split.consistency,
     limits: {
@@ -301,7 +245,7 @@ function localAddressOf(listen: string): string {
   return listen === '::' ? '::1' : listen;
 }
 
-function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
+function proxyConfig({ proxy }: DerivedConfig) {
   return {
     workers: proxy.workers,
     batchScheduling: proxy.batch_scheduling,
@@ -321,6 +265,7 @@ function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
     headersFrom: proxy.proxy_protocol_from,
     sendsHeader: proxy.send_proxy_protocol,
     masterServesReads: proxy.ro_from_master,
+    /** If it is null, it depends on whether the node has a statement-aware port. */
     readOnlyFallback: proxy.ro_fallback ?? null,
     freshReads: proxy.fresh_reads,
   };

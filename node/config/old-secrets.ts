@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import { possiblePasswords } from '../../base/text/secret-text.ts';
-import { writeAtomically } from '../files.ts';
 import { commentsOnceSecret, readPasswords, secretLines } from './secret-file.ts';
 
 const markOf = (dataDir: string): string => join(dataDir, 'run', 'secrets-without-comments');

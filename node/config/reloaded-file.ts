@@ -5,24 +5,10 @@ import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { cacheSettings, configWithClusterSettings } from './cluster-wide.ts';
 import { type NodeConfig, nodeConfigOf } from './config.ts';
+import { RELOADED } from './config-schema.ts';
 import { type ShownSetting, shownSettings } from './config-shown.ts';
 import type { Settings } from './input/lenient-toml.ts';
 import { readSettingsFile } from './input/settings-file.ts';
-
-/** Settings that are read at each use, so a new value takes effect without a restart. */
-export const RELOADED: ReadonlySet<string> = new Set([
-  ...['flow.max_candidate_lag_ms', 'flow.max_delay_ms', 'log.keep_hours', 'log.keep_gib', 'log.cap_gib'],
-  ...['proxy.rw_wait_ms', 'proxy.ro_wait_ms', 'proxy.ro_max_lag_ms', 'proxy.handshake_ms', 'proxy.max_waiting'],
-  'proxy.allow_from',
-  ...['proxy.max_connections', 'proxy.max_connections_per_address', 'proxy.max_logins_per_address'],
-  ...['split.max_connections', 'split.slave_wait_ms', 'split.max_slave_lag_ms'],
-  ...['recovery.reprovision', 'recovery.diverged_data', 'recovery.clone_max_mib_per_s'],
-  ...['hooks.on_promote', 'hooks.on_demote', 'hooks.on_failover', 'hooks.on_node_down', 'hooks.timeout_ms'],
-  ...['backup.target', 'backup.key_file', 'backup.schedule', 'backup.retention_days'],
-  ...['backup.max_lag_ms', 'backup.max_mib_per_s'],
-  ...['check.enabled', 'check.max_cpu_percent', 'check.pause_ms', 'check.max_snapshot_ms', 'check.repair'],
-  'chaos.allow',
-]);
 
 /** The settings that changed: `taken` are in effect, and `waiting` need a restart of the node. */
 export type Reload = Readonly<{ taken: readonly string[]; waiting: readonly string[] }>;

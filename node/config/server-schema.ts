@@ -1,6 +1,11 @@
 /** The [server] section: what each node sets up in its MySQL and that no my.cnf can express. */
+import { totalmem } from 'node:os';
 import * as z from 'zod';
-import type { ServerSettings } from '../../agent/mysqld/server-objects.ts';
+import type { ServerSettings } from '../../mysqld/objects/server-objects.ts';
+import { parseSize } from './input/units.ts';
+
+/** A smaller size is a mistake in the unit. */
+const MEMORY_BYTES_MIN = 512 * 2 ** 20;
 
 const component = z
   .string()
@@ -13,6 +18,16 @@ const resourceGroup = z
   );
 
 export const serverSchema = z.strictObject({
+  memory: z
+    .string()
+    .refine(
+      (text) => text === 'auto' || (parseSize(text) ?? 0) >= MEMORY_BYTES_MIN,
+      'expected "auto", or a size of at least 512M, such as "32G"',
+    )
+    .optional()
+    .describe(
+      'The memory of this node, from which it sizes the buffer pool and the redo log unless [mysqld] sets them: a size such as "32G", or "auto" for all memory of its host or container. The redo log gets at most 5 % of the disk, but at least 128 MiB. Without this setting the buffer pool has 128 MiB.',
+    ),
   components: z
     .array(component)
     .default([])
@@ -41,3 +56,11 @@ export const serverSettingsOf = (raw: z.infer<typeof serverSchema>): ServerSetti
   resourceGroups: raw.resource_groups,
   partialRevokes: raw.partial_revokes,
 });
+
+/** The memory of this machine, or the limit of our container or service if that is less. */
+export const hostMemoryBytes = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
+
+export function memoryBytesOf({ memory }: z.infer<typeof serverSchema>): number | null {
+  if (memory === undefined) return null;
+  return memory === 'auto' ? hostMemoryBytes() : parseSize(memory);
+}

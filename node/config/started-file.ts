@@ -1,7 +1,7 @@
 /** A copy of the configuration file as the running node read it. `phxsql config apply` restores it after a failure. */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeAtomically } from '../files.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 
 const fileOf = (dataDir: string): string => join(dataDir, 'run', 'started.toml');
 

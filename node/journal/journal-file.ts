@@ -46,7 +46,16 @@ export class JournalFile {
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1);
     this.#seq += 1;
     const { pid } = process;
-    const line = encodeEntry({ at, node: this.#node, process: this.#process, pid, seq: this.#seq, kind, what, facts });
+    const line = encodeEntry({
+      at: Math.round(at),
+      node: this.#node,
+      process: this.#process,
+      pid,
+      seq: this.#seq,
+      kind,
+      what,
+      facts,
+    });
     try {
       if (this.#bytes > JOURNAL_BYTES_MAX) {
         renameSync(this.#path, this.#older);

@@ -1,4 +1,6 @@
-import { type ClusterStatus, tooFewVoters } from '../status/status.ts';
+import { nodeList } from '../../base/text/wording.ts';
+import { callFailureOf } from '../status/plain-words.ts';
+import { type ClusterStatus, hasMajority, tooFewVoters } from '../status/status.ts';
 import type { JournalEntry } from './entry.ts';
 
 /** Works out why writes stopped, from the status and the journals shortly afterwards. */
@@ -12,6 +14,13 @@ export type OutageCause = Readonly<{
   local: boolean;
   majorityLost: boolean;
 }>;
+
+/** Names the nodes that timed out, because they may be only slow. */
+export function lostMajorityText({ voters, nodes }: ClusterStatus): string {
+  const late = nodes.filter(({ reachable, reason }) => !reachable && callFailureOf(reason).kind === 'timeout');
+  if (late.length === 0) return tooFewVoters(voters);
+  return `${tooFewVoters(voters)}; ${nodeList(late.map(({ id }) => id))} did not answer in time`;
+}
 
 /** `recent` holds what the nodes recorded since shortly before writes stopped, oldest first. */
 export function causeOfOutage(
@@ -27,10 +36,9 @@ export function causeOfOutage(
   // A node that cannot even ask itself in time is overloaded, and knows nothing about the others.
   if (status.unknown !== undefined && status.voters.reachable === 0)
     return cause('this host is overloaded, or its binlogsvr does not answer', true);
-  const { reachable, total } = status.voters;
-  if (reachable * 2 <= total) {
+  if (!hasMajority(status)) {
     return {
-      text: reachable === 0 ? 'no node is reachable' : tooFewVoters(status.voters),
+      text: status.voters.reachable === 0 ? 'no node is reachable' : lostMajorityText(status),
       local: self !== last.node,
       majorityLost: true,
     };

@@ -1,11 +1,11 @@
 import { readFileSync, statSync } from 'node:fs';
 import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Stall, StallNews } from '../../agent/stalls/stall-news.ts';
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { durationText } from '../../base/text/wording.ts';
+import type { Stall, StallNews } from '../../mysqld/stalls/stall-news.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import { decodeEntry } from './entry.ts';

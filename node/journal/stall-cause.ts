@@ -1,13 +1,13 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Stall } from '../../agent/stalls/stall-news.ts';
 import { withDeadline } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { tooFewVoters } from '../status/status.ts';
+import type { Stall } from '../../mysqld/stalls/stall-news.ts';
+import { hasMajority } from '../status/status.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import { readJournal } from './journal-file.ts';
-import type { OutageCause } from './outage-cause.ts';
+import { lostMajorityText, type OutageCause } from './outage-cause.ts';
 
 /** Describes why commits have stalled on this node, which is the master. */
 
@@ -57,8 +57,11 @@ export async function causeOfStall(stall: Stall | 'pause', around: Surroundings)
 const cause = (text: string, majorityLost = false): OutageCause => ({ text, local: false, majorityLost });
 
 async function whyNothingIsChosen(master: string, { collector, dataDir, clock }: Surroundings): Promise<OutageCause> {
-  const [{ voters }, storeHangs] = await Promise.all([collector.collect(ASK_MS), hangs(join(dataDir, 'store'), clock)]);
-  if (voters.reachable * 2 <= voters.total) return cause(tooFewVoters(voters), true);
+  const [status, storeHangs] = await Promise.all([collector.collect(ASK_MS), hangs(join(dataDir, 'store'), clock)]);
+  // A node that cannot even ask itself in time knows nothing about the others.
+  if (status.voters.reachable === 0)
+    return cause(`the machine of ${master} is overloaded, or its binlogsvr does not answer`);
+  if (!hasMajority(status)) return cause(lostMajorityText(status), true);
   if (storeHangs) return cause(`the disk of the replicated log on ${master} is stalled`);
   return cause('a majority of the voters is slow to store commits; check their disks and the network');
 }

@@ -1,15 +1,15 @@
 /** The entry point of the agent's process. */
 import { availableParallelism } from 'node:os';
 import { startAgent } from '../../agent/agent.ts';
-import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
-import { LocalCloneHost } from '../../agent/host/datadir/local-clone.ts';
 import { IpcMysqldHost, parentChannel } from '../../agent/host/ipc-host.ts';
 import { waitedForProcessorMs } from '../../agent/host/processor-time.ts';
 import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
-import { noDurations } from '../../agent/timeline.ts';
+import { noDurations } from '../../agent/shared/timeline.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import { readAdopted } from '../../mysqld/host/adopted-file.ts';
+import { LocalCloneHost } from '../../mysqld/host/local-clone.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { JournalFile } from '../journal/journal-file.ts';
@@ -80,7 +80,7 @@ export async function runAgent(): Promise<void> {
       busyWriters: () => server.admin.busyWriters(),
       tell: (news) => void process.send?.(news, undefined, undefined, () => {}),
     },
-    reprovision: {
+    reclone: {
       policy: live.part(({ recovery }) => recovery),
       host: new LocalCloneHost({
         self,

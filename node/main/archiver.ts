@@ -27,6 +27,7 @@ import { JournalFile } from '../journal/journal-file.ts';
 import { createLogger } from '../logger.ts';
 import { archiverSamples } from '../metrics/of-archiver.ts';
 import { eventSamples } from '../metrics/of-journal.ts';
+import { preferMemoryToSpeed } from '../process/heap.ts';
 import { holdMarkerOf } from '../process/needs-archiver.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
@@ -40,6 +41,7 @@ type Work = Readonly<{ report: () => BackupReport; stop: (lastMs: number) => Pro
 
 export async function runArchiver(): Promise<void> {
   dieWithSupervisor();
+  preferMemoryToSpeed();
   let work: Work | null = null;
   let journal: JournalFile | null = null;
   answerSupervisor('archiver', () => [
@@ -108,7 +110,8 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
     newestBackup: async (signal) => (await listBackups(target, signal)).complete.at(-1) ?? null,
     createBackup: async (signal) => {
       const { createBackup } = await import('../../backup/create/create.ts');
-      return createBackup({ config: live.now, ...(await archive()), maxMiBPerS, signal });
+      const { backupSourceOf } = await import('../backup-source.ts');
+      return createBackup({ source: await backupSourceOf(live.now), ...(await archive()), maxMiBPerS, signal });
     },
     prune: async () => {
       const { pruneBackups } = await import('../../backup/prune.ts');

@@ -1,23 +1,30 @@
 // The entry point of the binlogsvr process, which runs the replicated log, sync and the dump server.
 
 import { createHash } from 'node:crypto';
-import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
-import { nodePaths } from '../../agent/host/node-paths.ts';
-import { normaliseSettingName } from '../../agent/mysqld/mysql-settings.ts';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { ToBinlogsvr } from '../../base/ipc.ts';
+import type { Logger } from '../../base/ports.ts';
 import { mysqldServerId, syncServerId } from '../../base/server-ids.ts';
-import { systemClock } from '../../base/system/system-clock.ts';
+import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
-import { startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
-import { startDumpServer } from '../../binlogsvr/dump/dump-server.ts';
+import type { Security } from '../../base/topology.ts';
+import type { NodeTools } from '../../binlogsvr/api/rpc-server.ts';
+import { type Binlogsvr, startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
+import { type DumpServer, startDumpServer } from '../../binlogsvr/dump/dump-server.ts';
+import type { DumpAccount } from '../../binlogsvr/dump/dump-session.ts';
 import { LogHold } from '../../binlogsvr/log/log-hold.ts';
+import type { NodeServices } from '../../binlogsvr/node-services.ts';
+import { readAdopted } from '../../mysqld/host/adopted-file.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { normaliseSettingName } from '../../mysqld/settings/mysql-settings.ts';
 import { certificateStatus, mysqlCertificateFiles } from '../../proto/tls-files.ts';
+import { NO_VIEW, type ToProxy } from '../../proxy/routing/view.ts';
 import { AppendGate } from '../../sync/append-gate.ts';
 import { appendStoreOf } from '../../sync/append-store.ts';
 import { mysqldSource } from '../../sync/mysqld-source.ts';
 import { Sync } from '../../sync/sync.ts';
+import type { NodeConfig } from '../config/config.ts';
 import { configChecksum } from '../config/config-checksum.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../config/replica-password.ts';
@@ -31,6 +38,7 @@ import { binlogsvrSamples } from '../metrics/of-binlogsvr.ts';
 import { eventSamples } from '../metrics/of-journal.ts';
 import { readMysqlInstall } from '../node-dir.ts';
 import { DIED_OF } from '../process/child.ts';
+import { isMakeWay, MAKE_WAY, makeWay, type WayFacts } from '../process/make-way.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
@@ -49,6 +57,9 @@ const MEMBERS_CALL_MS = 8_000;
 /** The most events in one response. */
 const EVENTS_MAX = 10_000;
 
+/** What the parts of this process share. `mysqlVersion` is '' on a witness. */
+type Process = Readonly<{ config: NodeConfig; live: LiveConfig; log: Logger; mysqlVersion: string }>;
+
 /**
  * Runs the node's store together with its writer and its readers. They share one process so that an append needs no
  * RPC. The binlog flows from the local mysqld through sync into the replicated log, and from there through the dump
@@ -59,25 +70,66 @@ export async function runBinlogsvr(): Promise<void> {
   let samples: () => readonly Sample[] = () => [];
   const questions = answerSupervisor('binlogsvr', () => samples());
   const config = await givenConfig();
-  const { cluster, node, self, security, lease, dataDir, listen } = config;
+  const journal = new JournalFile(config.dataDir, 'binlogsvr', config.node, clock);
+  const log = createLogger('binlogsvr', config.node, 1, journal);
+  const live = new LiveConfig(config);
+  watchSupervisor(questions, clock, log);
+  const witness = config.join?.kind === 'witness';
+  const own: Process = { config, live, log, mysqlVersion: witness ? '' : readMysqlInstall(config).version };
+
+  // The RPC port opens with the log, so it may be asked for a hold before sync and the dump server exist.
+  let holds: VerifyHolds | null = null;
+  const source = new DumpSource(live, log);
+  const binlogsvr = await openLog(own, {
+    ...operatorTools(own),
+    hold: async (request) => {
+      if (holds === null) throw new PhxError('BUSY', 'hold: this node is still starting');
+      return holds.hold(request);
+    },
+    endHold: (id) => holds?.end(id) ?? false,
+    holdForSnapshot: (request) => source.hold(request),
+  });
+  const { replicatedLog, services } = binlogsvr;
+  listenToSupervisor(own, services);
+  sendSettingsToSupervisor(replicatedLog);
+  if (!witness) void shareForeignKeyMode(config, replicatedLog, clock, log);
+  watchCertificates(() => certificateStatus(config.security.tls, clock.wall()), clock, log);
+
+  const held = holdableLog(services);
+  const gate = new AppendGate(appendStoreOf(replicatedLog), clock);
+  holds = new VerifyHolds(held, gate);
+  const sync = startSync(own, services, gate);
+  samples = () => [
+    ...binlogsvrSamples(
+      { ...binlogsvr, meters: services.meters },
+      witness ? null : sync,
+      clock.now(),
+      config.lease.takeoverMs,
+    ),
+    ...eventSamples('binlogsvr', journal),
+  ];
+  const dump = witness ? null : await openDumpPort(own, services, source, held);
+
+  onStop(STOP_MS.binlogsvr, log, async () => {
+    await sync.close();
+    await dump?.close();
+    await binlogsvr.close();
+  });
+}
+
+/** Opens the store, connects to the peers and serves the RPC port. */
+async function openLog({ config, live, log, mysqlVersion }: Process, tools: NodeTools): Promise<Binlogsvr> {
+  const { cluster, self, security, lease, dataDir, listen } = config;
   // An adopted server bootstraps its cluster alone, so that an empty node can never propose the baseline first.
   const adopted = (await readAdopted(dataDir)) !== null;
   const nodes = adopted ? [self] : config.nodes;
-  const founder = new SingleNodeBootstrap({
+  const bootstrap = new SingleNodeBootstrap({
     dataDir,
     alone: config.join === null && nodes.length === 1,
     adopted,
     until: config.foundUntil,
-    wallMs: systemClock.wall(),
+    wallMs: clock.wall(),
   });
-  const journal = new JournalFile(dataDir, 'binlogsvr', node, systemClock);
-  const log = createLogger('binlogsvr', node, 1, journal);
-  const live = new LiveConfig(config);
-  const clock = systemClock;
-  watchSupervisor(questions, clock, log);
-  const witness = config.join?.kind === 'witness';
-  let holds: VerifyHolds | null = null;
-  const source = new DumpSource(live, log);
   const binlogsvr = await startBinlogsvr({
     cluster,
     self,
@@ -87,60 +139,72 @@ export async function runBinlogsvr(): Promise<void> {
     security,
     lease,
     purge: live.part((now) => now.log),
-    join: config.join !== null || founder.joins,
-    ...(founder.listens ? { listenMs: MEMBERS_CALL_MS } : {}),
+    join: config.join !== null || bootstrap.joins,
+    ...(bootstrap.listens ? { listenMs: MEMBERS_CALL_MS } : {}),
     clock,
     random: systemRandom,
     log,
     groupCommitMs: config.replication.groupCommitMs,
     configChecksum: Buffer.from(configChecksum(config), 'hex'),
     version: version(),
-    mysqlVersion: witness ? '' : readMysqlInstall(config).version,
+    mysqlVersion,
     suspectStore: process.env[DIED_OF] !== undefined,
     waitForStore: true,
     lost: readLostVoters(dataDir),
     repairsItself: () => live.now.check?.repair === 'auto',
-    tools: {
-      events: async (since, max) =>
-        (await readJournal(dataDir, since, Math.min(max, EVENTS_MAX))).map((entry) => JSON.stringify(entry)),
-      logs: async (request) => JSON.stringify(await readLogs(dataDir, request)),
-      logLevel: askForLevel,
-      hold: async (request) => {
-        if (holds === null) throw new PhxError('BUSY', 'hold: this node is still starting');
-        return holds.hold(request);
-      },
-      endHold: (id) => holds?.end(id) ?? false,
-      holdForSnapshot: (request) => source.hold(request),
-      noteVerify: (text, facts) => log.event('verify', text, facts),
-      noteCommand: ({ command, user, host, id }, address) =>
-        log.event('command', `${user} on ${host} ran phxsql ${command}`, { address, commandId: id }),
-      forceQuorum: (lost) => {
-        writeLostVoters(dataDir, lost);
-        log.event('member', 'voters were declared lost: this process restarts without them', { lost });
-        clock.after(ANSWER_MS, () => process.exit(1));
-      },
-    },
+    tools,
     onFatal: (error) => {
       // An acceptor that cannot store its votes must not answer.
       log.error('the store failed: this process ends', { reason: String(error) });
       process.exit(1);
     },
   });
-  binlogsvr.replicatedLog.events.onChange(() => founder.look(binlogsvr.replicatedLog.state.baseline !== null));
-  process.on('message', (message: ToBinlogsvr) => {
-    if (message.kind === 'pids') binlogsvr.setPids(JSON.stringify(message.pids));
-    if (message.kind === 'backup') binlogsvr.setBackup(message.report === null ? '' : JSON.stringify(message.report));
+  binlogsvr.replicatedLog.events.onChange(() => bootstrap.look(binlogsvr.replicatedLog.state.baseline !== null));
+  return binlogsvr;
+}
+
+/** Returns what commands may ask of this node, apart from holds. */
+function operatorTools({ config: { dataDir }, log }: Process): Omit<NodeTools, 'hold' | 'endHold' | 'holdForSnapshot'> {
+  return {
+    events: async (since, max) =>
+      (await readJournal(dataDir, since, Math.min(max, EVENTS_MAX))).map((entry) => JSON.stringify(entry)),
+    logs: async (request) => JSON.stringify(await readLogs(dataDir, request)),
+    logLevel: askForLevel,
+    noteVerify: (text, facts) => log.event('verify', text, facts),
+    noteCommand: ({ command, user, host, id }, address) =>
+      log.event('command', `${user} on ${host} ran phxsql ${command}`, { address, commandId: id }),
+    forceQuorum: (lost) => {
+      writeLostVoters(dataDir, lost);
+      log.event('member', 'voters were declared lost: this process restarts without them', { lost });
+      clock.after(ANSWER_MS, () => process.exit(1));
+    },
+  };
+}
+
+function listenToSupervisor({ log, mysqlVersion }: Process, services: NodeServices): void {
+  let routing = NO_VIEW;
+  const facts = (): WayFacts => {
+    const { connected } = services.replicatedLog.membership;
+    return { view: services.view(), routing, connected, mysqlVersion };
+  };
+  process.on('message', (message: ToBinlogsvr | ToProxy) => {
+    if (message.kind === 'view') routing = message.view;
+    if (isMakeWay(message)) {
+      const done = (): unknown => process.send?.(MAKE_WAY, undefined, undefined, () => {});
+      void makeWay({ facts, switchover: (to, ms) => services.switchover(to, ms), clock, log }).then(done);
+    }
+    if (message.kind === 'pids') services.setPids(JSON.stringify(message.pids));
+    if (message.kind === 'backup') services.setBackup(message.report === null ? '' : JSON.stringify(message.report));
   });
+}
 
-  sendSettingsToSupervisor(binlogsvr.replicatedLog);
-  if (!witness) void shareForeignKeyMode(config, binlogsvr.replicatedLog, clock, log);
-  watchCertificates(() => certificateStatus(security.tls, clock.wall()), clock, log);
-
-  const replicatedLog = binlogsvr.replicatedLog;
-  const held = new LogHold({
+/** Returns the log as the node's own mysqld reads it, which a comparison can hold at one position. */
+function holdableLog(services: NodeServices): LogHold {
+  const { replicatedLog } = services;
+  return new LogHold({
     source: replicatedLog,
     clock,
-    takesOver: () => binlogsvr.waiting() === 'election',
+    takesOver: () => services.waiting === 'election',
     onChange: (listener) => {
       const stops = [replicatedLog.events.onChange(listener), replicatedLog.events.onSuccession(listener)];
       return () => {
@@ -148,14 +212,31 @@ export async function runBinlogsvr(): Promise<void> {
       };
     },
   });
-  const gate = new AppendGate(appendStoreOf(replicatedLog), clock);
-  holds = new VerifyHolds(held, gate);
+}
 
-  const account = (name: 'sync' | 'replica' | 'agent') => ({
-    user: INTERNAL_ACCOUNTS[name],
-    password: internalPassword(security.clusterSecret, name),
-    others: otherPasswords(security, name),
+/** Starts sync, which attaches to mysqld whenever the agent's report asks for that. */
+function startSync({ config, live, log }: Process, services: NodeServices, store: AppendGate): Sync {
+  const { cluster, node, security } = config;
+  const sync = new Sync({
+    serverId: syncServerId(node),
+    replicaUuid: uuidOf(`${cluster} sync ${node}`),
+    connect: mysqldSource(accountOf(security, 'sync')),
+    pid: process.pid,
+    store,
+    flow: { policy: live.part(({ flow }) => flow), candidateLagMs: () => services.candidateLagMs },
+    clock,
+    log,
+    onStatus: (status) => services.setSyncStatus(status),
   });
+  services.setSyncStatus(sync.status);
+  services.onReport(({ attachEpoch, mysqlSocket }) => sync.setTarget({ epoch: attachEpoch, socketPath: mysqlSocket }));
+  return sync;
+}
+
+function openDumpPort(own: Process, services: NodeServices, source: DumpSource, held: LogHold): Promise<DumpServer> {
+  const { config, live, log, mysqlVersion } = own;
+  const { cluster, node, self, security, dataDir, listen } = config;
+  const { replicatedLog } = services;
   const binlogClientPasswords = (): readonly string[] => {
     try {
       const password = readReplicaPassword(replicaPasswordFileOf(config.rootPasswordFile));
@@ -165,65 +246,48 @@ export async function runBinlogsvr(): Promise<void> {
       return [];
     }
   };
-  const sync = new Sync({
-    serverId: syncServerId(node),
-    replicaUuid: uuidOf(`${cluster} sync ${node}`),
-    connect: mysqldSource(account('sync')),
-    pid: process.pid,
-    store: gate,
-    flow: { policy: live.part(({ flow }) => flow), candidateLagMs: binlogsvr.candidateLagMs },
+  return startDumpServer({
+    host: listen,
+    port: self.dump,
+    ...source.dumpOptions(held, replicatedLog),
+    ownServerId: mysqldServerId(node),
+    serverUuid: uuidOf(`${cluster} dump`),
+    serverVersion: mysqlVersion,
+    settings: live.part(({ mysqld, clusterWide }) =>
+      Object.fromEntries(
+        Object.entries({ ...mysqld, ...clusterWide.mysqld }).map(([name, value]) => [
+          normaliseSettingName(name),
+          String(value),
+        ]),
+      ),
+    ),
+    account: {
+      ...accountOf(security, 'replica'),
+      // The passwords are read at each login, so that one that was just set works at once.
+      get others(): readonly string[] {
+        return [...otherPasswords(security, 'replica'), ...binlogClientPasswords()];
+      },
+    },
+    tls: security.tls === null ? null : mysqlCertificateFiles(security.tls),
+    source: replicatedLog,
+    applier: {
+      waiting: () => services.waiting,
+      onChange: (listener) => replicatedLog.events.onChange(listener),
+      askApplier: askOwnMysqld(mysqldSource(accountOf(security, 'agent')), nodePaths(dataDir).socket),
+      repaired: services.repairedTables,
+    },
+    consumers: replicatedLog.retention.consumers,
     clock,
     log,
-    onStatus: binlogsvr.setSyncStatus,
   });
-  binlogsvr.setSyncStatus(sync.status);
-  binlogsvr.onReport(({ attachEpoch, mysqlSocket }) => sync.setTarget({ epoch: attachEpoch, socketPath: mysqlSocket }));
+}
 
-  samples = () => [
-    ...binlogsvrSamples(binlogsvr, witness ? null : sync, clock.now(), lease.takeoverMs),
-    ...eventSamples('binlogsvr', journal),
-  ];
-
-  const dump = witness
-    ? null
-    : await startDumpServer({
-        host: listen,
-        port: self.dump,
-        ...source.dumpOptions(held, replicatedLog),
-        ownServerId: mysqldServerId(node),
-        serverUuid: uuidOf(`${cluster} dump`),
-        serverVersion: readMysqlInstall(config).version,
-        settings: live.part(({ mysqld, clusterWide }) =>
-          Object.fromEntries(
-            Object.entries({ ...mysqld, ...clusterWide.mysqld }).map(([name, value]) => [
-              normaliseSettingName(name),
-              String(value),
-            ]),
-          ),
-        ),
-        account: {
-          ...account('replica'),
-          // The passwords are read at each login, so that one that was just set works at once.
-          get others(): readonly string[] {
-            return [...otherPasswords(security, 'replica'), ...binlogClientPasswords()];
-          },
-        },
-        tls: security.tls === null ? null : mysqlCertificateFiles(security.tls),
-        source: replicatedLog,
-        totals: binlogsvr.rowTotals,
-        repaired: binlogsvr.repairedTables,
-        askApplier: askOwnMysqld(mysqldSource(account('agent')), nodePaths(dataDir).socket),
-        waiting: binlogsvr.waiting,
-        onChange: (listener) => replicatedLog.events.onChange(listener),
-        consumers: replicatedLog.retention.consumers,
-        clock,
-        log,
-      });
-  onStop(STOP_MS.binlogsvr, log, async () => {
-    await sync.close();
-    await dump?.close();
-    await binlogsvr.close();
-  });
+function accountOf(security: Security, name: 'sync' | 'replica' | 'agent'): Required<DumpAccount> {
+  return {
+    user: INTERNAL_ACCOUNTS[name],
+    password: internalPassword(security.clusterSecret, name),
+    others: otherPasswords(security, name),
+  };
 }
 
 /** Derives a UUID from a name, so that a restarted process does not look like a different server. */

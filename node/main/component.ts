@@ -5,6 +5,7 @@ import { heedConfig, isConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage } from '../log-level.ts';
 import { isMeasureQuestion, type MeasureAnswer, type Sample } from '../metrics/measures.ts';
 import { ProcessMeasures } from '../metrics/of-process.ts';
+import { limitHeapGrowth } from '../process/heap.ts';
 import { ASK_EVERY_MS, asked, HEARD, isFrozen, NOT_ASKED, SUPERVISOR_PATIENCE } from '../process/liveness.ts';
 
 /**
@@ -44,6 +45,7 @@ export type Questions = () => number;
  * node's pids only when they change, so a listener that is added later still gets the last ones.
  */
 export function answerSupervisor(name: string, samples: () => readonly Sample[] = () => []): Questions {
+  limitHeapGrowth();
   const early: unknown[] = [];
   const own = new ProcessMeasures(name);
   let questions = 0;

@@ -1,10 +1,11 @@
 /** Connects the node's mysqld with the keeper of its settings, in the agent's process. */
-import { AdminConnection } from '../../agent/host/admin-connection.ts';
+
 import { LocalMysqld, type LocalMysqldOptions } from '../../agent/host/local-mysqld.ts';
-import type { UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
+import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import type { LiveConfig } from '../config/live-config.ts';
 import { SettingsKeeper } from '../config/mysqld/settings-keeper.ts';
 

@@ -3,7 +3,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { nodePaths } from '../../agent/host/node-paths.ts';
 import { PhxError } from '../../base/errors.ts';
 import { hasOtherCandidate } from '../../base/other-candidate.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -17,8 +16,9 @@ import type { LogSource } from '../../binlogsvr/log/log-source.ts';
 import { electionOf, isElectable, kindOf } from '../../binlogsvr/state/membership.ts';
 import type { Member } from '../../binlogsvr/state/values.ts';
 import type { SnapshotHoldRequest } from '../../mysql/source/relay-interface.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
-import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { ToProxy } from '../../proxy/routing/view.ts';
 import { SourceRelay } from '../../proxy/source/source-relay.ts';
 import type { LiveConfig } from '../config/live-config.ts';

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { writeAtomically } from '../files.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 
 /** The time allowed between writing a configuration and first starting its node. */
 const FOUND_MS = 7 * 86_400_000;

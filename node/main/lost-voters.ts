@@ -2,8 +2,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import type { StoreName } from '../../binlogsvr/state/store-name.ts';
-import { writeAtomically } from '../files.ts';
 
 /**
  * DATA_DIR/lost-voters.json lists the stores that an operator has declared lost with `phxsql force-quorum`. The file is

@@ -1,8 +1,8 @@
-import { isStallNews } from '../../agent/stalls/stall-news.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { certificateFiles, mysqlCertificateFiles } from '../../proto/tls-files.ts';
 import type { CheckConfig } from '../config/check-schema.ts';
@@ -18,6 +18,7 @@ import { Monitor } from '../monitor/monitor.ts';
 import type { ToMonitor } from '../monitor/news.ts';
 import { answer, routesOf } from '../monitor/routes.ts';
 import type { SwitchoverAction } from '../monitor/switchover-action.ts';
+import { preferMemoryToSpeed } from '../process/heap.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { StatusCollector } from '../status/status-collector.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
@@ -30,6 +31,7 @@ const SWITCHOVER_MS = 10_000;
  */
 export async function runMonitor(): Promise<void> {
   dieWithSupervisor();
+  preferMemoryToSpeed();
   answerSupervisor('monitor');
   const config = await givenConfig();
   const { self, nodes, security, http, listen, local } = config;
@@ -95,7 +97,8 @@ export async function runMonitor(): Promise<void> {
     const tls = http.tls || readTokens !== null ? shown : null;
     const action: SwitchoverAction = {
       token,
-      switchOver: async (to) => {
+      switchOver: async (to, address) => {
+        log.event('command', 'a holder of the token asked for a switchover over HTTP', { address, to });
         const { requestSwitchover } = await import('../status/request-switchover.ts');
         const asked = new StatusCollector(admin, clock);
         try {

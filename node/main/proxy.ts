@@ -1,7 +1,7 @@
 import { internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
 import { certificateFiles, mysqlCertificateFiles, namesCount } from '../../proto/tls-files.ts';
-import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
-import { fastClock } from '../../proxy/relay/fast-clock.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { FromProxy, ToProxy } from '../../proxy/routing/view.ts';
 import { LogPosition } from '../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../proxy/split/consistency/read-floor.ts';
@@ -25,7 +25,7 @@ export async function runProxy(): Promise<void> {
   const log = createLogger('proxy', config.node);
   const live = new LiveConfig(config);
   const { rw, ro, split } = config.self;
-  const position = new LogPosition(fastClock, (ticket) => request({ kind: 'position', ticket }));
+  const position = new LogPosition(systemClock, (ticket) => request({ kind: 'position', ticket }));
   // A supervisor of an older release, which may start this worker during an upgrade, knows neither setting.
   const { consistency = 'session' } = config.split;
   const { readOnlyFallback = 'refuse' } = config.proxy;
@@ -44,8 +44,7 @@ export async function runProxy(): Promise<void> {
       : {}),
     ...(split === undefined ? {} : { split: { ...relay, floor } }),
     ...(fallsBack ? { readOnlyFallback: fallbackOptions(relay.settings, live, position) } : {}),
-    serverAccess: relay.settings,
-    clock: fastClock,
+    clock: systemClock,
     log,
   });
   running = worker;

@@ -1,4 +1,4 @@
-import type { Durations } from '../../agent/timeline.ts';
+import type { Durations } from '../../agent/shared/timeline.ts';
 import type { Sample } from './measures.ts';
 
 /** The agent's metrics: how long each failover took, by its cause. */

@@ -1,4 +1,5 @@
 import type { Binlogsvr } from '../../binlogsvr/binlogsvr.ts';
+import type { LogMeters } from '../../binlogsvr/meters.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import type { Sync } from '../../sync/sync.ts';
@@ -8,7 +9,7 @@ import { consumerSamples } from './of-consumers.ts';
 
 /** The metrics of the process that runs binlogsvr and sync, including this node's position in the log. */
 export function binlogsvrSamples(
-  { meters, status, replicatedLog }: Pick<Binlogsvr, 'meters' | 'status' | 'replicatedLog'>,
+  { meters, status, replicatedLog }: Pick<Binlogsvr, 'status' | 'replicatedLog'> & Readonly<{ meters: LogMeters }>,
   sync: Pick<Sync, 'meters' | 'status'> | null,
   now: number,
   takeoverMs: number,

@@ -12,6 +12,8 @@ export type HttpRequest = Readonly<{
   path: string;
   query: URLSearchParams;
   authorization: string | undefined;
+  /** The client's address. */
+  address?: string | undefined;
   /** The Host header. */
   host?: string | undefined;
   /** The request came unencrypted, although the port also accepts TLS. */

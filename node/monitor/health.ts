@@ -22,7 +22,7 @@ export type CheckResult = Readonly<{ passed: boolean; reason: string }>;
 
 /** A supervisor that has been silent for this long is frozen, so its last view is out of date. */
 export const SILENT_MS_MAX = 5_000;
-/** This equals the proxies' default limit (proxy/limits.ts). */
+/** This equals the proxies' default limit (proxy/net/limits.ts). */
 export const LAG_MS_DEFAULT = 10_000;
 
 const PASSED: CheckResult = { passed: true, reason: '' };

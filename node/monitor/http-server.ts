@@ -161,6 +161,7 @@ export class HttpServer implements AsyncDisposable {
       path,
       query: new URLSearchParams(query),
       authorization: request.headers.authorization,
+      address: request.socket.remoteAddress,
       host: request.headers.host,
       shouldUseTls: this.#options.tls !== null && !(request.socket instanceof TLSSocket),
       body,

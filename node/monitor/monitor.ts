@@ -10,7 +10,7 @@ import { readJournal } from '../journal/journal-file.ts';
 import { type MergedEntry, mergeJournals } from '../journal/merge.ts';
 import { isMeasureAnswer, type MeasureQuestion, type Sample } from '../metrics/measures.ts';
 import { nodeSamples } from '../metrics/of-node.ts';
-import type { ClusterStatus } from '../status/status.ts';
+import { type ClusterStatus, hasMajority } from '../status/status.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import type { HealthFacts } from './health.ts';
 import { History, type HistoryPoint, SAMPLE_MS } from './history.ts';
@@ -149,6 +149,8 @@ export class Monitor {
       .get()
       .then(({ status, replies }) => {
         this.#history.sample(clock.wall(), status, replies);
+        // If most voters were too late for a master that still has its lease, the poll says nothing about them.
+        if (status.master !== null && !hasMajority(status)) return;
         const down = new Map(
           status.nodes.map(({ id, reachable, reason }) => [id, reachable ? '' : reason || 'silent']),
         );

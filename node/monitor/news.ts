@@ -1,5 +1,5 @@
-import type { StallNews } from '../../agent/stalls/stall-news.ts';
 import type { NodePids } from '../../base/ipc.ts';
+import type { StallNews } from '../../mysqld/stalls/stall-news.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { MeasureAnswer } from '../metrics/measures.ts';
 

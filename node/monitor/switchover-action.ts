@@ -9,8 +9,8 @@ import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 export type SwitchoverAction = Readonly<{
   /** Null turns switchover over HTTP off. */
   token: string | null;
-  /** Performs the switchover. `to` is 0 for the most up-to-date replica. */
-  switchOver: (to: number) => Promise<Readonly<{ result: string; reason?: string }>>;
+  /** Performs the switchover. `to` is 0 for the most up-to-date replica, and `address` is the client's. */
+  switchOver: (to: number, address: string) => Promise<Readonly<{ result: string; reason?: string }>>;
 }>;
 
 /**
@@ -29,7 +29,7 @@ export async function switchoverAnswer(
   const to = targetOf(request.body);
   if (to === null) return json(400, { reason: 'The body must be {"to": N}, with 0 for the most up-to-date replica.' });
   try {
-    const outcome = await switchOver(to);
+    const outcome = await switchOver(to, request.address ?? '');
     return json(outcome.result === 'done' ? 200 : 409, withText(outcome));
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;

@@ -3,9 +3,9 @@ import { X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import { adminUri, nodeUri } from '../../proto/identity.ts';
 import { readSecret } from '../config/secret-file.ts';
-import { writeAtomically } from '../files.ts';
 import { type Authority, createAuthority, DAY_MS, issue, LEAF_DAYS, loadAuthority, type Request } from './authority.ts';
 import { caFileOf, caKeyFileOf, hasAuthority } from './paths.ts';
 

@@ -1,10 +1,10 @@
 // Runs mysqld as a child of the supervisor.
 
 import type { ChildProcess } from 'node:child_process';
-import { mysqldEnv } from '../../agent/mysqld/mysqld-command.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { FromAgent, ToAgent } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import { closeOutput, outputTo } from '../files.ts';
 import type { Scheduling } from './batch-scheduling.ts';
 import type { Launcher } from './launcher.ts';

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { NodePids } from '../../base/ipc.ts';
-import { writeAtomically } from '../files.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
 import { isAlive, type ProcessId, startTicksOf } from './processes.ts';
 
 /** The file with a node's process ids. It has their start times too, so a reused pid is not mistaken for ours. */

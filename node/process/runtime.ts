@@ -7,8 +7,21 @@ export type Runtime = Readonly<{ flags: readonly string[]; env: Readonly<Record<
  */
 const young = (mib: number): string => `--max-semi-space-size=${mib}`;
 
-/** For components that no binlog passes through. */
+/** V8 would otherwise shrink the young generation in a quiet minute and grow it again, which looks like a leak. */
+const fixedYoung = (mib: number): readonly string[] => [young(mib), `--min-semi-space-size=${mib}`];
+
+/** glibc gives each thread a pool of its own, which keeps the most memory that the thread has ever used. */
+const SHARED_POOLS = { MALLOC_ARENA_MAX: '2' };
+
+/** For the agent and the proxy. It has no settings for malloc, because the agent's mysqld would inherit them. */
 export const SMALL_RUNTIME: Runtime = { flags: [young(4)], env: {} };
+
+/** For the monitor and the archiver, which no commit waits for. */
+export const BACKGROUND_RUNTIME: Runtime = {
+  flags: fixedYoung(2),
+  // This is glibc's initial value. Unless it is set, glibc raises it, and then keeps large blocks that have been freed.
+  env: { ...SHARED_POOLS, MALLOC_MMAP_THRESHOLD_: '131072' },
+};
 
 /** The binlog that it reads and writes under load is in the young generation too. */
 export const BINLOGSVR_RUNTIME: Runtime = {
@@ -19,6 +32,7 @@ export const BINLOGSVR_RUNTIME: Runtime = {
     '--no-allocation-site-pretenuring',
   ],
   env: {
+    ...SHARED_POOLS,
     // With libuv's four threads, a read of the store would wait behind the writes.
     UV_THREADPOOL_SIZE: '16',
   },

@@ -1,5 +1,7 @@
 /** How many milliseconds each component may take to shut down. */
 export const STOP_MS = {
+  /** A master switches over first. Half of this time may go into waiting for a replica to catch up. */
+  switchover: 8000,
   /** Covers closing the sessions, releasing the lease and mysqld's own shutdown. */
   agent: 20_000,
   proxy: 3000,

@@ -2,11 +2,12 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { isStallNews } from '../../agent/stalls/stall-news.ts';
 import { isBackupMessage } from '../../base/backup-report.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
+import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { ConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage, type LevelMessage } from '../log-level.ts';
@@ -18,6 +19,7 @@ import { Child } from './child.ts';
 import type { Command } from './launcher.ts';
 import { Launcher } from './launcher.ts';
 import { COMPONENT_PATIENCE, PROXY_PATIENCE } from './liveness.ts';
+import { isMakeWay, MAKE_WAY } from './make-way.ts';
 import { MysqldChild } from './mysqld-child.ts';
 import { needsArchiver } from './needs-archiver.ts';
 import { allPids, writePids } from './pids-file.ts';
@@ -95,6 +97,7 @@ export class Supervisor {
   readonly #levels = new Map<string, LevelMessage>();
   #monitorBegun = false;
   #stopping: Promise<void> | undefined;
+  readonly #madeWay = Promise.withResolvers<void>();
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
@@ -140,7 +143,9 @@ export class Supervisor {
     };
     this.#binlogsvr = component('binlogsvr', options.binlogsvr, {
       up: lastView,
+      down: () => this.#stopping !== undefined && this.#madeWay.resolve(),
       message: (message) => {
+        if (isMakeWay(message)) this.#madeWay.resolve();
         if (isLevelMessage(message)) this.#setLevel(message);
         if (isClusterSettingsMessage(message)) options.onClusterSettings?.(message.settings);
       },
@@ -224,8 +229,8 @@ export class Supervisor {
   }
 
   /**
-   * Stops the agent first, so that it can release its lease and stop mysqld while the rest still runs. binlogsvr and
-   * the monitor stop last.
+   * A master switches over first. The agent stops next, so that it can release its lease and stop mysqld while the
+   * rest still runs. binlogsvr and the monitor stop last.
    */
   stop(): Promise<void> {
     this.#stopping ??= this.#stopInOrder();
@@ -241,6 +246,7 @@ export class Supervisor {
   async #stopInOrder(): Promise<void> {
     const { log } = this.#options;
     log.info('stopping');
+    if (this.#isMaster()) await this.#makeWay();
     await this.#agent?.stop(STOP_MS.agent);
     if (this.#mysqld.pid !== null) log.warn('mysqld outlived the agent: killed', { child: this.#mysqld.pid });
     await this.#mysqld.kill();
@@ -249,6 +255,17 @@ export class Supervisor {
     await this.#feed?.[Symbol.asyncDispose]();
     await Promise.all([this.#binlogsvr.stop(STOP_MS.binlogsvr), this.#monitor.stop(STOP_MS.monitor)]);
     log.info('stopped');
+  }
+
+  #isMaster(): boolean {
+    return (this.#lastView as Partial<ProxyView> | null)?.master?.node === this.#config.node;
+  }
+
+  async #makeWay(): Promise<void> {
+    if (!this.#binlogsvr.send(MAKE_WAY)) return;
+    const cancel = this.#options.clock.after(STOP_MS.switchover, this.#madeWay.resolve);
+    await this.#madeWay.promise;
+    cancel();
   }
 
   #components(): readonly Child[] {

@@ -91,7 +91,7 @@ export function lastFailoverText(last: LastFailover | null): string {
   const { epoch, kind, from, to, accounts } = last;
   const nodes = `${to === 0 ? 'an unknown node' : `node ${to}`}${from === 0 ? '' : ` after node ${from}`}`;
   return [
-    `last change of master: ${nodes}, epoch ${epoch}, ${epoch === 1 ? 'first start of the cluster' : kind}`,
+    `last change of master: ${nodes}, ${epoch === 1 ? 'first start of the cluster' : kind}`,
     ...accounts.flatMap(({ node, side, beganAt, ms, end }) => [
       '',
       `  node ${node}, ${side === 'former' ? 'the former master' : 'the next master'}: ${end}`,

@@ -1,7 +1,6 @@
 /**
- * Rewrites a message for people. Nodes report reasons in the terms of the protocol (epoch, instance, ballot) and pass
- * on errors of gRPC and Node as they are. Logs, JSON and --verbose keep that text; everything else goes through here.
- * The rewriting is done where a message is shown, so it also covers messages from nodes that run an older release.
+ * Rewrites the errors of gRPC and Node.js inside a message for people. Logs, JSON and --verbose keep the original text.
+ * Our own messages are worded plainly where they are made.
  */
 
 type Rewrite = readonly [pattern: RegExp, replacement: string];
@@ -53,36 +52,9 @@ const SYSTEM_ERRORS: readonly Rewrite[] = [
   [/\b(?:read |write )?(?:ECONNRESET|EPIPE)\b/g, 'the connection was closed'],
 ];
 
-/** An epoch is one master's term. The last rules catch every form that has no better wording of its own. */
-const PROTOCOL_TERMS: readonly Rewrite[] = [
-  [/\bpropose: instance \d+ not applied in time, outcome unknown/g, 'a majority did not confirm it in time'],
-  [/\bbarrier: instance \d+ not applied/g, 'a majority did not answer'],
-  [/\bwas master of epoch \d+, has not heard of epoch \d+/g, 'was the master and has not learned of its successor yet'],
-  [/\bepoch \d+ is closed: an election is due/g, 'a new master has to be elected'],
-  [/\bepoch \d+ of node (\d+) was given back by its master/g, 'node $1 stepped down as master'],
-  [/\bepoch \d+ of node (\d+) was closed by node (\d+)/g, 'node $2 removed node $1 as master'],
-  [/\bepoch \d+ was handed over to node (\d+): epoch \d+/g, 'node $1 became master by switchover'],
-  [/\bepoch \d+ of node (\d+), open/g, 'node $1 is the master'],
-  [/\bepoch \d+ of node (\d+), closed/g, 'node $1 is no longer the master'],
-  [/\bepoch is \d+, not \d+|\bepoch \d+ is not the current one, \d+/g, 'another master has been elected since'],
-  [
-    /\bepoch \d+ is not this node's: open is (?:no epoch \(\d+ is closed\)|epoch \d+ of node \d+)/g,
-    'this node is no longer the master',
-  ],
-  [/\b(gave|gives) (?:its|the) epoch back/g, '$1 up the role of master'],
-  [/\belected for epoch \d+/g, 'elected master'],
-  [/\breleased epoch \d+/g, 'stepped down as master'],
-  [/ \(epoch \d+(?: is fenced)?\)|, epoch \d+(?=[,:;)]|$)| (?:of|for|in) epoch \d+/g, ''],
-  [/\b[Ee]poch \d+/g, "the master's term"],
-  [/\b(its|the|an?|no|this|that|new|newer|older|open|current|own) epoch\b(?![.`'_]\w)/g, '$1 term as master'],
-  [/\binstance (\d+)/g, 'log entry $1'],
-  [/\b(\d+) instances\b/g, '$1 log entries'],
-  [/\b(at|the|highest) ballot\b/g, '$1 voting round'],
-];
-
 export function plainWords(message: string): string {
   const calls = message.replace(FAILED_CALL, (_, address, error) => `${callFailureOf(error).words} (${address})`);
-  const text = [...SYSTEM_ERRORS, ...PROTOCOL_TERMS].reduce((now, [from, to]) => now.replace(from, to), calls);
+  const text = SYSTEM_ERRORS.reduce((now, [from, to]) => now.replace(from, to), calls);
   // A message that names its file already need not name it again.
   return text.replace(/ \('([^'\n]+)'\)/g, (all, path, at) => (text.slice(0, at).includes(path) ? '' : all));
 }

@@ -1,7 +1,8 @@
 /** What the status says about a standby cluster. */
-import { sourceIn, sourceName } from '../../agent/standby/source.ts';
+
 import { durationText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { sourceIn, sourceName } from '../../mysqld/standby-source.ts';
 import type { Following, View } from '../../proto/binlogsvr-types.ts';
 
 export type StandbyStatus = Readonly<{

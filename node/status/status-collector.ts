@@ -9,7 +9,7 @@ import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../process/pids-file.ts';
 import type { Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
-import { isLate, whyUnknown } from './unasked.ts';
+import { isLate, isWorthRepeating } from './unasked.ts';
 
 // This file polls the nodes of a cluster for their status.
 
@@ -78,7 +78,7 @@ export class StatusCollector {
       const leftMs = end - this.#clock.now();
       const someAreLate = [...replies.values()].some(isLate);
       if (isRepeated && !someAreLate) this.#neededMs = ms;
-      if (!someAreLate || whyUnknown(replies) === null || leftMs < timeoutMs) return collected;
+      if (!isWorthRepeating(replies) || leftMs < Math.min(timeoutMs, STATUS_TIMEOUT_MS)) return collected;
       await delay(this.#clock, AGAIN_MS);
       ms = Math.min(leftMs, Math.max(timeoutMs, Math.min(2 * ms, POLL_MS_MAX)));
     }

@@ -19,7 +19,7 @@ import { type Mastership, mastershipOf } from './last-failover.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import type { Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
-import { type Trouble, whyUnknown } from './unasked.ts';
+import { isLate, type Trouble, whyUnknown } from './unasked.ts';
 import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 
 /**
@@ -43,6 +43,8 @@ export type ClusterStatus = Readonly<{
   activity?: readonly ActivityNote[];
   /** Voters include witnesses. Writes need more than half of them. */
   voters: Readonly<{ total: number; reachable: number }>;
+  /** The `size` of the Helm chart, as the log stores it. Absent in other installations. */
+  wantedVoters?: number;
   /** Since when it has been master, and why. Null without a master, or if no node remembers. */
   mastership: Mastership | null;
   /** As its holder reports it. */
@@ -128,12 +130,21 @@ export type ClusterNodes = Readonly<{ cluster: string; nodes: readonly NodeAddre
  * Returns the members of the newest configuration in the replies. There are none before the cluster is bootstrapped.
  */
 export function membersIn(replies: ReadonlyMap<NodeId, Reply>): readonly MemberStatus[] {
+  return newestConfiguration(replies)?.members ?? [];
+}
+
+/** Returns the wanted number of voters, or 0 if the log has none. */
+export function wantedVotersIn(replies: ReadonlyMap<NodeId, Reply>): number {
+  return newestConfiguration(replies)?.wantedVoters ?? 0;
+}
+
+function newestConfiguration(replies: ReadonlyMap<NodeId, Reply>): NodeStatus | null {
   let newest: NodeStatus | null = null;
   for (const reply of replies.values()) {
     if ('error' in reply) continue;
     if ((reply.status.configVersion ?? 0) > (newest?.configVersion ?? 0)) newest = reply.status;
   }
-  return newest?.members ?? [];
+  return newest;
 }
 
 /** Merges the nodes' replies. `livePids` comes from node directories on this machine, for nodes that do not answer. */
@@ -148,7 +159,10 @@ export function mergeStatus(
   const members = membersIn(replies);
   const voterIds = votersOf(cluster, members);
   const voters = { total: voterIds.length, reachable: voterIds.filter((id) => views.has(id as NodeId)).length };
-  const master = newest === null ? null : servingMaster(voters, newest, views);
+  // A voter that is only late for this poll may well be confirming the master's lease.
+  const late = voterIds.filter((id) => isLate(replies.get(id as NodeId))).length;
+  const mayHaveMajority = (voters.reachable + late) * 2 > voters.total;
+  const master = newest === null ? null : servingMaster(mayHaveMajority, newest, views);
   const kindOf = (id: number): MemberKind => members.find(({ node }) => node === id)?.kind ?? 'voter';
   const holder = newest === null ? undefined : [...views.values()].find((view) => holdsLease(view, newest));
   const standby = standbyStatusOf(newest, views.get(newest?.master as NodeId));
@@ -159,6 +173,7 @@ export function mergeStatus(
   const unknown = master !== null && 'id' in master ? null : whyUnknown(replies);
   const activity = views.get(newest?.master as NodeId)?.agent?.activity ?? [];
   const pause = pauseStatusOf(newest?.pause);
+  const wantedVoters = wantedVotersIn(replies);
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
@@ -168,6 +183,7 @@ export function mergeStatus(
     ...(pause === null ? {} : { pause }),
     activity,
     voters,
+    ...(wantedVoters === 0 ? {} : { wantedVoters }),
     mastership: newest !== null && master !== null && 'id' in master ? mastershipOf(newest.epoch, replies) : null,
     lease: { holder: holder?.node ?? null, remainingMs: Math.floor(holder?.leaseRemainingMs ?? 0) },
     gtid: newest?.gtidSet ?? '',
@@ -287,12 +303,12 @@ const holdsLease = (view: View, newest: View): boolean =>
   view.leaseRemainingMs > 0 && view.epoch === newest.epoch && view.node === newest.master;
 
 /** Returns the node that accepts writes, or why the elected one does not. */
-function servingMaster(voters: ClusterStatus['voters'], newest: View, views: ReadonlyMap<NodeId, View>): MasterVerdict {
+function servingMaster(mayHaveMajority: boolean, newest: View, views: ReadonlyMap<NodeId, View>): MasterVerdict {
   if (newest.master === 0) return { why: 'no master elected yet' };
-  if (!newest.open) return { why: `epoch ${newest.epoch} is closed: an election is due` };
+  if (!newest.open) return { why: 'a new master has to be elected' };
   const view = views.get(newest.master as NodeId);
-  if (view === undefined) return { why: `master ${newest.master} of epoch ${newest.epoch} does not answer` };
-  if (voters.reachable * 2 <= voters.total || !view.quorum) return { why: 'no majority of nodes is up' };
+  if (view === undefined) return { why: `master ${newest.master} does not answer` };
+  if (!mayHaveMajority || !view.quorum) return { why: 'no majority of nodes is up' };
   if (!holdsLease(view, newest)) return { why: 'its lease is over' };
   const agent = view.agent;
   if (agent === null || !view.agentAlive) return { why: 'its agent does not answer' };
@@ -300,6 +316,8 @@ function servingMaster(voters: ClusterStatus['voters'], newest: View, views: Rea
     return { why: agent.reason === '' ? 'not open for writes yet' : agent.reason };
   return { id: newest.master };
 }
+
+export const hasMajority = ({ voters }: Pick<ClusterStatus, 'voters'>): boolean => voters.reachable * 2 > voters.total;
 
 export const tooFewVoters = ({ reachable, total }: ClusterStatus['voters']): string =>
   `only ${reachable} of ${total} voters ${reachable === 1 ? 'is' : 'are'} reachable`;
@@ -312,7 +330,7 @@ function whyWritesStopped(
 ): string | null {
   if (newest === null || master === null) return 'no node is reachable';
   if ('id' in master) return null;
-  if (voters.reachable * 2 <= voters.total) return tooFewVoters(voters);
+  if (!hasMajority({ voters })) return tooFewVoters(voters);
   if (![...views.values()].some(({ quorum }) => quorum))
     return 'no majority of the voters is connected and able to vote';
   if (newest.master === 0) return 'the first master has not been elected yet';
@@ -434,7 +452,7 @@ function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<N
       if (view.epoch < newest.epoch)
         return {
           state: 'recovering',
-          reason: `was master of epoch ${view.epoch}, has not heard of epoch ${newest.epoch}`,
+          reason: 'was the master and has not learned of its successor yet',
         };
       const why = master !== null && 'why' in master ? master.why : 'another master is elected';
       const said = agent.reason === '' || agent.reason === why ? '' : `; ${agent.reason}`;

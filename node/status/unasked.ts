@@ -30,8 +30,18 @@ const TROUBLES: Readonly<Partial<Record<CallFailure, Trouble>>> = {
 /** A connection is also dropped if its handshake or a keepalive is late. */
 const LATE: ReadonlySet<CallFailure> = new Set(['timeout', 'dropped']);
 
+export const saysLate = (error: string): boolean => LATE.has(callFailureOf(error).kind);
+
 export const isLate = (reply: Reply | undefined): boolean =>
-  reply !== undefined && 'error' in reply && LATE.has(callFailureOf(reply.error).kind);
+  reply !== undefined && 'error' in reply && saysLate(reply.error);
+
+/** Whether another poll may show more: the result is unknown, or dropped connections may hide a master. */
+export function isWorthRepeating(replies: ReadonlyMap<number, Reply>): boolean {
+  const kinds = [...replies.values()].flatMap((reply) => ('error' in reply ? [callFailureOf(reply.error).kind] : []));
+  const seesMaster = [...replies.values()].some((reply) => 'status' in reply && reply.status.view.leaseRemainingMs > 0);
+  if (!seesMaster && kinds.length * 2 >= replies.size && kinds.includes('dropped')) return true;
+  return kinds.some((kind) => LATE.has(kind)) && whyUnknown(replies) !== null;
+}
 
 /** Returns the caller's trouble if that explains why most of these calls failed, and null otherwise. */
 function troubleIn(errors: readonly string[]): Trouble | null {

@@ -18,6 +18,10 @@ export const unreadableText = ({ mysqlVersion, objects }: UnreadableObjects): st
 export const UNREADABLE_REMEDY =
   'Upgrade no other node. Take this one back to the old MySQL, change those objects, and run `phxsql upgrade check`.';
 
+/** Whether the only objection is a check that has not ended yet, so that waiting can help. */
+export const isStillChecking = (replies: ReadonlyMap<number, Reply>): boolean =>
+  unreadableIn(replies).length === 0 && upgradeObjection(replies) !== null;
+
 /** Returns why an upgrade should not go on, or null. `among` chooses the nodes by their MySQL version. */
 export function upgradeObjection(
   replies: ReadonlyMap<number, Reply>,

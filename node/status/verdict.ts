@@ -4,7 +4,9 @@ import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { pauseText } from './pause-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
-import type { ClusterStatus, NodeNote, NodeState } from './status.ts';
+import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
+import { type ClusterStatus, hasMajority, type NodeNote, type NodeState } from './status.ts';
+import { saysLate } from './unasked.ts';
 import { UNREADABLE_REMEDY, unreadableText } from './upgrade-status.ts';
 
 /**
@@ -62,10 +64,15 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
     const text = `The ${status.standby ? 'standby serves reads' : 'cluster accepts writes'}, but has ${countOf(problems.length, 'warning')}.`;
     return { severity: 'warning', text, next: problems.length === 1 && worst.next !== '' ? worst.next : doctor };
   }
+  const work = `${status.standby ? 'Reads' : 'Writes'} work`;
+  if (!hasMajority(status)) {
+    const late = status.nodes.filter((node) => !node.reachable && saysLate(node.reason)).map(({ id }) => id);
+    return { severity: 'warning', text: `${work}, but ${nodeList(late)} did not answer in time.`, next: doctor };
+  }
   const { reachable, total } = status.voters;
   const risk = total > 1 && (reachable - 1) * 2 <= total ? ', and one more failure would stop them' : '';
-  const text = `${status.standby ? 'Reads' : 'Writes'} work, but ${nodeList(out)} ${out.length === 1 ? 'is' : 'are'} out of service${risk}.`;
-  return { severity: 'warning', text, next: out.length === 1 ? worst.next : doctor };
+  const text = `${work}, but ${nodeList(out)} ${out.length === 1 ? 'is' : 'are'} out of service${risk}.`;
+  return { severity: 'warning', text, next: scaledDownAdvice(status) ?? (out.length === 1 ? worst.next : doctor) };
 }
 
 /** Lists everything that is wrong, the worst first. */
@@ -75,6 +82,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
     ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
+    ...sizeWarnings(status).map((each): Problem => ({ level: 'warning', check: 'size', node: 0, ...each })),
     ...pauseProblems(status, where),
     ...failoverProblems(status, where),
     ...checkProblems(status, where),
@@ -84,8 +92,6 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
   ];
   return [...problems.filter(({ level }) => level === 'error'), ...problems.filter(({ level }) => level !== 'error')];
 }
-
-const hasMajority = ({ voters }: ClusterStatus): boolean => voters.reachable * 2 > voters.total;
 
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
   if (status.writesStopped === null) return [];
@@ -104,6 +110,8 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (hasMajority(status)) {
     return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
   }
+  const scaledDown = scaledDownAdvice(status);
+  if (scaledDown !== null) return scaledDown;
   const down = status.nodes.filter(({ reachable, kind }) => !reachable && kind !== 'learner');
   if (status.nodes.every((node) => isStopped(node) && isLoopback(node.rpc.host))) {
     return `Start the cluster with \`phxsql cluster start --detach${where}\`.`;
@@ -111,7 +119,9 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
   const whom = `${missing < down.length ? `at least ${missing} of ` : ''}${nodeList(down.map(({ id }) => id))}`;
   const lost = status.voters.reachable === 0 ? '' : ' Use `phxsql force-quorum` only if their data is lost for good.';
-  return `Bring back ${whom}.${lost}`;
+  const late = down.filter(({ reason }) => saysLate(reason)).map(({ id }) => id);
+  if (late.length < missing) return `Bring back ${whom}.${lost}`;
+  return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
 }
 
 const isStopped = ({ reachable, reason, pids }: NodeState): boolean =>
@@ -122,7 +132,10 @@ function outOfService(node: NodeState, status: ClusterStatus, where: string): re
   const problem = (check: string, what: string, next: string): readonly Problem[] => [
     { level: 'error', check, node: node.id, what, next },
   ];
-  if (!node.reachable) return problem('reachable', ...whyUnreachable(node, where));
+  if (!node.reachable) {
+    const [what, next] = whyUnreachable(node, where);
+    return problem('reachable', what, podAdvice(node, status) ?? next);
+  }
   if (node.state === 'removed') return problem('service', 'was removed from the cluster', 'Stop it on its host.');
   // Without a majority the last master only waits for the others, which are reported themselves.
   if (node.elected && !hasMajority(status)) return [];

@@ -1,12 +1,12 @@
 /** Runs `phxsql backup create`. */
+
 import { createBackup } from '../../../backup/create/create.ts';
-import { chooseBackupNode, looksOf } from '../../../backup/create/donor.ts';
+import { chooseBackupNode } from '../../../backup/create/donor.ts';
 import { sizeText } from '../../../backup/progress.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { durationText } from '../../../base/text/wording.ts';
+import { askDonorCandidates, backupSourceOf } from '../../../node/backup-source.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { report } from '../../output.ts';
 import { requireNode, sourceOf, type Where } from '../../status-source.ts';
@@ -17,14 +17,19 @@ export type CreateFlags = Where &
   TargetFlags &
   Readonly<{ maxBandwidth?: number; scratch?: string; node?: number; json?: true }>;
 
-const ASK_MS = 10_000;
-
 export async function backupCreate(flags: CreateFlags): Promise<void> {
   using chosen = await openChosenTarget(flags, 'to');
   const { target, key } = chosen;
   const config = await nodeToRunOn(flags);
-  const manifest = await watching('The backup was interrupted, and cannot be restored.', (watched) =>
-    createBackup({ ...watched, config, target, key, scratchDir: flags.scratch, maxMiBPerS: flags.maxBandwidth }),
+  const manifest = await watching('The backup was interrupted, and cannot be restored.', async (watched) =>
+    createBackup({
+      ...watched,
+      source: await backupSourceOf(config),
+      target,
+      key,
+      scratchDir: flags.scratch,
+      maxMiBPerS: flags.maxBandwidth,
+    }),
   );
   const { id, dataBytes, storedBytes, startedAt, finishedAt } = manifest;
   const sizes = `${sizeText(dataBytes)} of data, stored as ${sizeText(storedBytes)}${key === null ? '' : ' and encrypted'}`;
@@ -43,8 +48,5 @@ async function nodeToRunOn(flags: CreateFlags): Promise<NodeConfig> {
   const source = sourceOf(flags);
   const dir = absoluteDir(flags.dir);
   if (flags.node !== undefined) return readNodeConfig(configFileOf(dir, requireNode(source.nodes, flags.node).id));
-  const collector = new StatusCollector(source, systemClock);
-  const looks = looksOf(await collector.ask(ASK_MS));
-  await collector.close();
-  return readNodeConfig(configFileOf(dir, chooseBackupNode(looks)));
+  return readNodeConfig(configFileOf(dir, chooseBackupNode(await askDonorCandidates(source))));
 }

@@ -1,6 +1,5 @@
 /** Runs `phxsql restore --table`: restores into a scratch directory, and copies tables from there into the running cluster. */
 import { randomBytes } from 'node:crypto';
-import { sqlText } from '../../../agent/mysqld/sql-text.ts';
 import type { Archive } from '../../../backup/archive/files.ts';
 import { readHead } from '../../../backup/archive/head.ts';
 import { parseSkipped, parseStopPoint } from '../../../backup/archive/stop-point.ts';
@@ -10,6 +9,7 @@ import { withScratchRestore } from '../../../backup/restore/scratch-restore.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { scratchFolder } from '../../../base/system/disk-space.ts';
 import { countOf } from '../../../base/text/wording.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
 import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import {

@@ -1,18 +1,22 @@
 /** Runs `phxsql restore`: checks the destination, and gives it the first node of a new cluster. */
+
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { RESUME_COMMAND } from '../../../agent/tasks/paused-events.ts';
 import type { Replayed } from '../../../backup/archive/replay.ts';
 import { parseSkipped, parseStopPoint, type StopFlags } from '../../../backup/archive/stop-point.ts';
+import type { Manifest } from '../../../backup/manifest.ts';
 import type { Watched } from '../../../backup/progress.ts';
 import { requireMysqlFor } from '../../../backup/restore/needed-mysql.ts';
 import { planRestore, type RestorePlan } from '../../../backup/restore/plan.ts';
-import { requireEmptyNode, restoreNode, settingsNeeded } from '../../../backup/restore/restore.ts';
+import { requireEmptyNode, restoreNode } from '../../../backup/restore/restore.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import { countOf, shellWord } from '../../../base/text/wording.ts';
+import { RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
+import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
+import { FIXED_NAMES, fixedSettingsOf } from '../../../node/config/mysqld/fixed-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
@@ -186,4 +190,12 @@ async function removingAfterFailure<T>(dir: string, work: () => Promise<T>): Pro
     for (const name of added) rmSync(join(dir, name), { recursive: true, force: true });
     throw error;
   }
+}
+
+/** Returns those of the backup's fixed settings that differ from what `settings` gives a node. */
+function settingsNeeded(manifest: Manifest, settings: UserSettings): Readonly<Record<string, string>> {
+  const [needed, given] = [fixedSettingsOf(manifest.settings), fixedSettingsOf(settings)];
+  return Object.fromEntries(
+    FIXED_NAMES.flatMap((name) => (needed[name] === given[name] ? [] : [[name, needed[name]]])),
+  );
 }

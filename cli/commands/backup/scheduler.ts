@@ -1,7 +1,8 @@
 /** Runs `phxsql scheduler resume`. */
-import { eventStatements, pausedState, RESET_SESSION, showEvent } from '../../../agent/tasks/event-states.ts';
-import { eventName, FORGET_PAUSED, pausedEvents } from '../../../agent/tasks/paused-events.ts';
+
 import { PhxError } from '../../../base/errors.ts';
+import { eventStatements, pausedState, RESET_SESSION, showEvent } from '../../../mysqld/objects/event-states.ts';
+import { eventName, FORGET_PAUSED, pausedEvents } from '../../../mysqld/objects/paused-events.ts';
 import { report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
 import { openMasterSession } from '../security/master-session.ts';

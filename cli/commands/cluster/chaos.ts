@@ -21,6 +21,7 @@ export type ChaosOptions = Readonly<{
   json?: true;
   dir: string;
   config?: string;
+  timeout?: number;
 }>;
 
 const MINUTES_MAX = 24 * 60;
@@ -43,7 +44,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   // The terminal is gone, and SIGHUP follows.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
-  const source = { ...sourceOf(flags), patienceMs: 0 };
+  const source = { ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 };
   await using target = new RunningTarget('running cluster', source, { user: 'root', password }, dir);
   await target.view();
   const summary = await runChaos({

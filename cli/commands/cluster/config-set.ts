@@ -1,7 +1,6 @@
 /** `phxsql config set`, `unset` and `list`: the settings that the replicated log holds for all nodes. */
 
 import { dirname } from 'node:path';
-import { checkUserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import { requireWritable } from '../../../backup/target/directory-target.ts';
 import { parseTargetUrl } from '../../../backup/target/target-url.ts';
 import { delay } from '../../../base/async.ts';
@@ -16,6 +15,7 @@ import {
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { type NodeAddress, rpcAddress } from '../../../base/topology.ts';
+import { checkUserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { isMysqldSetting, mysqldOptionsOf, withOwnSettings } from '../../../node/config/cluster-wide.ts';
 import { nodeConfigOf, readNodeConfig } from '../../../node/config/config.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';

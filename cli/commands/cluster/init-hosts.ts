@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { nodeId } from '../../../base/brands.ts';
+import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
@@ -11,13 +12,20 @@ import { DEFAULT_PORTS, NODES_MAX, takes } from '../../../node/config/config-sch
 import { cleanHost, hostFault } from '../../../node/config/input/hosts.ts';
 import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
 import { readText } from '../../../node/config/secret-file.ts';
-import { writeAtomically } from '../../../node/files.ts';
 import { lastBootstrapDay } from '../../../node/main/lone-bootstrap.ts';
 import { provideReadToken } from '../../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../node/pki/paths.ts';
 import { copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
-import { type Cluster, newPassword, nodeDirOf, parseCluster, writeCluster } from '../../local/cluster-dir.ts';
+import {
+  type Cluster,
+  configFileOf,
+  newPassword,
+  nodeDirOf,
+  parseCluster,
+  writeCluster,
+} from '../../local/cluster-dir.ts';
+import { withHostMemory, withIdsOfCluster } from '../../local/new-node-settings.ts';
 import { readGivenSettings } from '../../local/shared-settings.ts';
 import { report, say } from '../../output.ts';
 
@@ -70,12 +78,13 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
   // The hosts of the first run create the cluster. Later hosts are recorded once they have their configuration.
   if (before === null) writeCluster(out, cluster);
   const written = await provideClusterCertificates(out, cluster, now, { serviceNames: flags.serviceName });
+  const files = nodes.map(({ id }) => configFileOf(out, id));
   for (const node of nodes) {
     const dir = nodeDirOf(out, node.id);
     copyShared(caDirOf(out), dir);
     copyText(shared.secret, join(dir, 'secret'));
     copyText(shared.rootPassword, join(dir, 'root.password'));
-    const config = join(dir, 'node.toml');
+    const config = configFileOf(out, node.id);
     if (!existsSync(config)) {
       const joins = !founders.some(({ id }) => id === node.id);
       const text = renderNodeConfig({
@@ -88,7 +97,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
         secretFile: 'secret',
         rootPasswordFile: 'root.password',
         tls: HOST_TLS,
-        settings: provideReadToken(caDirOf(out), dir, settings),
+        settings: provideReadToken(caDirOf(out), dir, withHostMemory(withIdsOfCluster(settings, files), node.host)),
       });
       writeAtomically(config, text, 'durable');
     }

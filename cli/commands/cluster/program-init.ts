@@ -58,7 +58,8 @@ export function addInitCommand(program: Command): void {
 --hosts writes OUT/node-1, OUT/node-2 and so on, each with node.toml, the secret, root's password and certificates. Copy
 each to /etc/phxsql on its host, and run phxsql node --config /etc/phxsql/node.toml there. OUT/ca is the certificate
 authority: keep it safe, and copy it to no host. To add hosts, run the command again with them. It lists the files to copy
-to the existing hosts, and the new ones join with phxsql member add.
+to the existing hosts, and the new ones join with phxsql member add. Each node sizes MySQL for all the memory of its host.
+If it shares the host, give its part as memory in [server] with --settings.
 
 --adopt moves the data directory; it does not copy it. It refuses, and leaves unchanged, a server that is running or was not
 shut down cleanly, is a replica, or is of another MySQL series, and one with gtid_mode OFF, tables that are not InnoDB,

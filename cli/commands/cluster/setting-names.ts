@@ -1,12 +1,12 @@
 /** Reads the arguments of `phxsql config set` and `phxsql config unset`. */
-import { refusalOf } from '../../../agent/mysqld/mysql-settings.ts';
+
 import type { ClusterSetting } from '../../../base/cluster-settings.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { settingTables } from '../../../node/config/config-schema.ts';
+import { refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
+import { RELOADED, settingTables } from '../../../node/config/config-schema.ts';
 import { FIXED_NAMES } from '../../../node/config/mysqld/fixed-settings.ts';
 import { MYSQLD_PREFIX, variableName } from '../../../node/config/mysqld/option-names.ts';
 import { nearest } from '../../../node/config/nearest.ts';
-import { RELOADED } from '../../../node/config/reloaded-file.ts';
 
 /** Hooks name programs of one host, and `chaos.allow` is each node's own consent, so they stay in the files. */
 const CLUSTER_WIDE: readonly string[] = [...RELOADED].filter((name) => !/^(hooks\.on_|chaos\.)/.test(name));

@@ -1,10 +1,10 @@
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
-import { writeDurably } from '../../../agent/host/datadir/durable-file.ts';
-import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { type ErrorCode, PhxError, reasonOf } from '../../../base/errors.ts';
+import { writeDurably } from '../../../base/system/durable-file.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { readConfigOfNode } from '../../../node/config/config-of-node.ts';

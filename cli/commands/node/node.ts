@@ -1,12 +1,13 @@
 /** `phxsql node`: checks one node's host and configuration, and runs its supervisor. */
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
+import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { rpcAddress } from '../../../base/topology.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { dropCacheWithoutLog, readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { checkMysqldSettings } from '../../../node/config/mysqld/check.ts';
@@ -18,7 +19,6 @@ import { ReloadedFile } from '../../../node/config/reloaded-file.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import { keepStartedFile } from '../../../node/config/started-file.ts';
 import { programArgs } from '../../../node/entry.ts';
-import { writeAtomically } from '../../../node/files.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { bannerOf, takesProxyHeaders } from '../../../node/install/mysqld-probe.ts';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
@@ -27,11 +27,12 @@ import { createLogger } from '../../../node/logger.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../../../node/node-dir.ts';
 import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/batch-scheduling.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
+import { preferMemoryToSpeed } from '../../../node/process/heap.ts';
 import { checkMounts, checkOwnName } from '../../../node/process/host-checks.ts';
 import type { Command } from '../../../node/process/launcher.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { proxyCommands } from '../../../node/process/proxy-workers.ts';
-import { BINLOGSVR_RUNTIME, SMALL_RUNTIME } from '../../../node/process/runtime.ts';
+import { BACKGROUND_RUNTIME, BINLOGSVR_RUNTIME, SMALL_RUNTIME } from '../../../node/process/runtime.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
@@ -40,9 +41,10 @@ import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { newPassword } from '../../local/cluster-dir.ts';
 import { endAllOf } from '../../local/manager.ts';
 
-/** Runs the node until a signal stops it. */
-export async function runNode(file: string): Promise<void> {
+/** Runs the node until a signal stops it. `afterStop` runs when all its processes have ended. */
+export async function runNode(file: string, afterStop: () => Promise<void> = async () => {}): Promise<void> {
   const config = readNodeConfig(file);
+  preferMemoryToSpeed();
   const journal = new JournalFile(config.dataDir, 'supervisor', config.node, systemClock);
   const log = createLogger('supervisor', config.node, 1, journal);
   const stopRequest = Promise.withResolvers<string>();
@@ -84,8 +86,8 @@ export async function runNode(file: string): Promise<void> {
     binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
     agent: witness ? null : componentOf('agent', config),
     proxies: proxyCommands(componentOf('proxy', config), config, log),
-    monitor: componentOf('monitor', config),
-    archiver: componentOf('archiver', config),
+    monitor: componentOf('monitor', config, BACKGROUND_RUNTIME),
+    archiver: componentOf('archiver', config, BACKGROUND_RUNTIME),
     scheduled: config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING,
     startFeed: (deliver) => startFeed(config, log, deliver),
     clock: systemClock,
@@ -104,6 +106,7 @@ export async function runNode(file: string): Promise<void> {
   await supervisor.stop();
   await endAllOf(config.dataDir, systemClock);
   await lock.release();
+  await afterStop();
   process.exit(0);
 }
 

@@ -1,14 +1,15 @@
 /** `phxsql pause` and `phxsql resume`: switch automatic failover off and on again. */
+
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { pauseStatusOf, pauseText } from '../../../node/status/pause-status.ts';
-import { callFailureOf } from '../../../node/status/plain-words.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { Pause, PauseRequest } from '../../../proto/binlogsvr-types.ts';
+import { isUnimplemented } from '../../../proto/rpc-errors.ts';
 import { operator } from '../../operator.ts';
 import { print, printJson } from '../../output.ts';
 import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
@@ -50,7 +51,7 @@ async function store(source: StatusSource, request: PauseRequest, flags: PauseOp
       await using client = createBinlogsvrClient(address, source.security, target.id);
       const outcome = await client.setPause(request, CALL_MS).catch((error: unknown) => {
         if (!(error instanceof PhxError) || !error.retryable) throw error;
-        const isOlder = callFailureOf(error.message).kind === 'older';
+        const isOlder = isUnimplemented(error);
         mayBeStored ||= !isOlder;
         if (isOlder) return { accepted: false, code: 'MEMBER_REFUSED', reason: `upgrade node ${target.id} first` };
         return { accepted: false, code: error.code, reason: error.message };

@@ -1,7 +1,7 @@
 /** Opens a session as root on the read-write port, for commands that load data. */
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
-import { mysqlTls } from '../../../node/status/mysql-tls.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { ByteSession } from '../../import/byte-session.ts';
 import { sourceOf, type Where } from '../../status-source.ts';

@@ -3,17 +3,17 @@ import { once } from 'node:events';
 import { existsSync, mkdtempDisposableSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import type { TlsFiles } from '../../../base/topology.ts';
+import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
 import { mysqlFileOfNode } from '../../../node/node-dir.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
-import { mysqlTls } from '../../../node/status/mysql-tls.ts';
-import type { ClusterStatus, HostPort, NodeState } from '../../../node/status/status.ts';
+import { type ClusterStatus, type HostPort, hasMajority, type NodeState } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { problemsOf, problemText, verdictOf } from '../../../node/status/verdict.ts';
 import { namesCount } from '../../../proto/tls-files.ts';
@@ -105,8 +105,8 @@ export function choosePort(status: ClusterStatus, flags: SqlOptions, self: numbe
   const up = status.nodes.filter(usable);
   const node = named ?? up.find(({ id }) => id === self) ?? up.find(({ id }) => id === status.master) ?? up[0];
   // During a failover the port holds a connection until there is a master. Without a majority none will come.
-  const hopeless =
-    !flags.readOnly && status.unknown === undefined && status.voters.reachable * 2 <= status.voters.total;
+  const isStopped = status.master === null && status.unknown === undefined;
+  const hopeless = !flags.readOnly && isStopped && !hasMajority(status);
   if (node === undefined || hopeless) {
     const { text, next } = verdictOf(status, where);
     throw new PhxError('NO_MASTER', text, { hint: next });
@@ -124,7 +124,7 @@ async function choosePassword(
   if (likeliest === null || other === undefined) return likeliest;
   try {
     const secure = tls === null ? {} : mysqlTls(tls, login.host, login.port);
-    await (await createConnection({ ...login, ...secure, password: likeliest })).end();
+    await (await connectToMysql({ ...login, ...secure, password: likeliest })).end();
     return likeliest;
   } catch (error) {
     // The client runs into any other error too, and reports it.

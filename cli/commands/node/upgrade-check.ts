@@ -1,13 +1,14 @@
 /** Runs `phxsql upgrade check`: tries an upgrade of MySQL on a copy of the cluster's definitions and accounts. */
-import { nodePaths } from '../../../agent/host/node-paths.ts';
-import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
-import { findUnreadable } from '../../../agent/mysqld/unreadable-objects.ts';
+
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { atLeast, type MysqlInstall, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { findUnreadable } from '../../../mysqld/objects/unreadable-objects.ts';
+import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import type { NodeConfig } from '../../../node/config/config.ts';
 import { validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { probeNamed } from '../../../node/install/mysql-provision.ts';

@@ -1,20 +1,29 @@
+import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
-import { upgradeObjection } from '../../../node/status/upgrade-status.ts';
+import { isStillChecking, upgradeObjection } from '../../../node/status/upgrade-status.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { print, printJson, worded } from '../../output.ts';
-import { requireKnown, sourceOf } from '../../status-source.ts';
+import { requireKnown, sourceOf, type Where } from '../../status-source.ts';
 
-export type FinalizeOptions = Readonly<{ force?: true; json?: true; dir: string; config?: string }>;
+export type FinalizeOptions = Where & Readonly<{ force?: true; json?: true }>;
 
 const FINALIZE_MS_MAX = 10_000;
+const AGAIN_MS = 500;
 
 /** `phxsql upgrade finalize`: exits 1 if it was refused. @throws PhxError NO_MASTER */
 export async function finalizeUpgrade(flags: FinalizeOptions): Promise<void> {
   const source = sourceOf(flags);
-  const { status, replies } = await new StatusCollector(source, systemClock).look(FINALIZE_MS_MAX);
+  const collector = new StatusCollector(source, systemClock);
+  const end = systemClock.now() + (source.patienceMs ?? 0);
+  let { status, replies } = await collector.look(FINALIZE_MS_MAX);
+  // The node that was upgraded last opens all its objects once, and has usually only just begun.
+  while (!flags.force && isStillChecking(replies) && systemClock.now() < end) {
+    await delay(systemClock, AGAIN_MS);
+    ({ status, replies } = await collector.look(FINALIZE_MS_MAX));
+  }
   const { master, nodes } = status;
   const rpc = nodes.find(({ id }) => id === master)?.rpc;
   if (rpc === undefined) {

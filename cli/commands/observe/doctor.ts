@@ -2,6 +2,9 @@ import { disksUnder } from '../../../base/system/disk-space.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
+import { isLoopback } from '../../../base/topology.ts';
+import { readConfigOfNode } from '../../../node/config/config-of-node.ts';
+import { hostMemoryBytes } from '../../../node/config/server-schema.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Reply } from '../../../node/status/reply.ts';
@@ -68,12 +71,20 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
     for (const disk of await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
     const reply = replies.get(id);
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';
-    if (socket !== '' && serves(id)) findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret)));
+    if (socket !== '' && serves(id))
+      findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret, memoryOf(flags))));
   }
   findings.push(...(await judgeAccountHosts(source, clients.nodes, replies, flags)));
   if (flags.json) await printJson(findings);
   else await print(findingsText(findings, flags.all === true, paintFor(process.stdout)));
   process.exit(findings.some(({ level }) => level === 'error') ? 1 : 0);
+}
+
+/** Returns the memory that the node on this host could use, or null if several nodes share the machine. */
+function memoryOf({ config: file }: Where): number | null {
+  if (file === undefined) return null;
+  const config = readConfigOfNode(file);
+  return config.memoryBytes ?? (isLoopback(config.self.host) ? null : hostMemoryBytes());
 }
 
 export function findingsText(findings: readonly Finding[], all: boolean, paint: Paint): string {

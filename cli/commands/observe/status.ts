@@ -25,7 +25,7 @@ const BUSY_MS_MAX = 5000;
 
 /** `phxsql status`: exits with 0 if there is a master, and with 1 if there is none. */
 export async function showStatus(flags: StatusOptions): Promise<void> {
-  const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: 0 }, systemClock);
+  const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 }, systemClock);
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
   if (flags.lastFailover) return await showLastFailover(collector, timeoutMs, flags.json === true);
   const { status, replies } = await collector.look(timeoutMs);

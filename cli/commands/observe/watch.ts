@@ -8,7 +8,7 @@ export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 
 /** `phxsql watch`: shows the status until Ctrl-C. */
 export async function watch(flags: WatchOptions): Promise<void> {
-  const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 }, systemClock);
+  const collector = new StatusCollector(sourceOf(flags), systemClock);
   const view = new LiveView(process.stdout, whereFlag(flags));
   process.stdout.on('error', () => process.exit(0)); // The reader has closed the pipe.
   for (;;) {

@@ -2,14 +2,15 @@
  * The `phxsql account cdc` commands. A CDC account is an ordinary MySQL account with the role CDC_ROLE, which the dump
  * ports ask for. It never gets REPLICATION SLAVE, so no mysqld serves it a binlog, and its acks can never count.
  */
-import type { Query } from '../../../agent/mysqld/accounts.ts';
-import { GRANT_MODE_SQL, grantModeIn } from '../../../agent/mysqld/partial-revokes.ts';
-import { AGENT_SQL_MODE, sqlText } from '../../../agent/mysqld/sql-text.ts';
+
 import { CDC_ROLE, holdOfCdcAccount } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { addressText, nodeList } from '../../../base/text/wording.ts';
 import { LOG_VERSION_OF } from '../../../binlogsvr/state/log-version.ts';
+import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import { GRANT_MODE_SQL, grantModeIn } from '../../../mysqld/accounts/partial-revokes.ts';
+import { AGENT_SQL_MODE, sqlText } from '../../../mysqld/sql-text.ts';
 import { print, printJson, report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';

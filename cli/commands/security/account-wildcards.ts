@@ -1,17 +1,18 @@
 /**
- * `phxsql account wildcards enable` turns partial_revokes off in a running cluster. agent/mysqld/partial-revokes.ts
+ * `phxsql account wildcards enable` turns partial_revokes off in a running cluster. mysqld/accounts/partial-revokes.ts
  * explains how the nodes follow.
  */
-import { type Query, WRITES_ON_MYSQL } from '../../../agent/mysqld/accounts.ts';
+
+import { PhxError } from '../../../base/errors.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { type Query, WRITES_ON_MYSQL } from '../../../mysqld/accounts/accounts.ts';
 import {
   CREATE_WILDCARD_MARKER,
   GRANT_MODE_SQL,
   grantModeIn,
   SET_PARTIAL_REVOKES,
-} from '../../../agent/mysqld/partial-revokes.ts';
-import { accountName, grantStatements, VERIFY_ACCOUNT } from '../../../agent/mysqld/service-accounts.ts';
-import { PhxError } from '../../../base/errors.ts';
-import { oneLine } from '../../../base/text/one-line.ts';
+} from '../../../mysqld/accounts/partial-revokes.ts';
+import { accountName, grantStatements, VERIFY_ACCOUNT } from '../../../mysqld/accounts/service-accounts.ts';
 import { grantText, patternGrants } from '../../doctor/wildcard-grants.ts';
 import { report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';

@@ -1,16 +1,18 @@
 /** The commands for root's account and for the account with which binlog clients read the log. */
+
 import { readFileSync, rmSync } from 'node:fs';
-import { type Connection, createConnection } from 'mysql2/promise';
-import { restoreRoot } from '../../../agent/mysqld/accounts.ts';
+import type { Connection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { writeAtomically } from '../../../base/system/durable-file.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
+import { restoreRoot } from '../../../mysqld/accounts/accounts.ts';
+import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../../../node/config/replica-password.ts';
 import { readPasswords, readSecret } from '../../../node/config/secret-file.ts';
-import { writeAtomically } from '../../../node/files.ts';
-import { mysqlTls } from '../../../node/status/mysql-tls.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir, newPassword, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, report } from '../../output.ts';
@@ -46,7 +48,7 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
   for (const { host, rw, old } of nodes.flatMap((node) => passwords.map((each) => ({ ...node, old: each })))) {
     let connection: Connection;
     try {
-      connection = await createConnection({
+      connection = await connectToMysql({
         host,
         port: rw,
         user: 'root',

@@ -1,10 +1,12 @@
 /** A session on the master's MySQL as the agent's account, for account changes that root cannot make. */
-import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import type { Query } from '../../../agent/mysqld/accounts.ts';
+
+import type { RowDataPacket } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { requireKnown } from '../../status-source.ts';
@@ -39,7 +41,7 @@ export async function openMasterSession(source: StatusSource, action: string): P
     // The error itself is left out, because it holds the statement, which may hold a password.
     throw new PhxError('UNAVAILABLE', `${action}: ${reasonOf(error)}`, { hint: 'it is safe to run the command again' });
   };
-  const connection = await createConnection({
+  const connection = await connectToMysql({
     socketPath: view.agent?.mysqlSocket ?? '',
     user: INTERNAL_ACCOUNTS.agent,
     password: internalPassword(source.security.clusterSecret, 'agent'),

@@ -1,16 +1,16 @@
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { AdminConnection } from '../../../agent/host/admin-connection.ts';
-import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { AdminConnection } from '../../../mysqld/host/admin-connection.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { parseSecret, readSecret } from '../../../node/config/secret-file.ts';
 import { ENTRY } from '../../../node/entry.ts';
-import { writeAtomically } from '../../../node/files.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import {
   absoluteDir,

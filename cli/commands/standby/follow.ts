@@ -1,6 +1,7 @@
 /** `phxsql follow`: gives a standby cluster another address, account or password for its source. */
-import { cannotFollow } from '../../../agent/host/standby/copy-source.ts';
+
 import { PhxError } from '../../../base/errors.ts';
+import { cannotFollow } from '../../../mysqld/host/copy-source.ts';
 import { report } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { GivenSource } from './given-source.ts';

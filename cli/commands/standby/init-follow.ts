@@ -1,10 +1,11 @@
 /** `phxsql init --follow`: copies a running server, which becomes the first node of a standby cluster. */
-import type { Adopted } from '../../../agent/host/datadir/adopted-file.ts';
-import { cannotFollow, copySource } from '../../../agent/host/standby/copy-source.ts';
-import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
-import { normaliseSettingName } from '../../../agent/mysqld/mysql-settings.ts';
-import type { Fault } from '../../../agent/recovery/adoption.ts';
+
 import { PhxError } from '../../../base/errors.ts';
+import type { Fault } from '../../../mysqld/datadir/adoption.ts';
+import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
+import { cannotFollow, copySource } from '../../../mysqld/host/copy-source.ts';
+import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
+import { normaliseSettingName } from '../../../mysqld/settings/mysql-settings.ts';
 import { copyLogically } from '../../copy/logical-copy.ts';
 import { say } from '../../output.ts';
 import { showingProgress } from '../backup/watched.ts';

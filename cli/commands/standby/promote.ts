@@ -1,10 +1,11 @@
 /** `phxsql promote`: makes a standby cluster stop following its source and accept writes. */
-import { encodeSource, type Source, sourceName } from '../../../agent/standby/source.ts';
+
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { countOf, timeText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';

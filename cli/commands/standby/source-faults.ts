@@ -1,8 +1,9 @@
 /** Decides whether a standby cluster can copy and follow a server, and says what to fix if it cannot. */
-import { type Fault, foreignTableFaults, type ServerFacts } from '../../../agent/recovery/adoption.ts';
+
 import { atLeast, MYSQL_VERSION_MIN, parseMysqlVersion, TESTED_MYSQL_SERIES } from '../../../base/mysql-install.ts';
 import { compareSeries, seriesOf } from '../../../binlogsvr/election/mysql-series.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type Fault, foreignTableFaults, type ServerFacts } from '../../../mysqld/datadir/adoption.ts';
 
 /** What the source says about itself. */
 export type SourceFacts = Readonly<{

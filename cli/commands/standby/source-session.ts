@@ -1,10 +1,12 @@
 /** A connection from a command to the source of a standby cluster. */
-import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
-import { type Row, sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
-import type { Source } from '../../../agent/standby/source.ts';
+
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type Row, sqlErrno } from '../../../mysqld/mysqld-admin.ts';
+import type { Source } from '../../../mysqld/standby-source.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import type { Address, SourceUrl } from './source-url.ts';
 
@@ -30,7 +32,7 @@ export class SourceSession implements Disposable {
     this.address = address;
     this.options = options;
     this.sslMode = sslMode;
-    this.#connection = connection.on('error', () => {});
+    this.#connection = connection;
   }
 
   /** Returns a session to each address that takes the login, in their order. @throws PhxError if none does */
@@ -64,7 +66,7 @@ export class SourceSession implements Disposable {
         connectTimeout: CONNECT_MS_MAX,
         ...(sslMode === 'DISABLED' ? {} : { ssl }),
       };
-      return new SourceSession(address, sslMode, options, await createConnection(options));
+      return new SourceSession(address, sslMode, options, await connectToMysql(options));
     } catch (error) {
       const offersNoTls = (error as { code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT';
       if (!offersNoTls || login.sslMode !== 'PREFERRED') throw error;

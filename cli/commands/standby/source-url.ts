@@ -1,7 +1,7 @@
 /** Parses the URL with which an operator names the source of a standby cluster. */
 import { resolve } from 'node:path';
-import { type Source, SSL_MODES } from '../../../agent/standby/source.ts';
 import { PhxError } from '../../../base/errors.ts';
+import { type Source, SSL_MODES } from '../../../mysqld/standby-source.ts';
 import { DEFAULT_PORTS } from '../../../node/config/config-schema.ts';
 
 export type Address = Source['addresses'][number];

@@ -1,10 +1,11 @@
 /** How `phxsql promote` and `phxsql follow` talk to a standby cluster. They ask its master, whichever node that is. */
-import { type Source, sourceIn } from '../../../agent/standby/source.ts';
+
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import type { Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Following, View } from '../../../proto/binlogsvr-types.ts';
 import { sourceOf, type Where } from '../../status-source.ts';

@@ -1,9 +1,9 @@
 /** Checks the [mysqld] sections of nodes against their data directories and against mysqld, before anything starts. */
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { nodePaths } from '../../../agent/host/node-paths.ts';
-import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { findMysqld } from '../../install/mysql-provision.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../../node-dir.ts';
 import type { NodeConfig } from '../config.ts';

@@ -1,7 +1,7 @@
 /** Finds settings that contradict an existing data directory. MySQL fixes them when it creates the directory. */
 import { basename, join } from 'node:path';
-import { pageSizeOf, readHead } from '../../../agent/host/datadir/file-header.ts';
-import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
+import { pageSizeOf, readHead } from '../../../mysqld/host/file-header.ts';
+import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { parseSize } from '../input/units.ts';
 import { parseSwitch } from '../input/values.ts';
 import { variableName } from './option-names.ts';

@@ -6,10 +6,10 @@
  * children differently, so a cluster that ran without it switches only when an operator says so.
  */
 import { existsSync } from 'node:fs';
-import { nodePaths } from '../../../agent/host/node-paths.ts';
-import { NATIVE_FOREIGN_KEYS, NATIVE_FOREIGN_KEYS_SINCE } from '../../../agent/mysqld/mysql-settings.ts';
 import type { ClusterSettings, SettingsChange } from '../../../base/cluster-settings.ts';
 import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { NATIVE_FOREIGN_KEYS, NATIVE_FOREIGN_KEYS_SINCE } from '../../../mysqld/settings/mysql-settings.ts';
 import type { SettingsRecord } from './last-good.ts';
 import { MYSQLD_PREFIX, variableName } from './option-names.ts';
 

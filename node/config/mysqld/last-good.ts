@@ -1,8 +1,8 @@
 /** The record of the settings that a node's mysqld last served with, and of those that it runs with now. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
-import { writeAtomically } from '../../files.ts';
+import { writeAtomically } from '../../../base/system/durable-file.ts';
+import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 
 export type SettingsRecord = Readonly<{
   /** What mysqld was started with the last time that it went on to serve, and its version then. */

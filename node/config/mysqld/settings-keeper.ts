@@ -1,22 +1,25 @@
 /**
  * Decides which settings a node's mysqld runs with. It lives in the agent's process.
  *
- * - mysqld starts with the [mysqld] section and, over it, the cluster-wide settings.
+ * - mysqld starts with the [mysqld] section and, over it, the cluster-wide settings. `[server] memory` fills in
+ *   the sizes that neither gives.
  * - If it does not start with them, the next attempt uses the last settings that it served with. So a bad setting
  *   neither keeps the node down nor is taken for damaged data. If that fails too, the attempts alternate.
  * - An unsafe value is left out, wherever it comes from (unsafe-settings.ts).
  * - A cluster-wide setting that changes while mysqld runs is applied with SET GLOBAL.
  */
+import { statfsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import type { UserSettings, UserSettingValue } from '../../../agent/mysqld/my-cnf.ts';
-import { DEFAULTS, NATIVE_FOREIGN_KEYS } from '../../../agent/mysqld/mysql-settings.ts';
-import { sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
-import type { MysqldExit } from '../../../agent/mysqld/mysqld-host.ts';
-import { sqlText } from '../../../agent/mysqld/sql-text.ts';
 import type { SettingsReport } from '../../../base/cluster-settings.ts';
 import { reasonOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { ruleHolds } from '../../../base/rules.ts';
+import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
+import type { MysqldExit } from '../../../mysqld/mysqld-host.ts';
+import { memorySettings, missingSizes } from '../../../mysqld/settings/memory-sizing.ts';
+import type { UserSettings, UserSettingValue } from '../../../mysqld/settings/my-cnf.ts';
+import { DEFAULTS, NATIVE_FOREIGN_KEYS } from '../../../mysqld/settings/mysql-settings.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
 import type { NodeConfig } from '../config.ts';
 import { parseSize } from '../input/units.ts';
 import { LOGGED_CASCADES, ranWithLoggedCascades } from './foreign-key-mode.ts';
@@ -28,7 +31,7 @@ export type KeeperOptions = Readonly<{
   dataDir: string;
   mysqlVersion: string;
   /** The newest configuration. */
-  config: () => Pick<NodeConfig, 'mysqld' | 'clusterWide'>;
+  config: () => Pick<NodeConfig, 'mysqld' | 'clusterWide' | 'memoryBytes'>;
   /** A mysqld has outlived the agent before this one. */
   isRunning: boolean;
   /** Rejects with mysqld's error if it refuses the statement. */
@@ -193,11 +196,14 @@ export class SettingsKeeper {
   }
 
   #wanted(): UserSettings {
-    const { mysqld, clusterWide } = this.#options.config();
+    const { mysqld, clusterWide, memoryBytes } = this.#options.config();
     const kept = this.#record.keepsLoggedCascades ? LOGGED_CASCADES : {};
-    return mergeOptions(
+    const given = mergeOptions(
       [kept, mysqld, clusterWide.mysqld].flatMap((settings) => Object.entries(withoutUnsafe(settings))),
     );
+    if (memoryBytes == null) return given;
+    const sizes = memorySettings(memoryBytes, diskBytesOf(this.#options.dataDir));
+    return { ...missingSizes(sizes, [...byVariable(given).keys()], this.#options.mysqlVersion), ...given };
   }
 
   /** '' on success, null if only a restart can set it, else mysqld's reason. Rejects if mysqld cannot be reached. */
@@ -242,5 +248,15 @@ export class SettingsKeeper {
     } catch (error) {
       this.#options.log.warn("cannot record mysqld's settings", { reason: reasonOf(error) });
     }
+  }
+}
+
+/** Returns the size of the file system, or Infinity if it is unknown. */
+function diskBytesOf(path: string): number {
+  try {
+    const { blocks, bsize } = statfsSync(path);
+    return blocks * bsize || Number.POSITIVE_INFINITY;
+  } catch {
+    return Number.POSITIVE_INFINITY;
   }
 }

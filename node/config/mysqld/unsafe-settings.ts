@@ -4,8 +4,8 @@
  *
  * Validation refuses them. Earlier releases accepted them, so a node that finds one starts without it and warns.
  */
-import type { UserSettings, UserSettingValue } from '../../../agent/mysqld/my-cnf.ts';
-import { normaliseSettingName, refusalOf } from '../../../agent/mysqld/mysql-settings.ts';
+import type { UserSettings, UserSettingValue } from '../../../mysqld/settings/my-cnf.ts';
+import { normaliseSettingName, refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
 import { variableName } from './option-names.ts';
 
 const ON = /^(on|true|1)$/i;

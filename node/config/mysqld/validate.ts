@@ -2,11 +2,11 @@
 import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { renderMyCnf, type UserSettings } from '../../../agent/mysqld/my-cnf.ts';
-import { mysqldCommand, mysqldEnv } from '../../../agent/mysqld/mysqld-command.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
+import { mysqldCommand, mysqldEnv } from '../../../mysqld/mysqld-command.ts';
+import { renderMyCnf, type UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { nearest } from '../nearest.ts';
 import { variableName } from './option-names.ts';
 import { unsafeSettings } from './unsafe-settings.ts';

@@ -1,0 +1,106 @@
+// Runs the node of a pod. It decides first whether the node may create a cluster, restores one, or only joins.
+
+import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { dirname, join } from 'node:path';
+import { delay } from '../../base/async.ts';
+import { reasonOf } from '../../base/errors.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { rpcAddress } from '../../base/topology.ts';
+import { adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { type NodeConfig, readNodeConfig } from '../../node/config/config.ts';
+import { LogFollower } from '../../node/log-follower.ts';
+import { StatusCollector } from '../../node/status/status-collector.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { runNode } from '../commands/node/node.ts';
+import { say } from '../output.ts';
+import { sourceOf } from '../status-source.ts';
+import { CONFIG_FILE, DATA_DIR, type Part, podConfig } from './pod-config.ts';
+import { FOUNDERS, nodeOfPod, parseRestore, type Release } from './release.ts';
+
+/** The chart mounts the release's state here (state.ts). */
+const STATE_DIR = '/state';
+const SET_ASIDE_DIR = join(dirname(DATA_DIR), 'removed');
+const ASK_MS = 3000;
+
+export async function runPod(release: Release): Promise<void> {
+  const node = nodeOfPod(release, hostname());
+  const configure = (part: Part): NodeConfig => {
+    writeAtomically(CONFIG_FILE, podConfig(release, node, part), 'fleeting');
+    return readNodeConfig(CONFIG_FILE);
+  };
+  const state = (key: string): string => readFileSync(join(STATE_DIR, key), 'utf8');
+  const creates = state('creates');
+  let config = configure(creates === 'empty' && node <= FOUNDERS ? 'founder' : 'member');
+  if (creates === 'restored' && node === 1) {
+    if (!existsSync(nodePaths(DATA_DIR).datadir) && (await othersAreEmpty())) {
+      configure('alone');
+      await restoreFrom(state('restore'), release);
+    }
+    // A founder with restored data creates its cluster alone.
+    config = configure(existsSync(adoptedFileOf(DATA_DIR)) ? 'founder' : 'member');
+  }
+  if (creates === '' && !existsSync(DATA_DIR)) {
+    const renew = 'If all volumes are lost, uninstall the release and install it again from a backup.';
+    say(`This volume is empty, so node ${node} waits to copy the data of the other nodes. ${renew}`);
+  }
+  const logs = await LogFollower.start(DATA_DIR, node, systemClock, (text) => process.stdout.write(text));
+  let startsAfresh = false;
+  void untilWantedBack(config).then(() => {
+    startsAfresh = true;
+    say(`Node ${node} was removed and is wanted again. Its old data moves to ${SET_ASIDE_DIR}, and it starts afresh.`);
+    process.kill(process.pid, 'SIGTERM');
+  });
+  await runNode(CONFIG_FILE, async () => {
+    await logs.close();
+    if (!startsAfresh) return;
+    rmSync(SET_ASIDE_DIR, { recursive: true, force: true });
+    renameSync(DATA_DIR, SET_ASIDE_DIR);
+  });
+}
+
+/** Waits for the other founders' answers. If one of them has a log, the cluster exists and must not be restored again. */
+async function othersAreEmpty(): Promise<boolean> {
+  say('The restore begins when nodes 2 and 3 have confirmed that they have no data.');
+  const collector = new StatusCollector(sourceOf({ dir: '', config: CONFIG_FILE, timeout: 0 }), systemClock);
+  try {
+    for (; ; await delay(systemClock, 1000)) {
+      const { replies } = await collector.ask(ASK_MS);
+      const views = [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
+      if (views.some(({ baseline }) => baseline)) return false;
+      if (views.length === FOUNDERS - 1) return true;
+    }
+  } finally {
+    await collector.close();
+  }
+}
+
+async function restoreFrom(json: string, { hasBackupKey }: Release): Promise<void> {
+  const { restore } = await import('../commands/backup/restore.ts');
+  const given = Object.entries(parseRestore(json)).filter(([, value]) => value !== '');
+  const key = hasBackupKey ? { keyFile: join(dirname(CONFIG_FILE), 'backup.key') } : {};
+  await restore({ ...Object.fromEntries(given), ...key, config: CONFIG_FILE });
+}
+
+/**
+ * Kubernetes keeps the volume of a pod that was scaled away, but a removed store can never return. This resolves when
+ * the node has been removed although the log wants a cluster that includes it.
+ */
+async function untilWantedBack({ node, local, self, security }: NodeConfig): Promise<void> {
+  await using own = createBinlogsvrClient(rpcAddress({ host: local, rpc: self.rpc }), security, node);
+  for (;;) {
+    await delay(systemClock, ASK_MS);
+    const reply = await own.status(ASK_MS).catch(() => null);
+    if (reply?.view.membership?.kind !== 'removed') continue;
+    try {
+      const collector = new StatusCollector(sourceOf({ dir: '', config: CONFIG_FILE, timeout: 0 }), systemClock);
+      const { master, wantedVoters = 0 } = await collector.collect(ASK_MS).finally(() => collector.close());
+      // This node's own log ends at its removal, so only a cluster with a master has the present size.
+      if (master !== null && wantedVoters >= node) return;
+    } catch (error) {
+      say(`Cannot ask the other nodes for the wanted size: ${reasonOf(error)}`);
+    }
+  }
+}
