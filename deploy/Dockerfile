@@ -32,7 +32,7 @@ VOLUME /var/lib/phxsql
 # The read-write, read-only and statement-aware ports; HTTP; the dump port for CDC, backups and your own replicas; and
 # RPC and mysqld, which are only for the other nodes.
 EXPOSE 54321 54322 54323 18080 6000 17000 11111
-# SIGTERM stops the node cleanly: a master closes its sessions and steps down, and mysqld shuts down.
+# SIGTERM stops the node cleanly: a master switches over, and mysqld shuts down.
 STOPSIGNAL SIGTERM
 # The node is healthy when it serves in its role. With `[http] tls = true`, replace or disable this check. It uses only
 # bash, because starting Node.js for each check took 2% of a core.

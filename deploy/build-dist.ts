@@ -33,22 +33,6 @@ const withoutProcesses: Plugin = {
   },
 };
 
-/**
- * An `import` of one of Node's modules evaluates all of its exports, so that node:http, for example, loads a WebSocket
- * client. With `require` only the exports that are used get evaluated.
- */
-const requiringNodeModules: Plugin = {
-  name: 'requiring-node-modules',
-  setup(build): void {
-    build.onResolve({ filter: /^node:/ }, ({ path, kind }) =>
-      kind === 'import-statement' ? { path, namespace: 'required' } : undefined,
-    );
-    build.onLoad({ filter: /./, namespace: 'required' }, ({ path }) => ({
-      contents: `module.exports = require(${JSON.stringify(path)});`,
-    }));
-  },
-};
-
 async function bundle(entry: string, plugins: readonly Plugin[]): Promise<void> {
   await build({
     absWorkingDir: root,
@@ -75,7 +59,7 @@ async function bundle(entry: string, plugins: readonly Plugin[]): Promise<void> 
 }
 
 if (folder === 'dist') rmSync(join(root, folder), { recursive: true, force: true });
-for (const name of PROCESSES) await bundle(`cli/processes/${name}.ts`, [requiringNodeModules]);
+for (const name of PROCESSES) await bundle(`cli/processes/${name}.ts`, []);
 await bundle('cli/main.ts', [withoutProcesses]);
 mkdirSync(out, { recursive: true });
 cpSync(join(root, 'node', 'monitor', 'page'), join(out, 'page'), { recursive: true });

@@ -4,6 +4,8 @@
 x-node: &node
   image: ${PHXSQL_IMAGE:-phxsql:latest}
   command: [node]
+  environment:
+    PHXSQL_SERVER_MEMORY: ${PHXSQL_SERVER_MEMORY:-1G}
   depends_on:
     setup: { condition: service_completed_successfully }
   restart: unless-stopped

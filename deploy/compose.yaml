@@ -14,6 +14,9 @@ name: phxsql
 x-node: &node
   image: ${PHXSQL_IMAGE:-phxsql:latest}
   command: [node]
+  # The nodes share one machine, so each sizes MySQL for this much of its memory.
+  environment:
+    PHXSQL_SERVER_MEMORY: ${PHXSQL_SERVER_MEMORY:-1G}
   depends_on:
     setup: { condition: service_completed_successfully }
   restart: unless-stopped

@@ -1,4 +1,4 @@
-/** `npm run proto` generates the TypeScript types of proto/binlogsvr.proto with @grpc/proto-loader's generator. */
+/** `npm run proto` generates the TypeScript types of the .proto files with @grpc/proto-loader's generator. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,27 +9,37 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const GENERATOR = join(ROOT, 'node_modules', '.bin', 'proto-loader-gen-types');
 /** These match the options in proto/messages.ts. */
 const OPTIONS = ['--longs=Number', '--enums=String', '--defaults', '--oneofs', '--arrays', '--includeComments'];
-const HEADER = '// `npm run proto` generates this file from binlogsvr.proto. Do not edit it.\n';
 
-export const GENERATED_FILE: string = join(ROOT, 'proto', 'binlogsvr.generated.ts');
+/** The name of each .proto file, and the last part of its package. */
+export const PACKAGES = { binlogsvr: 'binlogsvr', 'log-value': 'log', paxos: 'paxos' } as const;
+
+type Name = keyof typeof PACKAGES;
+
+export const generatedFile = (name: Name): string => join(ROOT, 'proto', `${name}.generated.ts`);
 
 /** The generator writes a file for each message. This keeps the decoded form of each and joins them into one file. */
-export function generateProtoTypes(): string {
+export function generateProtoTypes(name: Name): string {
   const folder = mkdtempSync(join(tmpdir(), 'phxsql-proto-'));
   try {
-    execFileSync(process.execPath, [GENERATOR, ...OPTIONS, `--outDir=${folder}`, 'proto/binlogsvr.proto'], {
+    execFileSync(process.execPath, [GENERATOR, ...OPTIONS, `--outDir=${folder}`, `proto/${name}.proto`], {
       cwd: ROOT,
     });
-    const messages = join(folder, 'phxsql', 'binlogsvr');
+    const messages = join(folder, 'phxsql', PACKAGES[name]);
     const interfaces = readdirSync(messages)
       .sort()
       .flatMap(
         (file) => /^export interface \w+__Output \{$.*?^\}\n/ms.exec(readFileSync(join(messages, file), 'utf8')) ?? [],
       );
-    return [HEADER, ...interfaces].join('\n').replaceAll(/_phxsql_binlogsvr_|__Output/g, '');
+    const header = `// \`npm run proto\` generates this file from ${name}.proto. Do not edit it.\n`;
+    return [header, ...interfaces]
+      .join('\n')
+      .replaceAll(/_phxsql_[a-z]+_|__Output/g, '')
+      .replaceAll('(Buffer)', '(Uint8Array)');
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-if (import.meta.main) writeFileSync(GENERATED_FILE, generateProtoTypes());
+if (import.meta.main) {
+  for (const name of Object.keys(PACKAGES) as Name[]) writeFileSync(generatedFile(name), generateProtoTypes(name));
+}

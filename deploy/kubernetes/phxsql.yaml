@@ -1,4 +1,5 @@
-# Three nodes on Kubernetes. Run this once, on any machine:
+# Three nodes on Kubernetes without Helm. The chart in deploy/helm does more, and needs no step before it
+# (docs/KUBERNETES.md). Do not scale this StatefulSet, because that changes no voters. Run this once, on any machine:
 #
 #   phxsql init --hosts phxsql-0.phxsql,phxsql-1.phxsql,phxsql-2.phxsql --out ./prod \
 #     --service-name phxsql-rw,phxsql-ro,phxsql-split
@@ -76,6 +77,7 @@ spec:
       ports:
         - { port: rpc }
         - { port: mysqld }
+        - { port: mysqld-admin }
     - ports:
         - { port: rw }
         - { port: ro }
@@ -89,7 +91,7 @@ kind: PodDisruptionBudget
 metadata:
   name: phxsql
 spec:
-  maxUnavailable: 1
+  minAvailable: 2
   selector:
     matchLabels: { app: phxsql }
 ---
@@ -109,7 +111,7 @@ spec:
     metadata:
       labels: { app: phxsql }
     spec:
-      # A master closes its sessions and steps down, and mysqld shuts down cleanly.
+      # A master switches over, and mysqld shuts down cleanly.
       terminationGracePeriodSeconds: 60
       # Kubernetes would otherwise set variables such as PHXSQL_SPLIT_PORT, which look like misspelt settings.
       enableServiceLinks: false
@@ -130,6 +132,7 @@ spec:
         # A mounted secret is readable by its group, but phxsql requires files that only their owner can read.
         - name: keys
           image: phxsql:latest
+          imagePullPolicy: IfNotPresent
           command: [sh, -c]
           args:
             - |
@@ -146,6 +149,7 @@ spec:
       containers:
         - name: node
           image: phxsql:latest
+          imagePullPolicy: IfNotPresent
           args: [node]
           ports:
             - { name: rw, containerPort: 54321 }
@@ -154,7 +158,17 @@ spec:
             - { name: rpc, containerPort: 17000 }
             - { name: dump, containerPort: 6000 }
             - { name: mysqld, containerPort: 11111 }
+            - { name: mysqld-admin, containerPort: 11188 }
             - { name: http, containerPort: 18080 }
+          # The pod accepts clients until it has left the Services on every machine.
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, "5"] }
+          startupProbe:
+            httpGet: { path: /live, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
           # The node is ready when it serves as master or replica, and votes.
           readinessProbe:
             httpGet: { path: /ready, port: http }
@@ -165,7 +179,6 @@ spec:
           # probe is only the last resort.
           livenessProbe:
             httpGet: { path: /live, port: http }
-            initialDelaySeconds: 60
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6

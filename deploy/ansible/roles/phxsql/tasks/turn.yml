@@ -1,0 +1,23 @@
+- name: Update one running node
+  when: inventory_hostname == phxsql_turn
+  any_errors_fatal: true
+  block:
+    - name: Upgrade the package
+      ansible.builtin.import_tasks: package.yml
+
+    - name: Configure the node
+      ansible.builtin.import_tasks: config.yml
+
+    # Unlike a handler, this also finds what an interrupted run has left to do.
+    - name: Find the files that have changed since the node started
+      ansible.builtin.shell: >-
+        find /usr/lib/phxsql/package.json {{ phxsql_config }}
+        -newerct "$(systemctl show --value --property ExecMainStartTimestamp --timestamp us+utc phxsql@node)"
+      register: phxsql_newer
+      changed_when: false
+
+    # The command refuses if the other nodes cannot do without this one. A master switches over first.
+    - name: Restart the node, and wait until it is healthy
+      ansible.builtin.command: phxsql config apply --timeout {{ phxsql_timeout }} --config {{ phxsql_config }}
+      when: phxsql_newer.stdout != ''
+      changed_when: true
