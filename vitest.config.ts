@@ -27,8 +27,8 @@ const BASICS = [
 
 /** The tests of single parts that take ten seconds or more. `npm test` leaves them to CI. */
 const SLOW_PARTS = [
-  'test/sim/{sim,ring,checkers/planted,mysqld/mysql-side}.test.ts',
-  'test/unit/agent/host/datadir/tail-cut-power.test.ts',
+  'test/sim/{sim,overload,ring,checkers/planted,mysqld/mysql-side}.test.ts',
+  'test/unit/agent/host/datadir/truncation-power.test.ts',
   'test/unit/binlogsvr/{log/purge,paxos/paxos-sim}.test.ts',
   'test/unit/binlogsvr/store/{log-store,log-store-flip,log-store-power}.test.ts',
   'test/unit/cli/{main,local/cluster}.test.ts',
@@ -44,7 +44,7 @@ const SIDE_BY_SIDE = [
   'test/e2e/{backup/point-in-time,failures/power-cut,standby/promotion}.test.ts',
 ];
 
-const PARTS = ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'];
+const PARTS = ['test/*.test.ts', 'test/{unit,script,sim}/**/*.test.ts'];
 
 /**
  * Each of these files gets a process of its own, because it changes the environment, replaces a global function or runs
@@ -54,7 +54,7 @@ const PARTS = ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'];
 const ISOLATED = [
   'test/*.test.ts',
   'test/sim/**/*.test.ts',
-  'test/chaos/inflict.test.ts',
+  'test/unit/chaos/inflict.test.ts',
   'test/unit/cli/{local/cluster,commands/cluster/init-hosts}.test.ts',
   'test/unit/node/{journal/journal,monitor/access,monitor/hooks}.test.ts',
   'test/unit/support/small-disk.test.ts',

@@ -7,11 +7,11 @@ import { describe, expect, it } from 'vitest';
  * What the simulator rests on: everything that decides gets time, chance, disks, processes and sockets through ports. A file of
  * these folders that is not named below as an adapter touches none of them, and imports no file that does.
  */
-const FOLDERS = ['base', 'mysql', 'binlogsvr', 'agent', 'sync'];
+const FOLDERS = ['base', 'mysql', 'mysqld', 'binlogsvr', 'agent', 'sync'];
 
 /** Behind the ports: what a simulator replaces, and what only a real process has. */
 const ADAPTERS: readonly RegExp[] = [
-  /^agent\/host\//,
+  /^(agent|mysqld)\/host\//,
   /^sync\/mysqld-source\.ts$/,
   /^base\/system\//,
   // The connections of peers and callers, and the process that has them.
@@ -36,6 +36,19 @@ const PACKAGES: Readonly<Record<string, readonly string[] | null>> = {
   'ipaddr.js': null,
   zod: null,
 };
+
+/**
+ * The Paxos core and the state machine are held to more. They import only from these folders and packages, and they do
+ * not use dates at all.
+ */
+const CORES: readonly Readonly<{ part: RegExp; folders: readonly string[]; packages: readonly string[] }>[] = [
+  { part: /^binlogsvr\/paxos\//, folders: ['base', 'binlogsvr/paxos'], packages: [] },
+  {
+    part: /^binlogsvr\/state\/(state-machine|state-types|membership)\.ts$/,
+    folders: ['base', 'mysql', 'binlogsvr'],
+    packages: ['@node-rs/crc32', 'zod'],
+  },
+];
 
 /** Names that reach out. `new Date(ms)` is arithmetic, `new Date()` asks the time. */
 const OUTSIDE: readonly RegExp[] = [
@@ -73,13 +86,17 @@ function codeOf(text: string): string {
 function faultsOf(file: Source, exempt = isAdapter): readonly string[] {
   if (!inScope(file.path) || exempt(file.path)) return [];
   const faults: string[] = [];
+  const core = CORES.find(({ part }) => part.test(file.path));
   const statements = file.text.matchAll(
     /^\s*(?:import|export)\s+(type\s+)?(?:([\w*{][^;'"]*?)\sfrom\s+)?['"]([^'"]+)['"]/gm,
   );
   for (const [, typeOnly, names = '', from = ''] of statements) {
+    if (core && !from.startsWith('.') && !core.packages.includes(from)) faults.push(`is a core but imports ${from}`);
     if (typeOnly !== undefined) continue;
     if (from.startsWith('.')) {
       const target = normalize(join(dirname(file.path), from));
+      if (core?.folders.every((folder) => !target.startsWith(`${folder}/`)))
+        faults.push(`is a core but imports ${target}`);
       if (CONSTANT.includes(target)) continue;
       if (!inScope(target)) faults.push(`imports ${target}, which is outside: import types only`);
       else if (exempt(target)) faults.push(`imports the adapter ${target}`);
@@ -94,6 +111,7 @@ function faultsOf(file: Source, exempt = isAdapter): readonly string[] {
     }
   }
   const code = codeOf(file.text);
+  if (core && /\bDate\b/.test(code)) faults.push('is a core but uses Date');
   return [...faults, ...OUTSIDE.flatMap((name) => name.exec(code)?.[0] ?? []).map((found) => `uses ${found.trim()}`)];
 }
 
@@ -129,6 +147,7 @@ describe('what decides touches nothing but its ports', () => {
       'agent/recovery/tail-scan.ts',
       'agent/decide.ts',
       'sync/sync.ts',
+      'sync/sync-stream.ts',
       'sync/spare-connection.ts',
       'mysql/binlog/binlog-file.ts',
       'base/async.ts',
@@ -138,7 +157,7 @@ describe('what decides touches nothing but its ports', () => {
   });
 
   it('names no adapter that needs none', () => {
-    const named = files.filter(({ path }) => isAdapter(path) && !path.startsWith('agent/host/'));
+    const named = files.filter(({ path }) => isAdapter(path) && !/^(agent|mysqld)\/host\//.test(path));
     const idle = named.filter((file) => faultsOf(file, (path) => path !== file.path && isAdapter(path)).length === 0);
     expect(idle.map(({ path }) => path)).toEqual([]);
     const dead = ADAPTERS.filter((pattern) => !files.some(({ path }) => pattern.test(path)));
@@ -184,6 +203,22 @@ describe('the rule itself', () => {
     ['something later', 'agent/a.ts', "await import('node:fs');", false],
     ['a port', 'agent/a.ts', "import type { Clock } from '../base/ports.ts';\nclock.after(10, go);", true],
     ['an adapter may', 'agent/host/a.ts', "import { open } from 'node:fs/promises'; setTimeout(go, 1);", true],
+    ['Paxos imports base', 'binlogsvr/paxos/a.ts', "import { x } from '../../base/x.ts';", true],
+    ['Paxos imports the rest of binlogsvr', 'binlogsvr/paxos/a.ts', "import { x } from '../outbox.ts';", false],
+    ['Paxos imports a package', 'binlogsvr/paxos/a.ts', "import { join } from 'node:path';", false],
+    ['Paxos uses a date', 'binlogsvr/paxos/a.ts', 'new Date(wallMs)', false],
+    [
+      'the state machine imports mysql',
+      'binlogsvr/state/state-machine.ts',
+      "import { G } from '../../mysql/g.ts';",
+      true,
+    ],
+    [
+      'the state machine imports a package',
+      'binlogsvr/state/state-machine.ts',
+      "import { j } from 'node:path';",
+      false,
+    ],
     ['others may', 'cli/a.ts', 'setTimeout(go, 1);', true],
   ];
   it.each(planted)('%s', (_, path, text, clean) => {

@@ -46,12 +46,12 @@ describe('the rules that can be switched off', () => {
 
   it('hold until switched off, and again when restored', () => {
     expect(names.every(ruleHolds)).toBe(true);
-    const restore = switchOff('majority', 'cut-no-less');
+    const restore = switchOff('majority', 'truncation-no-less');
     onTestFinished(restore);
-    const inner = switchOff('majority', 'cut-no-more');
-    expect(names.filter((rule) => !ruleHolds(rule))).toEqual(['majority', 'cut-no-less', 'cut-no-more']);
+    const inner = switchOff('majority', 'truncation-no-more');
+    expect(names.filter((rule) => !ruleHolds(rule))).toEqual(['majority', 'truncation-no-less', 'truncation-no-more']);
     inner();
-    expect(names.filter((rule) => !ruleHolds(rule))).toEqual(['majority', 'cut-no-less']);
+    expect(names.filter((rule) => !ruleHolds(rule))).toEqual(['majority', 'truncation-no-less']);
     restore();
     expect(names.every(ruleHolds)).toBe(true);
   });

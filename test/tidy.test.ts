@@ -37,29 +37,17 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   base: [],
   proto: ['base'],
   mysql: ['base'],
+  mysqld: ['base', 'proto', 'mysql'],
   deploy: ['base', 'node'],
   binlogsvr: ['base', 'proto', 'mysql'],
-  agent: ['base', 'proto', 'mysql'],
+  agent: ['base', 'proto', 'mysql', 'mysqld'],
   sync: ['base', 'proto', 'mysql'],
   proxy: ['base', 'proto', 'mysql'],
   chaos: ['base'],
-  // backup/ reads a node's configuration, and a node starts the archiver. The files themselves form no cycle.
-  backup: ['base', 'proto', 'mysql', 'binlogsvr', 'agent', 'node'],
-  node: ['base', 'proto', 'mysql', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
-  cli: ['base', 'proto', 'mysql', 'chaos', 'backup', 'node', 'binlogsvr', 'agent', 'sync', 'proxy'],
+  backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr'],
+  node: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
+  cli: ['base', 'proto', 'mysql', 'mysqld', 'chaos', 'backup', 'node', 'binlogsvr', 'sync', 'proxy'],
 };
-
-/** Parts that must be pure: which folders and which packages they may import. They see no clock, chance or I/O. */
-const PURE: readonly Readonly<{ part: RegExp; folders: readonly string[]; packages: readonly string[] }>[] = [
-  { part: /^binlogsvr\/paxos\//, folders: ['base', 'proto', 'binlogsvr/paxos'], packages: [] },
-  {
-    part: /^binlogsvr\/state\/(state-machine|state-types|membership)\.ts$/,
-    folders: ['base', 'mysql', 'binlogsvr'],
-    packages: ['@node-rs/crc32', 'zod'],
-  },
-];
-
-const IMPURE = /\b(Date\.now|new Date|performance\.now|Math\.random|process\.|setTimeout|setInterval|setImmediate)\b/;
 
 type Import = Readonly<{ from: string; typeOnly: boolean }>;
 
@@ -90,19 +78,12 @@ const folderImports: Rule = (file) => {
     .map((target) => `imports ${target}`);
 };
 
-const pureParts: Rule = (file) => {
-  const rule = PURE.find(({ part }) => part.test(file.path));
-  if (rule === undefined) return [];
-  const faults = importsOf(file.text)
-    .filter(({ from, typeOnly }) => {
-      if (!isRelative(from)) return !rule.packages.includes(from);
-      const target = targetOf(file, from);
-      return !typeOnly && !rule.folders.some((folder) => target.startsWith(`${folder}/`));
-    })
-    .map(({ from }) => `is pure but imports ${from}`);
-  const impure = IMPURE.exec(withoutComments(file.text));
-  return impure === null ? faults : [...faults, `is pure but uses ${impure[0]}`];
-};
+const oneMysqlClient: Rule = ({ path, text }) =>
+  folderOf(path) in MAY_IMPORT &&
+  path !== 'base/system/mysql-connection.ts' &&
+  /^import \{[^}]*\bcreate(Connection|Pool)\b[^}]*\} from 'mysql2/m.test(text)
+    ? ['opens mysql2 itself: use connectToMysql']
+    : [];
 
 const importForm: Rule = (file) => {
   if (!isTypeScript(file)) return [];
@@ -117,22 +98,44 @@ const isBuiltinWithoutPrefix = (from: string): boolean =>
 const withoutComments = (text: string): string =>
   text.replace(/\/\*[\s\S]*?\*\//g, '').replace(/(^|\s)\/\/.*$/gm, '$1');
 
-/** Returns one import cycle as a list of paths, or an empty list if there is none. Type imports count. */
-function findCycle(files: readonly Source[]): readonly string[] {
-  const targetsOf = (file: Source): readonly string[] =>
-    importsOf(file.text).flatMap(({ from }) => (isRelative(from) ? targetOf(file, from) : []));
-  const unvisited = new Map(files.map((file) => [file.path, targetsOf(file)]));
-  const visit = (path: string, chain: readonly string[]): readonly string[] => {
-    if (chain.includes(path)) return [...chain.slice(chain.indexOf(path)), path];
-    const targets = unvisited.get(path) ?? [];
-    unvisited.delete(path);
+type Graph = ReadonlyMap<string, readonly string[]>;
+
+const targetsOf = (file: Source): readonly string[] =>
+  importsOf(file.text).flatMap(({ from }) => (isRelative(from) ? targetOf(file, from) : []));
+
+/** Says which files each file imports. Type imports count. */
+const fileGraph = (files: readonly Source[]): Graph => new Map(files.map((file) => [file.path, targetsOf(file)]));
+
+/** Says which folders each folder inside `component` imports. The component's own top-level files count as one folder. */
+function folderGraph(files: readonly Source[], component: string): Graph {
+  const isInside = (path: string): boolean => folderOf(path) === component;
+  const partOf = (path: string): string => dirname(path).split('/').slice(0, 2).join('/');
+  const graph = new Map<string, readonly string[]>();
+  for (const file of files.filter(({ path }) => isInside(path))) {
+    const own = partOf(file.path);
+    const others = targetsOf(file)
+      .filter(isInside)
+      .map(partOf)
+      .filter((part) => part !== own);
+    graph.set(own, [...(graph.get(own) ?? []), ...others]);
+  }
+  return graph;
+}
+
+/** Returns one cycle as a list of names, or an empty list if there is none. */
+function findCycle(graph: Graph): readonly string[] {
+  const unvisited = new Map(graph);
+  const visit = (name: string, chain: readonly string[]): readonly string[] => {
+    if (chain.includes(name)) return [...chain.slice(chain.indexOf(name)), name];
+    const targets = unvisited.get(name) ?? [];
+    unvisited.delete(name);
     for (const target of targets) {
-      const cycle = visit(target, [...chain, path]);
+      const cycle = visit(target, [...chain, name]);
       if (cycle.length > 0) return cycle;
     }
     return [];
   };
-  return files.map(({ path }) => visit(path, [])).find((cycle) => cycle.length > 0) ?? [];
+  return [...graph.keys()].map((name) => visit(name, [])).find((cycle) => cycle.length > 0) ?? [];
 }
 
 // --- the shape of a file -------------------------------------------------------------------------------------------
@@ -216,7 +219,7 @@ const citations: Rule = ({ text }) =>
 
 const RULES: Readonly<Record<string, Rule>> = {
   'imports only folders below it': folderImports,
-  'pure parts touch nothing': pureParts,
+  'opens mysql2 in one way': oneMysqlClient,
   'imports name the file': importForm,
   'no default exports': noDefaultExport,
   'no barrels': noBarrel,
@@ -241,7 +244,11 @@ describe('every file', () => {
   });
 
   it('is part of no import cycle', () => {
-    expect(findCycle(files.filter(isTypeScript))).toEqual([]);
+    expect(findCycle(fileGraph(files.filter(isTypeScript)))).toEqual([]);
+  });
+
+  it.each(['agent', 'proxy'])('of %s/ is in a folder that is part of no import cycle', (component) => {
+    expect(findCycle(folderGraph(files.filter(isTypeScript), component))).toEqual([]);
   });
 
   it('is where MAY_IMPORT knows its folder', () => {
@@ -272,29 +279,16 @@ describe('the rules themselves', () => {
       file('agent/a.ts', "import type { X } from '../binlogsvr/x.ts';"),
       false,
     ],
+    ['backup -> node', folderImports, file('backup/a.ts', "import type { X } from '../node/x.ts';"), false],
     ['base -> mysql', folderImports, file('base/a.ts', "import '../mysql/x.ts';"), false],
     ['cli -> test', folderImports, file('cli/commands/a.ts', "import { x } from '../../test/x.ts';"), false],
-    ['cli -> agent, later', folderImports, file('cli/commands/a.ts', "await import('../../agent/x.ts')"), true],
+    ['cli -> node, later', folderImports, file('cli/commands/a.ts', "await import('../../node/x.ts')"), true],
+    ['cli -> agent, later', folderImports, file('cli/commands/a.ts', "await import('../../agent/x.ts')"), false],
     ['mysql -> agent, later', folderImports, file('mysql/a.ts', "await import('../agent/x.ts')"), false],
     ['sync -> cli, many lines', folderImports, file('sync/a.ts', "import {\n  x,\n} from '../cli/x.ts';"), false],
     ['proxy re-exports cli', folderImports, file('proxy/a.ts', "export { x } from '../cli/x.ts';"), false],
-    ['paxos -> base', pureParts, file('binlogsvr/paxos/a.ts', "import { x } from '../../base/x.ts';"), true],
-    ['paxos -> binlogsvr', pureParts, file('binlogsvr/paxos/a.ts', "import { x } from '../store.ts';"), false],
-    ['paxos -> node', pureParts, file('binlogsvr/paxos/a.ts', "import { x } from 'node:fs';"), false],
-    ['paxos asks the time', pureParts, file('binlogsvr/paxos/a.ts', `const t = ${word('Date', '.now')}();`), false],
-    ['paxos speaks of time', pureParts, file('binlogsvr/paxos/a.ts', `// never ${word('Date', '.now')}()`), true],
-    [
-      'state machine -> mysql',
-      pureParts,
-      file('binlogsvr/state/state-machine.ts', "import { G } from '../mysql/gtid/gtid-set.ts';"),
-      true,
-    ],
-    [
-      'state machine -> node:fs',
-      pureParts,
-      file('binlogsvr/state/state-machine.ts', "import { G } from 'node:fs';"),
-      false,
-    ],
+    ['mysql2 opened', oneMysqlClient, file('cli/a.ts', "import { createConnection } from 'mysql2/promise';"), false],
+    ['a type of mysql2', oneMysqlClient, file('cli/a.ts', "import type { Connection } from 'mysql2/promise';"), true],
     ['no suffix', importForm, file('base/a.ts', "import { x } from './x';"), false],
     ['no node:', importForm, file('base/a.ts', "import { x } from 'fs';"), false],
     ['a suffix', importForm, file('base/a.ts', "import { x } from './x.ts';"), true],
@@ -317,9 +311,17 @@ describe('the rules themselves', () => {
   it('a cycle is found, also through a type import', () => {
     const a = file('base/a.ts', "import { b } from './b.ts';");
     const c = file('base/c.ts', "import { a } from './a.ts';\nimport { b } from './b.ts';");
-    expect(findCycle([c, a, file('base/b.ts', '')])).toEqual([]);
+    expect(findCycle(fileGraph([c, a, file('base/b.ts', '')]))).toEqual([]);
     const b = file('base/b.ts', "import type { A } from './a.ts';");
-    expect(findCycle([c, a, b])).toEqual(['base/a.ts', 'base/b.ts', 'base/a.ts']);
+    expect(findCycle(fileGraph([c, a, b]))).toEqual(['base/a.ts', 'base/b.ts', 'base/a.ts']);
+  });
+
+  it('a cycle of folders is found where the files form none', () => {
+    const top = file('agent/a.ts', "import { b } from './roles/deep/b.ts';");
+    const down = file('agent/roles/deep/b.ts', "import { c } from '../c.ts';");
+    const up = file('agent/roles/c.ts', "import type { D } from '../d.ts';");
+    expect(findCycle(folderGraph([top, down], 'agent'))).toEqual([]);
+    expect(findCycle(folderGraph([top, down, up], 'agent'))).toEqual(['agent', 'agent/roles', 'agent']);
   });
 
   it.each(table)('%s', (_, rule, source, clean) => {

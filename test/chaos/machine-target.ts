@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { existingCluster, passwordFileOf, statusSourceOf } from '../../cli/local/cluster-dir.ts';
 import { RunningTarget } from '../../cli/running-target.ts';
 import { TestCluster } from '../support/cluster.ts';
+import { canUseCgroups, limitMemory, throttleDisk } from '../support/faults/cgroups.ts';
 
-/** Three or five nodes on this machine, started as a user starts them. Their network and disks cannot be faulted. */
+/** Three or five nodes on this machine, started as a user starts them. Their network cannot be faulted. */
 export class MachineTarget extends RunningTarget {
   readonly cluster: TestCluster;
   #restarted = Promise.resolve();
@@ -16,6 +17,12 @@ export class MachineTarget extends RunningTarget {
         this.#restarted = restartAll(cluster);
         return this.#restarted;
       },
+      ...(canUseCgroups()
+        ? {
+            lowMemory: async (node) => limitMemory(await cluster.processes(cluster.nodeDir(node))),
+            throttleDisk: async (node) => throttleDisk(await cluster.processes(cluster.nodeDir(node)), cluster.dir),
+          }
+        : {}),
     });
     this.cluster = cluster;
   }

@@ -13,9 +13,7 @@ import { runChaos } from '../../chaos/run/run.ts';
 import { kindsOf } from '../../chaos/run/schedule.ts';
 import { summarize, summaryText } from '../../chaos/run/summary.ts';
 import type { ChaosTarget } from '../../chaos/run/target.ts';
-import { GroupContainers } from './docker/group-containers.ts';
 import { DockerTarget } from './docker/target.ts';
-import { GroupTarget } from './group-target.ts';
 import { MachineTarget } from './machine-target.ts';
 
 type Target = ChaosTarget & AsyncDisposable;
@@ -23,17 +21,6 @@ const TARGETS: Readonly<
   Record<string, Readonly<{ what: string; start: (nodes: 3 | 5, config: string) => Promise<Target> }>>
 > = {
   machine: { what: 'nodes as processes of this machine', start: (nodes, config) => MachineTarget.start(nodes, config) },
-  'group-replication': {
-    what: "MySQL's own, three mysqlds of this machine: the same load and faults for a peer",
-    start: () => GroupTarget.start((line) => console.log(line)),
-  },
-  'docker-group-replication': {
-    what: 'the same three in containers of our image, with partitions, slow links, clocks and full disks as `docker` has them',
-    start: async () => {
-      const say = (line: string): void => console.log(line);
-      return GroupTarget.over('docker-group-replication', await GroupContainers.up(say), say);
-    },
-  },
   docker: {
     what: 'deploy/compose.yaml in containers (root, Docker, the image of `npm run image`)',
     start: (nodes) => DockerTarget.start(nodes, (line) => console.log(line)),

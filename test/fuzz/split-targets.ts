@@ -2,6 +2,7 @@ import { PhxError } from '../../base/errors.ts';
 import { encodeLenencBytes } from '../../mysql/lenenc.ts';
 import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
 import { parseChangeUser } from '../../mysql/protocol/change-user.ts';
+import { ClientLogin } from '../../mysql/protocol/client-login.ts';
 import { CompressedStream, compressionOf } from '../../mysql/protocol/compressed.ts';
 import {
   encodeAuthMoreData,
@@ -19,11 +20,11 @@ import {
   rewriteExecute,
   statementIdOf,
 } from '../../mysql/protocol/statement.ts';
-import { BackendLogin } from '../../proxy/split/login/backend-login.ts';
-import { Reply, type ReplyShape } from '../../proxy/split/reply.ts';
+import { Reply, type ReplyShape } from '../../proxy/split/connections/reply.ts';
+import { encryptForServer } from '../../proxy/split/connections/server-connection.ts';
+import { Watermark } from '../../proxy/split/consistency/watermark.ts';
 import { classify } from '../../proxy/split/sql/classify.ts';
 import { DEFAULT_TEXT_MODE } from '../../proxy/split/sql/lexer.ts';
-import { Watermark } from '../../proxy/split/watermark.ts';
 import type { FuzzTarget } from './target.ts';
 
 /** The fuzz targets for everything that the statement-aware port parses from clients and servers. */
@@ -153,7 +154,8 @@ export function splitTargets(): readonly FuzzTarget[] {
       'server login',
       [encodeAuthSwitch({ plugin: 'p', scramble: Buffer.alloc(20, 1) }), encodeAuthMoreData(4)],
       (bytes) => {
-        const step = new BackendLogin({
+        const step = new ClientLogin({
+          encrypt: encryptForServer,
           greeting: {
             serverVersion: '9',
             connectionId: 1,

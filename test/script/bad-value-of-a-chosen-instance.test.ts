@@ -77,10 +77,10 @@ async function schedule(ballotToo = true) {
   return { withTwo, why, withThree: await readAt(world, at), left: world.at(1).retention.repairs.status };
 }
 
-test('a minority is not believed; with the third node the value comes back', async () => {
+test('a damaged value is not repaired from a minority, but is once the third node answers', async () => {
   expect(await schedule()).toEqual({
     withTwo: { 1: 'STORE_CORRUPT', 2: 'nothing yet' },
-    why: expect.stringMatching(/instance \d+ is bad and waits for 2 of the 3 acceptors .* 1 did; not yet: 3$/),
+    why: expect.stringMatching(/log entry \d+ is bad and waits for 2 of the 3 acceptors .* 1 did; not yet: 3$/),
     withThree: { 1: ':2', 2: ':2', 3: ':2' },
     left: '',
   });
@@ -91,7 +91,7 @@ test('without bad-value-needs-majority the value nobody chose is read in its pla
   expect(await schedule()).toMatchObject({ withTwo: { 1: ':1', 2: ':1' }, why: '' });
 });
 
-test('a ballot that can be read is enough with one node that accepted at it', async () => {
+test("if the damaged record's ballot is readable, one node that accepted at that ballot is enough", async () => {
   const { world, at } = await rival();
   damage(world, at, false);
   await world.boot(1);

@@ -34,7 +34,7 @@ async function electedWithHole(): Promise<string> {
   await world.done(settle(context, "comparing mysqld's transactions with the log"));
   mysqld.committed.add(`${UUID}:34`);
   const executed = (await world.done(context.watch.probeNow()))?.gtidExecuted ?? '';
-  expect(await world.done(world.lease(2).stand(executed, epoch, 3000))).toMatchObject({ accepted: true });
+  expect(await world.done(world.lease(2).campaign(executed, epoch, 3000))).toMatchObject({ accepted: true });
   await world.done(context.views.refresh());
   await world.done(promote(context, epoch + 1, `${UUID}:1-34`, new AbortController().signal));
   expect(mysqld.writable).toBe(true);

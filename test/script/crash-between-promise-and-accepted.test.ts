@@ -24,10 +24,10 @@ async function schedule(crashAt: 'before the fsync' | 'after the fsync') {
   }
   for (const kind of ['commit', 'learned'] as const) world.network.hold({ from: 2, to: 3, kind });
   world.network.hold({ from: 1, to: 2, kind: 'commit' });
-  const first = fate(world, world.lease(1).stand('', 1, 4000));
+  const first = fate(world, world.lease(1).campaign('', 1, 4000));
   await world.run(20);
   if (crashAt === 'before the fsync') world.stallDisk(2);
-  const second = fate(world, world.lease(3).stand('', 1, 4000));
+  const second = fate(world, world.lease(3).campaign('', 1, 4000));
   await world.run(20);
   const later = world.network.hold({ from: 3, to: 2 });
   await world.run(30);
@@ -43,7 +43,7 @@ async function schedule(crashAt: 'before the fsync' | 'after the fsync') {
   return masters(world);
 }
 
-test('a promise that was not on disk was never given: the older value is chosen, the candidate finds it', async () => {
+test('a promise that was not on disk at a crash does not count, so the older value is chosen and the candidate finds it', async () => {
   expect(await schedule('before the fsync')).toMatchObject({ 1: '2: node 1', 3: '2: node 1' });
 });
 

@@ -49,14 +49,14 @@ async function duel(seed: number) {
   world.kill(1);
   await world.until('both due', () => [2, 3].every((node) => world.at(node).takeoverInMs === 0));
   await world.run(seed * 5);
-  const stand = async (node: number): Promise<string> => {
+  const campaign = async (node: number): Promise<string> => {
     const fenced = await world.lease(node).fence(1, false, 2000);
     if (!fenced.accepted && fenced.code !== 'WRONG_EPOCH') return fenced.code;
     const { gtidSet } = world.at(node).state;
-    const stood = await world.lease(node).stand(gtidSet.toString(), 1, 2000);
-    return stood.accepted ? 'elected' : stood.code;
+    const campaigned = await world.lease(node).campaign(gtidSet.toString(), 1, 2000);
+    return campaigned.accepted ? 'elected' : campaigned.code;
   };
-  const ends = await Promise.all([fateOf(stand(2)), fateOf(stand(3))].map((each) => world.done(each)));
+  const ends = await Promise.all([fateOf(campaign(2)), fateOf(campaign(3))].map((each) => world.done(each)));
   await world.until('both know', () =>
     world.allApplied(Math.max(...[2, 3].map((n) => world.at(n).state.appliedIndex))),
   );
@@ -94,10 +94,10 @@ async function lateAccept() {
     world.network.hold({ from: 1, to: 2, kind: 'commit' }),
     world.network.hold({ from: 2, to: 3, kind: 'learned' }),
   ];
-  const first = fate(world, world.lease(1).stand('', 1, 4000));
+  const first = fate(world, world.lease(1).campaign('', 1, 4000));
   await world.run(20);
   const later = world.network.hold({ from: 3, kind: 'accept', carrying: 'elect' });
-  const second = fate(world, world.lease(3).stand('', 1, 4000));
+  const second = fate(world, world.lease(3).campaign('', 1, 4000));
   await world.until('3 leads', () => world.at(3).leading);
   slow.release();
   await world.run(50);

@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
-import type { AgentContext } from '../../agent/context.ts';
 import { decide } from '../../agent/decide.ts';
-import type { StartOptions } from '../../agent/mysqld/mysqld-server.ts';
 import { openForReads, recover, settle } from '../../agent/recovery/recovery.ts';
 import { promote } from '../../agent/roles/promotion.ts';
+import type { AgentContext } from '../../agent/shared/context.ts';
 import type { AppendItem } from '../../binlogsvr/state/values.ts';
+import type { StartOptions } from '../../mysqld/mysqld-server.ts';
 import { agentOf } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';
 import { mastered, without } from './steps.ts';
@@ -33,10 +33,10 @@ async function loggingReplica() {
     mysqld.uuid = options?.serverUuid ?? mysqld.uuid;
     return configure(options);
   };
-  const next = async (stoodUpon = -1) => {
+  const next = async (campaignedIn = -1) => {
     await world.done(context.watch.probeNow());
     await world.done(context.views.refresh());
-    return decide(agent.observe({ logReplicaUpdates: true, stoodUpon }));
+    return decide(agent.observe({ logReplicaUpdates: true, campaignedIn }));
   };
   mysqld.uuid = LOGGED_UUID;
   mysqld.commit(T(1));
@@ -68,8 +68,8 @@ async function failover(): Promise<readonly string[]> {
   vi.spyOn(mysqld.binlog, 'markUnsynced').mockImplementation(async () => void mysqld.journal.push('is marked'));
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.until('2 knows', () => !world.at(2).state.open);
-  expect((await next()).do).toBe('stand');
-  await world.done(world.lease(2).stand(mysqld.gtidExecuted, 1, 3000));
+  expect((await next()).do).toBe('campaign');
+  await world.done(world.lease(2).campaign(mysqld.gtidExecuted, 1, 3000));
   expect((await next(1)).do).toBe('promote');
   await world.done(promote(context, 2, mysqld.gtidExecuted, new AbortController().signal));
   mysqld.commitXa(X);
@@ -98,12 +98,12 @@ async function clientWrites() {
   mysqld.committed.add(`${mysqld.uuid}:${mysqld.uuid === LOGGED_UUID ? SECOND_NUMBER : 1}`);
   const skipsT2 = mysqld.committed.has(T(2).gtid);
   if ((await next()).do !== 'settle') return { skipsT2, remedy: 'none' };
-  const remedy = settle(context, 'it has executed something else').catch((error: { cure: string }) => error.cure);
+  const remedy = settle(context, 'it has executed something else').catch((error: { remedy: string }) => error.remedy);
   return { skipsT2, remedy: await world.done(remedy) };
 }
 
 test("1f: a logging replica on which a client's statement has committed is re-cloned", async () => {
-  expect(await clientWrites()).toEqual({ skipsT2: false, remedy: 'reprovision' });
+  expect(await clientWrites()).toEqual({ skipsT2: false, remedy: 'reclone' });
 });
 
 test('1f: without logging-replica-has-new-uuid it skips a transaction of the log', async () => {

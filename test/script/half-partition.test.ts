@@ -81,7 +81,7 @@ async function muteFollowers() {
   return { dueInTime: dueAfterMs !== null && dueAfterMs < 3600, holders: holders(world) };
 }
 
-test('a master that is not answered is taken over, however often it repeats itself', async () => {
+test('a master that gets no answers is replaced, however often it repeats its renewal', async () => {
   expect(await muteFollowers()).toEqual({ dueInTime: true, holders: [2] });
 });
 

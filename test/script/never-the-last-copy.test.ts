@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Recloner } from '../../agent/recovery/reclone.ts';
-import { DEFAULT_RECLONE_POLICY } from '../../agent/recovery/reclone-plan.ts';
+import { DEFAULT_RECLONE_POLICY } from '../../mysqld/clone/reclone-plan.ts';
 import type { World } from '../unit/binlogsvr/log-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { ScriptedCloneHost } from './scripted-clone.ts';
@@ -49,19 +49,19 @@ async function diverged() {
   return { world, agent };
 }
 
-test('11c: with a healthy donor the data is replaced by its', async () => {
+test('11c: with a healthy donor the node is re-cloned', async () => {
   const { world, agent } = await diverged();
   expect(await replace(world, agent, true)).toEqual({ ended: 'copied', holds: 1, said: '' });
 });
 
-test('11c: while nobody else is known to have the data, it stays', async () => {
+test('11c: the data stays while no other node is known to have it', async () => {
   const { world, agent } = await diverged();
   const { ended, holds, said } = await replace(world, agent, false);
   expect({ ended, holds }).toEqual({ ended: 'RetryLaterError', holds: 2 });
   expect(said).toMatch(/node 1 is not healthy \(recovering\); node 2 runs MySQL 8.4.1/);
 });
 
-test('11c: without never-the-last-copy it is gone, and nothing in its place', async () => {
+test('11c: without never-the-last-copy the data is erased and nothing replaces it', async () => {
   without('never-the-last-copy');
   const { world, agent } = await diverged();
   expect(await replace(world, agent, false)).toMatchObject({ ended: 'RetryLaterError', holds: 0 });

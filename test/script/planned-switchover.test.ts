@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { AgentContext } from '../../agent/context.ts';
 import { decide } from '../../agent/decide.ts';
-import { MysqldUnsafeError } from '../../agent/errors.ts';
 import { switchOver } from '../../agent/roles/switchover.ts';
+import type { AgentContext } from '../../agent/shared/context.ts';
+import { MysqldUnsafeError } from '../../agent/shared/errors.ts';
 import { epochOf, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { DEFAULT_LEASE } from '../../base/topology.ts';
@@ -96,7 +96,7 @@ test('without no-way-back-from-a-transfer two mysqlds are open', async () => {
   expect(await lostAnswer()).toMatchObject({ open: true });
 });
 
-test('if there was none, the epoch is given back: nobody waits for its lease', async () => {
+test('if the transfer did not happen, the master steps down, so that nobody waits for its lease', async () => {
   const { world, context, mysqld } = await openMaster(() =>
     Promise.reject(new PhxError('UNAVAILABLE', 'the connection broke')),
   );
@@ -105,7 +105,7 @@ test('if there was none, the epoch is given back: nobody waits for its lease', a
   expect(world.at(1).state).toMatchObject({ epoch: 1, open: false });
 });
 
-test('refused before anything was proposed, it is undone, and the lease was never given up', async () => {
+test('a switchover that is refused before any proposal is undone, and the master keeps its lease', async () => {
   const { world, context, mysqld } = await openMaster();
   const undone = await world.done(switchOver(context, { ...ORDER, to: 9 }));
   expect(undone).toMatch(/node 9 cannot take over/);
@@ -113,7 +113,7 @@ test('refused before anything was proposed, it is undone, and the lease was neve
   expect(holders(world)).toEqual([1]);
 });
 
-test('what still waits for its ack undoes it', async () => {
+test('a commit that still waits for its ack undoes the switchover', async () => {
   const { world, context, mysqld } = await openMaster();
   // T1 is executed but not in the log, as if sync were down.
   mysqld.commit(T(1));
@@ -150,7 +150,7 @@ test('a switchover whose epoch ended meanwhile does not make a replica of a mysq
   });
 });
 
-test('with nothing waiting any more it does, without a restart', async () => {
+test('such a mysqld becomes a replica without a restart if no commit waits', async () => {
   expect(await epochEndsMeanwhile(false)).toEqual({ end: '', role: 'replica', open: false });
 });
 
@@ -249,11 +249,11 @@ test('an epoch that was handed to another mysqld than the one that agreed is giv
   context.watch.begin(9, 0);
   context.become('replica', 'runs');
   await world.done(context.watch.probeNow());
-  expect(decide(observe({ stoodUpon: 1 }))).toMatchObject({ do: 'promote', epoch: 2 });
-  expect(decide(observe({ stoodUpon: -1 }))).toMatchObject({ do: 'release', epoch: 2 });
+  expect(decide(observe({ campaignedIn: 1 }))).toMatchObject({ do: 'promote', epoch: 2 });
+  expect(decide(observe({ campaignedIn: -1 }))).toMatchObject({ do: 'release', epoch: 2 });
 });
 
-test('who was handed an epoch states a lease with its first renewal, without having led before', async () => {
+test('the successor has a lease from its first renewal, without having led before', async () => {
   const world = await mastered();
   expect((await world.done(world.lease(1).transfer(1, 2, world.at(1).state.appliedIndex, 1000))).accepted).toBe(true);
   expect(holders(world)).toEqual([]);

@@ -49,11 +49,11 @@ async function schedule() {
   return { outcome, barriers, cut: mysqld.journal.filter((line) => line.startsWith('cuts')).length };
 }
 
-test('nothing is cut by a store that has applied less than the barrier brought', async () => {
+test('the binlog is not truncated against a log that has not yet been applied up to the barrier', async () => {
   expect(await schedule()).toMatchObject({ barriers: 1, cut: 0, outcome: expect.stringContaining('was restarted') });
 });
 
-test('without cut-by-the-settled-log what was acknowledged is cut from the binlog', async () => {
-  without('cut-by-the-settled-log');
+test('without truncation-by-the-settled-log what was acknowledged is truncated from the binlog', async () => {
+  without('truncation-by-the-settled-log');
   expect(await schedule()).toMatchObject({ barriers: 1, cut: 2 });
 });

@@ -43,12 +43,12 @@ test('an old master keeps what the log holds, loses the rest and replicates', as
   expect(await comesBack()).toEqual({ executedAndNotInTheLog: 0, inTheLogAndCut: 0, settled: true });
 });
 
-test('without cut-no-less it has executed what is in no log', async () => {
-  without('cut-no-less');
+test('without truncation-no-less it has executed what is in no log', async () => {
+  without('truncation-no-less');
   expect(await comesBack()).toMatchObject({ executedAndNotInTheLog: 1, settled: false });
 });
 
-test('without cut-no-more it loses what the log holds', async () => {
-  without('cut-no-more');
+test('without truncation-no-more it loses what the log holds', async () => {
+  without('truncation-no-more');
   expect(await comesBack()).toMatchObject({ inTheLogAndCut: 1 });
 });

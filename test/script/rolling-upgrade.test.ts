@@ -28,13 +28,13 @@ async function halfUpgraded() {
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   const executed = world.at(1).state.gtidSet.toString();
-  return { newer: await fate(world, world.lease(2).stand(executed, 1, 2000)), world, executed };
+  return { newer: await fate(world, world.lease(2).campaign(executed, 1, 2000)), world, executed };
 }
 
 test('a node whose MySQL is newer than that of a living voter is not elected', async () => {
   const { newer, world, executed } = await halfUpgraded();
   expect(newer).toBe('MEMBER_REFUSED');
-  expect(await fate(world, world.lease(3).stand(executed, 1, 2000))).toBe('accepted');
+  expect(await fate(world, world.lease(3).campaign(executed, 1, 2000))).toBe('accepted');
 });
 
 test('without newer-mysql-waits it is, and the older ones cannot follow it', async () => {
@@ -48,9 +48,9 @@ test('once the last older one is stopped for its upgrade the newer ones are elec
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   const executed = world.at(1).state.gtidSet.toString();
-  expect(await fate(world, world.lease(2).stand(executed, 1, 2000))).toBe('MEMBER_REFUSED');
+  expect(await fate(world, world.lease(2).campaign(executed, 1, 2000))).toBe('MEMBER_REFUSED');
   world.kill(1);
-  expect(await fate(world, world.lease(2).stand(executed, 1, 5000))).toBe('accepted');
+  expect(await fate(world, world.lease(2).campaign(executed, 1, 5000))).toBe('accepted');
 });
 
 test('finalizing needs all members on one series; then the log keeps older ones from being elected', async () => {
@@ -70,8 +70,8 @@ test('finalizing needs all members on one series; then the log keeps older ones 
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   const executed = world.at(1).state.gtidSet.toString();
-  expect(await fate(world, world.lease(3).stand(executed, 1, 2000))).toBe('MEMBER_REFUSED');
-  expect(await fate(world, world.lease(2).stand(executed, 1, 2000))).toBe('accepted');
+  expect(await fate(world, world.lease(3).campaign(executed, 1, 2000))).toBe('MEMBER_REFUSED');
+  expect(await fate(world, world.lease(2).campaign(executed, 1, 2000))).toBe('accepted');
   expect(world.at(2).state.master).toBe(nodeId(2));
 });
 
@@ -118,7 +118,7 @@ test('a value that an older build does not know waits until all members know it;
   expect(await maintenance(false)).toMatchObject({ accepted: true });
 });
 
-test('a cluster that was founded by builds that know them all takes such a value with a node down', async () => {
+test('a cluster that was bootstrapped by builds that know all values takes such a value with a node down', async () => {
   const world = await mastered();
   world.kill(3);
   const outcome = await world.done(world.at(1).membership.setMaintenance(nodeId(3), true, 2000));

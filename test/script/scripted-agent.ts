@@ -1,11 +1,11 @@
 // Lets a script call the agent's functions directly.
 
 import { onTestFinished } from 'vitest';
-import type { AgentContext, AgentStore, Exposure } from '../../agent/context.ts';
 import type { Observation } from '../../agent/decide.ts';
 import { MysqldWatch } from '../../agent/mysqld/mysqld-watch.ts';
-import { Timeline } from '../../agent/timeline.ts';
-import { ViewKeeper } from '../../agent/view-keeper.ts';
+import type { AgentContext, AgentStore, Exposure } from '../../agent/shared/context.ts';
+import { Timeline } from '../../agent/shared/timeline.ts';
+import { ViewKeeper } from '../../agent/shared/view-keeper.ts';
 import { nodeId } from '../../base/brands.ts';
 import { type Clock, silentLogger } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
@@ -60,7 +60,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
   };
   const client: AgentStore = {
     baseline: (gtidSet, ms) => world.lease(node).baseline(gtidSet, ms),
-    stand: (executed, epoch, ms) => world.lease(node).stand(executed, epoch, ms),
+    campaign: (executed, epoch, ms) => world.lease(node).campaign(executed, epoch, ms),
     renew: (epoch, ms) => world.lease(node).renew(epoch, ms),
     fence: (epoch, release, ms) => world.lease(node).fence(epoch, release, ms),
     transfer: (epoch, to, ms) => world.lease(node).transfer(epoch, to, world.at(node).state.lastTransactionIndex, ms),
@@ -131,7 +131,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     role,
     view: view(),
     mysqld: watch.facts(view().gtidSet, clock.now(), view().xa),
-    stoodUpon: -1,
+    campaignedIn: -1,
     masterEpoch: 0,
     lastSwitchoverId: 0,
     unhealthy: null,

@@ -1,13 +1,13 @@
 // A scripted host for tests of re-cloning.
 
-import { parseJournal } from '../../agent/host/datadir/reclone-journal.ts';
-import type { NodeLook } from '../../agent/recovery/clone-donor.ts';
-import type { CloneHost, CloneSource } from '../../agent/recovery/clone-host.ts';
-import type { CloneProgress, DataFacts, RecloneJournal } from '../../agent/recovery/reclone-plan.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { PolledNode } from '../../mysqld/clone/clone-donor.ts';
+import type { CloneHost, CloneSource } from '../../mysqld/clone/clone-host.ts';
+import type { CloneProgress, DataFacts, RecloneJournal } from '../../mysqld/clone/reclone-plan.ts';
+import { parseJournal } from '../../mysqld/host/reclone-journal.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import type { ScriptedMysqld, Transaction } from './scripted-mysqld.ts';
 
@@ -24,7 +24,7 @@ export class ScriptedCloneHost implements CloneHost {
   journal: string | null = null;
   /** The GTIDs of the data that was set aside, by folder. */
   readonly aside = new Map<string, readonly string[]>();
-  looks: NodeLook[] = [];
+  polled: PolledNode[] = [];
   facts: DataFacts = { bytes: 100 * MiB, freeBytes: 10_000 * MiB, asideBytes: null };
   /** The function that performs a clone from each donor, by the donor's port. */
   readonly copies = new Map<number, () => Promise<readonly Transaction[]>>();
@@ -74,8 +74,8 @@ export class ScriptedCloneHost implements CloneHost {
     this.#did('erased');
   }
 
-  async look(): Promise<readonly NodeLook[]> {
-    return this.looks;
+  async poll(): Promise<readonly PolledNode[]> {
+    return this.polled;
   }
 
   async clone({ port }: CloneSource): Promise<void> {
@@ -110,7 +110,10 @@ export class ScriptedCloneHost implements CloneHost {
       ...more,
     };
     const answer = { agent: agent as AgentReport, logSet: gtidExecuted, executedIndex: transactions.length };
-    this.looks = [...this.looks.filter((look) => look.node !== node), { node, host: 'h', port, answer, error: '' }];
+    this.polled = [
+      ...this.polled.filter((polledNode) => polledNode.node !== node),
+      { node, host: 'h', port, answer, error: '' },
+    ];
     this.copies.set(port, async () => {
       await delay(this.#clock, 1000);
       return transactions;
@@ -120,7 +123,7 @@ export class ScriptedCloneHost implements CloneHost {
   /** Makes a donor unreachable, as if its machine were gone. */
   lose(node: number): void {
     const lost = { node, host: 'h', port: 0, answer: null, error: 'connection refused' };
-    this.looks = [...this.looks.filter((look) => look.node !== node), lost];
+    this.polled = [...this.polled.filter((polledNode) => polledNode.node !== node), lost];
   }
 
   #empty(): void {

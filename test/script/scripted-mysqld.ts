@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { MysqldAdmin, Probe } from '../../agent/mysqld/mysqld-admin.ts';
-import type { MysqldProcess } from '../../agent/mysqld/mysqld-host.ts';
-import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../agent/mysqld/mysqld-server.ts';
-import type { BinlogIndex } from '../../agent/recovery/binlog-index.ts';
-import type { CutPlan } from '../../agent/recovery/binlog-truncation.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { AppendItem } from '../../binlogsvr/state/values.ts';
 import { BinlogFileScanner } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { BinlogIndex } from '../../mysqld/datadir/binlog-index.ts';
+import type { TruncationPlan } from '../../mysqld/datadir/binlog-truncation.ts';
+import type { MysqldAdmin, Probe } from '../../mysqld/mysqld-admin.ts';
+import type { MysqldProcess } from '../../mysqld/mysqld-host.ts';
+import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../mysqld/mysqld-server.ts';
 
 const FILE = readFileSync(join(fileURLToPath(new URL('../../mysql/testdata', import.meta.url)), 'binlog.000001'));
 const scanner = new BinlogFileScanner();
@@ -167,12 +167,12 @@ export class ScriptedMysqld implements MysqldServer {
   };
 
   readonly binlog: LocalBinlog = {
-    cutDir: '/script/cut',
+    truncatedDir: '/script/cut',
     index: async (): Promise<BinlogIndex> => ({ path: '/script/binlog.index', lines: ['./binlog.000001'] }),
     read: (): AsyncIterable<Buffer> =>
       onePiece(Buffer.concat([this.#header, ...this.written.map(({ bytes }) => bytes)])),
     freshUuid: () => '22222222-2222-2222-2222-222222222222',
-    cut: async (plan: CutPlan) => {
+    truncate: async (plan: TruncationPlan) => {
       if (this.#alive.length > 0) this.journal.push('CUT A BINLOG IN USE');
       const length = plan.length ?? 0;
       let end = this.#header.length;
@@ -185,7 +185,7 @@ export class ScriptedMysqld implements MysqldServer {
       this.uuid = plan.serverUuid ?? this.uuid;
       this.removed = this.removed.union(GtidSet.parse(plan.gtids ?? ''));
     },
-    finishCut: async () => false,
+    finishTruncation: async () => false,
     removed: async () => this.removed,
     forgetRemoved: async () => {
       this.removed = GtidSet.EMPTY;

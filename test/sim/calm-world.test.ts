@@ -46,7 +46,7 @@ test('learners get the log from nodes other than the master, and are one tick be
   expect(lagMsMax(costs)).toBeLessThan(110);
 });
 
-test('a learner that reaches the master alone gets the log from it', async () => {
+test('a learner that can reach only the master gets the log from it', async () => {
   const world = await CalmWorld.start({ ...NEAR, voters: 3, learners: 1 });
   for (const follower of [2, 3].map(nodeId)) {
     world.network.block(follower, nodeId(4));

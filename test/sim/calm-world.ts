@@ -123,7 +123,7 @@ export class CalmWorld {
     );
     const { process, services } = this.#master;
     await this.#done('a baseline', services.lease.baseline('', CALL_MS));
-    const { epoch } = await this.#done('an election', services.lease.stand('', 0, CALL_MS));
+    const { epoch } = await this.#done('an election', services.lease.campaign('', 0, CALL_MS));
     const renew = async (): Promise<void> => {
       for (;;) {
         await delay(process.clock, DEFAULT_LEASE.renewMs);

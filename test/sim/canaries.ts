@@ -49,15 +49,15 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 3000, besides: 'log', among: losesWrites },
   { rule: 'apply-in-order', by: 'code', saying: /apply: instance \d+ after \d+$/, world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
-  { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
+  { rule: 'campaign-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
   // Without this rule a cluster can also be bootstrapped with no members, and then it never gets a master.
   { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100, besides: 'liveness' },
   { rule: 'change-counts-once-applied', by: 'liveness', world: 'log', seeds: 50, among: changes },
   { rule: 'purge-keeps-what-is-needed', by: 'kept', world: 'log', seeds: 300, among: purges },
   { rule: 'store-that-went-back-is-refused', by: 'log', world: 'log', seeds: 1000, among: goesBack },
-  { rule: 'cut-no-less', by: 'liveness', world: 'full', seeds: 100 },
-  { rule: 'cut-no-more', by: 'mysqld', world: 'full', seeds: 100 },
+  { rule: 'truncation-no-less', by: 'liveness', world: 'full', seeds: 100 },
+  { rule: 'truncation-no-more', by: 'mysqld', world: 'full', seeds: 100 },
 ];
 
 export type Caught = Readonly<{ seed: number; failure: string; noticedBy: Checker | 'code' | null }>;

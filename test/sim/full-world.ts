@@ -75,6 +75,7 @@ export class FullWorld extends SimWorld {
         rpc: () => this.faults.rpc,
         tally,
         syncMaster,
+        noticesOverload: options.noticesOverload === true,
       });
       this.sides.set(node.id, side);
       node.onPowerCut = side.powerCut.bind(side);

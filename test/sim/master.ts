@@ -179,9 +179,9 @@ export class ScriptedMaster {
           await client.fence(view.epoch, true, CALL_MS);
         } else if (view.open && view.takeoverDue) {
           await client.fence(view.epoch, false, CALL_MS);
-        } else if (!view.open && this.#mayStand(view)) {
+        } else if (!view.open && this.#mayCampaign(view)) {
           await delay(process.clock, random.below(60));
-          const outcome = await client.stand(data.set.toString(), view.epoch, CALL_MS);
+          const outcome = await client.campaign(data.set.toString(), view.epoch, CALL_MS);
           if (outcome.accepted && outcome.epoch === view.epoch + 1) this.#becomeMaster(outcome.epoch);
         }
       } catch (error) {
@@ -244,7 +244,7 @@ export class ScriptedMaster {
   }
 
   /** Sometimes it campaigns without having executed everything, which the log must refuse. */
-  #mayStand(view: View): boolean {
+  #mayCampaign(view: View): boolean {
     if (!this.#isElectable(view)) return false;
     return this.#o.random.chance(1, 20) || this.#o.data.set.toString() === view.gtidSet;
   }

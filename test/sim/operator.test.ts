@@ -28,7 +28,7 @@ async function removedWhile(
   const client = {
     status: async () => ({ configVersion: 7, members, view: { baseline: true, epoch: 1, open: true, master: 1 } }),
     switchover: async () => ({ accepted: false, code: 'MEMBER_REFUSED', reason: '' }),
-    changeMember: async ({ change, node }: MemberChange) => {
+    changeMember: async ({ change, node }: Extract<MemberChange, { node: number }>) => {
       const leaves = change === 'remove' || (change === 'replace' && removed.size === 0);
       if (!leaves) return { accepted: false, code: 'MEMBER_REFUSED', reason: '', ask: 0, configVersion: 7 };
       removed.add(node);
@@ -53,12 +53,18 @@ async function removedWhile(
   return removed;
 }
 
-it.each(OUTCOMES)('removes one of four voters, by what it saw before: %s', async (outcome) => {
-  for (let seed = 1; seed <= 20; seed += 1)
-    expect(await removedWhile(outcome, seed), `seed ${seed}`).toHaveProperty('size', 1);
-});
+it.each(OUTCOMES)(
+  'the operator removes only one of four voters, whatever the outcome of its request: %s',
+  async (outcome) => {
+    for (let seed = 1; seed <= 20; seed += 1)
+      expect(await removedWhile(outcome, seed), `seed ${seed}`).toHaveProperty('size', 1);
+  },
+);
 
-it.each(OUTCOMES)('does not remove as a learner whom it asked to take a seat: %s', async (outcome) => {
-  for (let seed = 1; seed <= 20; seed += 1)
-    expect(await removedWhile(outcome, seed, 'learner'), `seed ${seed}`).toHaveProperty('size', 1);
-});
+it.each(OUTCOMES)(
+  'the operator does not remove as a learner a node that it has asked to become a voter: %s',
+  async (outcome) => {
+    for (let seed = 1; seed <= 20; seed += 1)
+      expect(await removedWhile(outcome, seed, 'learner'), `seed ${seed}`).toHaveProperty('size', 1);
+  },
+);

@@ -2,25 +2,12 @@
 import { expect, test } from 'vitest';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { count } from '../support/tier.ts';
-import { FullWorld } from './full-world.ts';
+import { ScriptedWorld } from './scripted-world.ts';
 
 const LEASE_MS = 1500;
-const STEP_MS = 10;
 const SEEDS = Array.from({ length: count(12, 1) }, (_, i) => i + 1);
 
-/** A world in which nothing goes wrong but what the test does. */
-class RingWorld extends FullWorld {
-  async begin(): Promise<void> {
-    this.faults.heal();
-    for (const { id } of this.nodes.filter((node) => this.spares.has(node.id))) this.nodes[id - 1]?.takeOut();
-    await this.longestGapMs(6000);
-    expect(this.history.acked).toBeGreaterThan(0);
-  }
-
-  get master(): NodeId {
-    return nodeId(this.newest()?.master ?? 0);
-  }
-
+class RingWorld extends ScriptedWorld {
   /** Cuts every direction for which `hears` is false. `distance` counts forward in the ring of `size` nodes. */
   cut(size: number, hears: (distance: number) => boolean): void {
     for (let from = 1; from <= size; from += 1) {
@@ -40,27 +27,9 @@ class RingWorld extends FullWorld {
   heal(): void {
     this.network.heal();
   }
-
-  /** Runs for `ms`, and returns the longest time in which no client's write was acknowledged. */
-  async longestGapMs(ms: number): Promise<number> {
-    const { kernel, history } = this;
-    let [ackedAt, acked, longest] = [kernel.now, history.acked, 0];
-    for (const end = kernel.now + ms; kernel.now < end; ) {
-      await kernel.runUntil(kernel.now + STEP_MS);
-      longest = Math.max(longest, kernel.now - ackedAt);
-      if (history.acked > acked) [ackedAt, acked] = [kernel.now, history.acked];
-    }
-    if (kernel.failure !== null) throw kernel.failure;
-    history.verify();
-    return Math.round(longest);
-  }
 }
 
-async function started(seed: number, nodes: 3 | 5): Promise<RingWorld> {
-  const world = new RingWorld({ seed, nodes });
-  await world.begin();
-  return world;
-}
+const started = (seed: number, nodes: 3 | 5): Promise<RingWorld> => new RingWorld({ seed, nodes }).begin();
 
 const neighbours = (distance: number): boolean => distance === 1 || distance === 4;
 

@@ -54,7 +54,7 @@ async function tellOf(seed: number, failure: string, traced: boolean): Promise<s
   return [`npm run sim -- --seed ${seed} --trace (commit ${commitNow()}): ${failure}`, ...trace].join('\n');
 }
 
-it(`${SEEDS} seeds: nothing acknowledged is lost, no stale read, well again after healing`, async () => {
+it(`in ${SEEDS} seeds no acknowledged commit is lost, no read is stale, and the cluster recovers after healing`, async () => {
   const failed: string[] = [];
   const counts = new Tally();
   let passed = 0;
@@ -74,7 +74,7 @@ it(`${SEEDS} seeds: nothing acknowledged is lost, no stale read, well again afte
 }, 1_800_000);
 
 it.each(WORLD_NAMES)(
-  'world %s: the same seed is the same run, here and in another process, traced or not',
+  'in world %s the same seed gives the same run in another process, with or without tracing',
   async (world) => {
     const job = (seed: number): SeedJob => ({ seed, world });
     const seeds = Array.from({ length: ONCE_MORE }, (_, i) => FIRST + i);
@@ -91,7 +91,7 @@ it.each(WORLD_NAMES)(
   },
 );
 
-it('and in another time zone and language, with other hashes and no optimising compiler', async () => {
+it('the same seed gives the same run in another time zone and locale, with other hash seeds and no optimising compiler', async () => {
   const main = fileURLToPath(new URL('main.ts', import.meta.url));
   const argv = ['--hash-seed=7', '--no-opt', '--no-maglev', main, '--seed', String(FIRST), '--json'];
   const env = { ...process.env, TZ: 'Asia/Kathmandu', LC_ALL: 'tr_TR.UTF-8' };
@@ -111,7 +111,7 @@ it.each(CANARIES)(
   600_000,
 );
 
-it('of a failing seed is left out what it fails without', async () => {
+it('shrinking a failing seed removes the faults that the failure does not need', async () => {
   const rule = 'majority';
   let seed = FIRST;
   for (; ; seed += 1) {

@@ -1,6 +1,7 @@
 // Extracts the commands that the documentation shows, so that tests can run them.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { globSync, readdirSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 
 const ROOT = new URL('../../', import.meta.url);
 const PROGRAM = /^(?:PHXSQL_\w+=\S+ )?(?:phxsql |npm |npx |docker |systemctl |node (?:test|deploy)\/)/;
@@ -16,6 +17,12 @@ export const DOCUMENTS: readonly string[] = [
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
 ];
+
+/** The pages for contributors that lie beside the code. Their links are checked like those of the manual. */
+export const FOLDER_PAGES: readonly string[] = globSync(
+  ['{agent,binlogsvr,proxy}/**/*.md', '{deploy,examples,test}/**/README.md'],
+  { cwd: fileURLToPath(ROOT) },
+).sort();
 
 /**
  * Returns each command of a document once, as a user would type it, without comments. Commands come from the lines of

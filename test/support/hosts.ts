@@ -25,6 +25,8 @@ const OWN = ['/etc', '/var/lib', '/var/cache'];
 const HOME = '/var/lib/home';
 /** These scripts replace what the hosts lack: a route to the package registry, sshd and systemd. */
 const TOOLS = fileURLToPath(new URL('host-tools', import.meta.url));
+/** Without this, each node would size MySQL for all the memory of the machine that the hosts share. */
+const SHARED_MEMORY = { PHXSQL_SERVER_MEMORY: '1G' };
 const SAID_MAX = 20_000;
 /** The time allowed for reading a process's last output after it exits. */
 const OUTPUT_MS = 500;
@@ -80,7 +82,11 @@ export class Hosts implements Disposable {
    * @param host the host, or null for this machine, from which `ssh` and `scp` reach the hosts
    */
   run(host: string | null, folder: string, command: string, options: RunOptions): Promise<Said> {
-    const given: NodeJS.ProcessEnv = { ...process.env, ...(host === null ? {} : { HOME }), ...options.env };
+    const given: NodeJS.ProcessEnv = {
+      ...process.env,
+      ...(host === null ? {} : { HOME, ...SHARED_MEMORY }),
+      ...options.env,
+    };
     const env = { ...given, ...this.#nodeEnv, PATH: `${join(this.dir, 'bin')}:${given['PATH']}`, HOSTS_DIR: this.dir };
     const enter = host === null ? ['env'] : ['nsenter', ...this.#inside(host)];
     const network = openSync('/proc/self/ns/net', 'r');

@@ -103,7 +103,7 @@ export class LogCluster implements AsyncDisposable {
     const client = this.#renewals.use(this.#clientOf(1));
     await eventually('node 1 votes', FOUNDED_MS_MAX, async () => (await client.status(CALL_MS_MAX)).view.voting);
     await client.baseline('', CALL_MS_MAX);
-    const { epoch } = await client.stand('', 0, CALL_MS_MAX);
+    const { epoch } = await client.campaign('', 0, CALL_MS_MAX);
     this.#renewals.use(setInterval(() => void client.renew(epoch, 1000).catch(() => {}), DEFAULT_LEASE.renewMs));
   }
 

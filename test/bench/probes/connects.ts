@@ -7,11 +7,12 @@
  * A step of 1 is the setting switched off, and the others are clusters of that many nodes. The figures are medians of
  * rounds that each measure all steps.
  */
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createConnection } from 'mysql2/promise';
 import type { MonoMs } from '../../../base/brands.ts';
-import { fastClock } from '../../../proxy/relay/fast-clock.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import { NO_VIEW, type ToProxy } from '../../../proxy/routing/view.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { machine } from '../machine.ts';
@@ -30,15 +31,12 @@ const worker = fork(new URL('../../unit/proxy/worker-process.ts', import.meta.ur
 const [{ rw: port }] = (await once(worker, 'message')) as [{ rw: number }];
 let seq = 0;
 
-/** Going through 1 makes the worker forget the former step at once. */
-async function setStep(step: number): Promise<void> {
-  for (const idStep of [1, step]) {
-    seq += 1;
-    const lease = { readUntil: (fastClock.now() + LEASE_MS) as MonoMs, readUntilWall: Date.now() + LEASE_MS };
-    const master = { node: 1, host: '127.0.0.1', port: server.port };
-    const view = { ...NO_VIEW, ...lease, seq, epoch: 1, elected: 1, master, idStep };
-    await new Promise((resolve) => worker.send({ kind: 'view', view } satisfies ToProxy, resolve));
-  }
+async function setStep(idStep: number): Promise<void> {
+  seq += 1;
+  const lease = { readUntil: (systemClock.now() + LEASE_MS) as MonoMs, readUntilWall: Date.now() + LEASE_MS };
+  const master = { node: 1, host: '127.0.0.1', port: server.port };
+  const view = { ...NO_VIEW, ...lease, seq, epoch: 1, elected: 1, master, idStep };
+  await new Promise((resolve) => worker.send({ kind: 'view', view } satisfies ToProxy, resolve));
 }
 
 async function connectsPerSecond(clients: number, tls: boolean): Promise<number> {

@@ -1,5 +1,4 @@
 import { isAbsolute } from 'node:path';
-import { GroupTarget } from '../../chaos/group-target.ts';
 import { CONSISTENCY_RIGS } from './consistency.ts';
 import { groupReplication } from './group-replication.ts';
 import { haproxy, semiSyncHaproxy } from './haproxy.ts';
@@ -10,16 +9,6 @@ import type { Rig } from './rig.ts';
 import { semiSync, semiSyncTuned } from './semi-sync.ts';
 import { single } from './single.ts';
 
-/** The faults are done to a separate group whose clients keep trying every mysqld. No router would be quicker. */
-const failingGroup: Rig = {
-  ...groupReplication,
-  up: async (options) => {
-    const group = await groupReplication.up(options);
-    const start = (): Promise<GroupTarget> => group.down().then(() => GroupTarget.start(console.log, options.hosts));
-    return { ...group, failing: { start, port: 'node' } };
-  },
-};
-
 /** The set-ups of the matrix, in the order in which they are brought up. */
 export const MATRIX_RIGS: readonly Rig[] = [
   single,
@@ -27,7 +16,7 @@ export const MATRIX_RIGS: readonly Rig[] = [
   semiSync,
   semiSyncHaproxy,
   semiSyncTuned,
-  failingGroup,
+  groupReplication,
   mysqlRouter,
   ours,
 ];

@@ -27,7 +27,13 @@ export async function startOnHosts(
   copyFileSync(join(nodeDirOf(dir, 1), 'secret'), secretFileOf(dir));
   copyFileSync(join(nodeDirOf(dir, 1), 'root.password'), passwordFileOf(dir));
   // All nodes of all passes copy one empty data directory, which is much quicker than making their own.
-  const nodeEnv = { ...process.env, PHXSQL_MYSQL_TEMPLATE_DIR: join(hosts[0].dir, 'template'), ...env };
+  // The hosts share this machine's memory.
+  const nodeEnv = {
+    ...process.env,
+    PHXSQL_SERVER_MEMORY: '1G',
+    PHXSQL_MYSQL_TEMPLATE_DIR: join(hosts[0].dir, 'template'),
+    ...env,
+  };
   const outputs = hosts.map((host, i) => {
     const file = join(dir, `output-${i + 1}.log`);
     const output = openSync(file, 'a');

@@ -22,11 +22,8 @@ export const groupReplication: Rig = {
   up: async ({ hosts, env }) => (await startGroup(hosts, env)).rig,
 };
 
-/** A mysqld that can join a group. It runs statements in order, as root. */
-export type GroupServer = Pick<PeerMysqld, 'query'>;
-
 /** Returns the option file lines for a member whose group communication listens at `local`, one of `seeds`. */
-export function groupSettings(name: string, local: string, seeds: readonly string[]): readonly string[] {
+function groupSettings(name: string, local: string, seeds: readonly string[]): readonly string[] {
   return [
     'plugin_load_add=group_replication.so',
     `group_replication_group_name=${name}`,
@@ -39,7 +36,7 @@ export function groupSettings(name: string, local: string, seeds: readonly strin
 }
 
 /** Makes a group of fresh servers, with the first as its primary. Resolves when all are online. */
-export async function formGroup(servers: readonly GroupServer[]): Promise<void> {
+async function formGroup(servers: readonly PeerMysqld[]): Promise<void> {
   for (const [i, server] of servers.entries()) {
     await server.query(
       'SET SQL_LOG_BIN=0',
@@ -61,7 +58,7 @@ export async function formGroup(servers: readonly GroupServer[]): Promise<void> 
 }
 
 /** A single-primary group with otherwise default settings. */
-export async function startGroup(hosts: Trio = loopbackTrio(), env: NodeJS.ProcessEnv = {}): Promise<Group> {
+async function startGroup(hosts: Trio = loopbackTrio(), env: NodeJS.ProcessEnv = {}): Promise<Group> {
   const name = randomUUID();
   const seeds: string[] = [];
   for (const { address } of hosts) seeds.push(`${address}:${await freePort()}`);

@@ -228,6 +228,8 @@ export class Containers implements AsyncDisposable {
     const place = ['--name', this.nameOf(node), '--network', `${this.project}_phxsql`, '--ip', this.ipOf(node)];
     const given = [
       `--cpu-shares=${NEWCOMER_CPU_SHARES}`,
+      // As in compose.yaml. Otherwise the redo log is sized for the whole machine, and does not fit on the small disk.
+      '--env=PHXSQL_SERVER_MEMORY=1G',
       ...volumes.map((volume) => `--volume=${volume}`),
       ...Object.entries(env).map(([name, value]) => `--env=${name}=${value}`),
     ];

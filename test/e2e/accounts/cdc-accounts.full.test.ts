@@ -103,7 +103,7 @@ describe.runIf(FULL)('CDC accounts', () => {
     expect(await cluster.status()).toMatchObject({ holds: [] });
   });
 
-  test('root can give the role to another account, which cannot take it by itself and outlives remove', async () => {
+  test('root can grant the role to another account, which cannot grant it to itself and is not dropped by remove', async () => {
     expect(await as('app', `GRANT ${CDC_ROLE} TO app`)).toBe(1227);
     expect(await as('app', MAY_READ_LOG_SQL)).toBe(0);
     await cluster.sql(rw, `GRANT ${CDC_ROLE} TO app`);

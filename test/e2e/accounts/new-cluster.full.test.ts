@@ -100,7 +100,7 @@ describe.runIf(FULL)('a new cluster', () => {
     expect(await cluster.cli(['events'])).not.toContain('applier error');
   });
 
-  test('a new master keeps a locked root locked, and each event as it was', async () => {
+  test('a new master keeps a locked root locked, and keeps each event enabled or disabled', async () => {
     const create = (name: string, state: string): string =>
       `CREATE EVENT IF NOT EXISTS my_db.${name} ON SCHEDULE EVERY 1 DAY ${state} DO DO 1`;
     await cluster.sql(rw, `${create('café', 'ENABLE')}; ALTER EVENT my_db.cafe DISABLE`);

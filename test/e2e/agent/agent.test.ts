@@ -33,7 +33,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
 
   test('bootstraps a cluster: creates the data directory, the first log entry, a master and the root account', async () => {
     await node.isMaster();
-    expect(node.store.calls.slice(0, 2)).toEqual(['baseline', 'stand']);
+    expect(node.store.calls.slice(0, 2)).toEqual(['baseline', 'campaign']);
     const root = await node.root();
     await root.query('CREATE DATABASE bank');
     await root.query('CREATE TABLE bank.t (id INT PRIMARY KEY, v VARCHAR(40))');
@@ -95,7 +95,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(await node.one('SELECT GROUP_CONCAT(id) FROM bank.t')).toBe('1');
     expect(await node.one("SELECT COUNT(*) FROM information_schema.tables WHERE table_name = 'never'")).toBe('0');
     expect(uuidOf(node)).not.toBe(before.uuid);
-    expect(node.said('cut the binlog')).toHaveLength(1);
+    expect(node.said('truncated the binlog')).toHaveLength(1);
     expect(releasedMs).toBeLessThan(1_000);
     const root = await node.root();
     await root.query("INSERT INTO bank.t VALUES (2, 'acked')");
@@ -103,14 +103,14 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
   });
 
   test('after kill -9 with no waiting commit, nothing is truncated, and the server_uuid stays if the binlog does', async () => {
-    const before = { uuid: uuidOf(node), set: node.store.gtidSet, cuts: node.said('cut the binlog').length };
+    const before = { uuid: uuidOf(node), set: node.store.gtidSet, cuts: node.said('truncated the binlog').length };
     node.kill9();
     await eventually('mysqld died', 5_000, () => node.store.lastReport?.role !== 'master');
     await node.isMaster();
     expect(uuidOf(node) === before.uuid).toBe(syncMaster);
     expect(node.said('discarded the binlog of a master that did not sync it').length === 0).toBe(syncMaster);
     expect(await executed(node)).toBe(before.set);
-    expect(node.said('cut the binlog')).toHaveLength(before.cuts);
+    expect(node.said('truncated the binlog')).toHaveLength(before.cuts);
   });
 
   test('mysqld starts even if the pid in its socket lock file now belongs to another process', async () => {
@@ -121,8 +121,8 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.isMaster();
   });
 
-  test('a store that is merely behind asks a majority before anything is cut', async () => {
-    const before = { set: node.store.gtidSet, cuts: node.said('cut the binlog').length };
+  test('a node whose log is merely behind asks a majority before it truncates the binlog', async () => {
+    const before = { set: node.store.gtidSet, cuts: node.said('truncated the binlog').length };
     const root = await node.root();
     await root.query("INSERT INTO bank.t VALUES (3, 'acked')");
     node.store.behind = true;
@@ -136,7 +136,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(node.host.starts).toBe(starts);
     node.store.quorum = true;
     await node.isMaster();
-    expect(node.said('cut the binlog')).toHaveLength(before.cuts);
+    expect(node.said('truncated the binlog')).toHaveLength(before.cuts);
     expect(node.store.gtidSet).not.toBe(before.set);
     expect(await node.one('SELECT GROUP_CONCAT(id) FROM bank.t')).toBe('1,2,3');
   });
@@ -157,7 +157,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.isMaster();
     expect(await executed(node)).toBe(before.set);
     expect(uuidOf(node)).not.toBe(before.uuid);
-    const lines = node.said('cut the binlog');
+    const lines = node.said('truncated the binlog');
     expect(lines.at(-1)?.fields['transactions']).toBe(2);
     expect(lines.at(-1)?.fields['dropped']).toHaveLength(1);
   });
@@ -218,7 +218,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.isMaster();
   });
 
-  test('the agent is restarted: mysqld is adopted and goes on as master of its epoch', async () => {
+  test('a restarted agent adopts its mysqld, which stays master of its epoch', async () => {
     const before = { pid: node.host.current()?.pid, epoch: node.store.log.state.epoch };
     const session = await node.root();
     await node.stopAgent('abandon');
@@ -230,7 +230,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(node.store.log.state.epoch).toBe(before.epoch);
   });
 
-  test('the agent is restarted after its epoch ended: the open mysqld is not kept', async () => {
+  test('an agent that restarts after its epoch has ended does not keep the writable mysqld', async () => {
     const pid = node.host.current()?.pid;
     await node.stopAgent('abandon');
     node.store.electOther(2);
@@ -242,7 +242,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
   });
 
   test('an orphaned mysqld that runs on the data when the agent starts is ended before its binlog is truncated', async () => {
-    const before = { set: node.store.gtidSet, cuts: node.said('cut the binlog').length };
+    const before = { set: node.store.gtidSet, cuts: node.said('truncated the binlog').length };
     await node.stopAgent('abandon');
     node.kill9();
     await eventually('reaped', 10_000, () => node.host.current() === null);
@@ -255,12 +255,12 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     release();
     await node.isMaster();
     expect(node.said('killing mysqld').at(-1)?.fields).toEqual({ mysqld: orphan.pid, orphan: true });
-    expect(node.said('cut the binlog')).toHaveLength(before.cuts + 1);
+    expect(node.said('truncated the binlog')).toHaveLength(before.cuts + 1);
     expect(await executed(node)).toBe(before.set);
     expect(await node.one('SELECT COUNT(*) FROM bank.t WHERE id = 9')).toBe('0');
   });
 
-  test('a pinned setting that is changed takes the node out and is undone', async () => {
+  test('changing a pinned setting takes the node out of service, and the setting is restored', async () => {
     const pid = node.host.current()?.pid;
     const admin = await node.admin();
     node.hang(admin, 'SET GLOBAL rpl_semi_sync_source_timeout = 100');
@@ -270,7 +270,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(await node.one('SELECT @@GLOBAL.rpl_semi_sync_source_timeout')).toBe('1000000000000000000');
   });
 
-  test('an epoch won too late is given back', async () => {
+  test('a node that wins an election too late steps down', async () => {
     node.store.electOther(2);
     await node.isReplica();
     const { epoch } = node.store.log.state;

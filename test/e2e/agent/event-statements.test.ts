@@ -74,7 +74,7 @@ test.each([0, 1])('random statements disable the same events, with lower_case_ta
   expect(changes).toBeGreaterThan(STATEMENTS / 20);
 });
 
-test('letters that MySQL takes for the same in the name of an event are the same for the log', async () => {
+test('the log compares the letters of event names as MySQL does', async () => {
   await using server = await writableMysqld(0);
   const rows = await server.query<{ letter: number; weight: string }>(`SET cte_max_recursion_depth = 65536;
     WITH RECURSIVE letters (letter) AS (SELECT 1 UNION ALL SELECT letter + 1 FROM letters WHERE letter < 65535)

@@ -139,11 +139,11 @@ export class FakeBinlogsvr implements BinlogsvrClient {
     });
   }
 
-  async stand(gtidExecuted: string, basedOnEpoch: number): Promise<Outcome> {
+  async campaign(gtidExecuted: string, basedOnEpoch: number): Promise<Outcome> {
     const { state } = this.log;
     if (!GtidSet.parse(gtidExecuted).equals(state.gtidSet)) return this.#refused('NOT_EXECUTED');
     const value = { kind: 'elect', node: nodeId(this.#node), basedOnEpoch: epochOf(basedOnEpoch) } as const;
-    return this.#propose('stand', { ...value, executedUpTo: state.appliedIndex });
+    return this.#propose('campaign', { ...value, executedUpTo: state.appliedIndex });
   }
 
   async renew(epoch: number): Promise<Outcome> {

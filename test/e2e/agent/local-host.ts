@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
-import { mysqldEnv } from '../../../agent/mysqld/mysqld-command.ts';
-import type { MysqldCommand, MysqldExit, MysqldHost, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
 import { dyingWithUs } from '../../../base/system/run-command.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { mysqldEnv } from '../../../mysqld/mysqld-command.ts';
+import type { MysqldCommand, MysqldExit, MysqldHost, MysqldProcess } from '../../../mysqld/mysqld-host.ts';
 
 /** Makes this process the parent of mysqld, as the supervisor is in production. It outlives a test's agents. */
 export class LocalHost implements MysqldHost {

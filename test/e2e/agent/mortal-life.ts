@@ -1,15 +1,15 @@
-import type { AgentStore } from '../../../agent/context.ts';
-import { cut, finishCut } from '../../../agent/host/datadir/binlog-truncator.ts';
+import { finishTruncation, truncate } from '../../../agent/host/datadir/binlog-truncator.ts';
 import { discardBinlog, type UnsyncedPaths } from '../../../agent/host/datadir/unsynced-binlog.ts';
-import type { MysqldAdmin } from '../../../agent/mysqld/mysqld-admin.ts';
-import type { MysqldProcesses, MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
+import type { AgentStore } from '../../../agent/shared/context.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { silentLogger } from '../../../base/ports.ts';
+import type { MysqldAdmin } from '../../../mysqld/mysqld-admin.ts';
+import type { MysqldProcesses, MysqldServer } from '../../../mysqld/mysqld-server.ts';
 
 /** Returns a promise that never settles, which stops whatever a dead process would have done next. */
 const never = <T>(): Promise<T> => new Promise<T>(() => {});
 
-type CutPaths = Parameters<typeof finishCut>[0]['paths'];
+type TruncationPaths = Parameters<typeof finishTruncation>[0]['paths'];
 
 /**
  * One run of an agent, with all its ports, which die with it at a chosen step. As after kill -9, no pending call
@@ -49,7 +49,7 @@ export class MortalLife {
     const life = this;
     return {
       baseline: this.#still(real.baseline.bind(real)),
-      stand: this.#still(real.stand.bind(real)),
+      campaign: this.#still(real.campaign.bind(real)),
       renew: this.#still(real.renew.bind(real)),
       fence: this.#step('fence', true, real.fence.bind(real)),
       transfer: this.#still(real.transfer.bind(real)),
@@ -66,9 +66,9 @@ export class MortalLife {
     };
   }
 
-  server(real: MysqldServer, paths: CutPaths & UnsyncedPaths): MysqldServer {
+  server(real: MysqldServer, paths: TruncationPaths & UnsyncedPaths): MysqldServer {
     const life = this;
-    const cutting = { paths, log: silentLogger, afterStep: (step: string) => this.#dieInside(`cut: ${step}`) };
+    const truncation = { paths, log: silentLogger, afterStep: (step: string) => this.#dieInside(`cut: ${step}`) };
     const { binlog } = real;
     return {
       admin: this.#admin(real.admin),
@@ -76,7 +76,7 @@ export class MortalLife {
       socket: real.socket,
       errorLog: real.errorLog,
       binlog: {
-        cutDir: binlog.cutDir,
+        truncatedDir: binlog.truncatedDir,
         index: this.#step('read index', false, () => binlog.index()),
         async *read(index, line) {
           for await (const piece of binlog.read(index, line)) {
@@ -85,8 +85,8 @@ export class MortalLife {
           }
         },
         freshUuid: () => binlog.freshUuid(),
-        cut: this.#step('cut', true, (plan) => cut(plan, cutting)),
-        finishCut: this.#step('finishCut', true, () => finishCut(cutting)),
+        truncate: this.#step('cut', true, (plan) => truncate(plan, truncation)),
+        finishTruncation: this.#step('finishTruncation', true, () => finishTruncation(truncation)),
         removed: this.#step('read what was cut', false, () => binlog.removed()),
         forgetRemoved: this.#step('forget what was cut', true, () => binlog.forgetRemoved()),
         isUnsynced: this.#step('look for the marker', false, () => binlog.isUnsynced()),

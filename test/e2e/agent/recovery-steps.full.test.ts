@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readBinlogFile, readBinlogIndex } from '../../../agent/host/datadir/binlog-files.ts';
 import { findTail } from '../../../agent/recovery/tail-scan.ts';
 import { EVENT_HEADER_BYTES, EVENT_TYPE } from '../../../mysql/binlog/binlog-event.ts';
+import { readBinlogFile, readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { MortalLife } from './mortal-life.ts';
@@ -72,7 +72,7 @@ describe.runIf(FULL).each([false, true])(
       node.store.log.gate = null;
       open();
       snapshot = join(node.dir, 'as-found');
-      execFileSync('mkdir', ['-p', snapshot, node.paths.cutDir]);
+      execFileSync('mkdir', ['-p', snapshot, node.paths.truncatedDir]);
       for (const folder of KEPT) execFileSync('cp', ['-a', join(node.dir, folder), snapshot]);
       await live(new MortalLife());
       wanted = await outcome();
@@ -115,7 +115,7 @@ describe.runIf(FULL).each([false, true])(
       const index = await readBinlogIndex(node.paths.binlogIndex);
       const files = index.lines.map((line) => line.replace('./', ''));
       const tail = await findTail(index, { read: readBinlogFile }, node.store);
-      const aside = existsSync(node.paths.cutDir) ? readdirSync(node.paths.cutDir) : [];
+      const aside = existsSync(node.paths.truncatedDir) ? readdirSync(node.paths.truncatedDir) : [];
       return {
         executed: await node.one('SELECT @@GLOBAL.gtid_executed'),
         inLog: node.store.gtidSet,
@@ -127,8 +127,8 @@ describe.runIf(FULL).each([false, true])(
         inBinlog: tail.transactions > 0,
         held: tail.held,
         cutAside: aside.filter((name) => name.endsWith('.bin')).length,
-        asideBytes: aside.map((name) => readFileSync(join(node.paths.cutDir, name)).length),
-        left: [node.paths.cutPlan, node.paths.cutRemoved].filter((path) => existsSync(path)),
+        asideBytes: aside.map((name) => readFileSync(join(node.paths.truncatedDir, name)).length),
+        left: [node.paths.truncationPlan, node.paths.truncatedGtids].filter((path) => existsSync(path)),
         renamed: uuidNow() !== uuid,
       };
     };
@@ -194,7 +194,7 @@ describe.runIf(FULL).each([false, true])(
       expect(node.store.lastReport?.reason).toMatch(/cannot judge the local binlog: .*encrypted/i);
       expect(node.host.starts).toBe(starts);
       expect(readFileSync(file).equals(bytes)).toBe(true);
-      expect(existsSync(node.paths.cutPlan)).toBe(false);
+      expect(existsSync(node.paths.truncationPlan)).toBe(false);
       expect(uuidNow()).toBe(uuid);
     });
   },

@@ -3,9 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { startAgent } from '../../../agent/agent.ts';
-import type { Agent } from '../../../agent/context.ts';
 import { LocalMysqld } from '../../../agent/host/local-mysqld.ts';
-import { type NodePaths, nodePaths } from '../../../agent/host/node-paths.ts';
+import type { Agent } from '../../../agent/shared/context.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { levelOf } from '../../../base/journal.ts';
@@ -16,6 +15,7 @@ import { DEFAULT_LEASE, type NodeAddress } from '../../../base/topology.ts';
 import { type DumpServer, startDumpServer } from '../../../binlogsvr/dump/dump-server.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type NodePaths, nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
 import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
@@ -29,6 +29,8 @@ export const ROOT_PASSWORD = "it's a \\ password";
 
 /** The disk that loses its power cannot see native AIO. */
 const NO_NATIVE_AIO = { innodb_use_native_aio: false };
+
+const CUT_OFF = ['EPIPE', 'ECONNRESET', 'PROTOCOL_CONNECTION_LOST'];
 
 export type LogLine = Readonly<{ level: string; message: string; fields: Readonly<Record<string, unknown>> }>;
 
@@ -115,7 +117,7 @@ export class TestNode implements AsyncDisposable {
       clock: systemClock,
       log,
     });
-    const { cutPlan: plan, cutRemoved: removed } = this.paths;
+    const { truncationPlan: plan, truncatedGtids: removed } = this.paths;
     this.#agent = await startAgent({
       self: this.address,
       nodes: [this.address, { ...this.address, id: nodeId(2) }],
@@ -175,17 +177,20 @@ export class TestNode implements AsyncDisposable {
     );
   }
 
-  /** Uses the agent's own account, which has all privileges. */
+  /**
+   * Uses the agent's own account, which has all privileges. When the agent closes the clients' sessions, it also hits a
+   * login in progress, whose account is not known yet. That login is repeated.
+   */
   async admin(): Promise<Connection> {
-    const password = internalPassword(SECRET, 'agent');
-    return this.#keep(
-      await createConnection({
-        socketPath: this.paths.socket,
-        user: INTERNAL_ACCOUNTS.agent,
-        password,
-        multipleStatements: true,
-      }),
-    );
+    const login = {
+      socketPath: this.paths.socket,
+      user: INTERNAL_ACCOUNTS.agent,
+      password: internalPassword(SECRET, 'agent'),
+      multipleStatements: true,
+    };
+    const again = (error: { code?: string }): Promise<Connection> =>
+      CUT_OFF.includes(error.code ?? '') ? createConnection(login) : Promise.reject(error);
+    return this.#keep(await createConnection(login).catch(again));
   }
 
   async one(sql: string): Promise<string> {

@@ -85,6 +85,17 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
     rmSync(node.paths.lostGtids);
   });
 
+  // This runs before the bulk load. If a power cut tears a page and a doublewrite copy of it, InnoDB does not start.
+  test('does not warn after a crash that only lost its last commits', async () => {
+    await node.one(Array.from({ length: 50 }, () => INSERT).join('; '));
+    await node.cutPower({ mercy: 'some', seed: 3 });
+    await node.startAgent();
+    await node.isMaster();
+    expect(await rows()).toBe(inserted + 50);
+    expect(warnings()).toEqual([]);
+    expect(existsSync(node.paths.lastCommit)).toBe(false);
+  });
+
   test('finds its last commit in a redo file that InnoDB no longer uses', async () => {
     const folder = join(node.paths.datadir, '#innodb_redo');
     const inUse = (): string[] => readdirSync(folder).filter((name) => !name.endsWith('_tmp'));
@@ -109,16 +120,6 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
     expect(warnings()).toHaveLength(1);
     // This waits for the rollback of the load, which the next tests are not about.
     await node.one('DROP TABLE d.bulk');
-  });
-
-  test('does not warn after a crash that only lost its last commits', async () => {
-    await node.one(Array.from({ length: 50 }, () => INSERT).join('; '));
-    await node.cutPower({ mercy: 'some', seed: 3 });
-    await node.startAgent();
-    await node.isMaster();
-    expect(await rows()).toBe(inserted + 50);
-    expect(warnings()).toEqual([]);
-    expect(existsSync(node.paths.lastCommit)).toBe(false);
   });
 
   test('has a row twice without crash-at-rotation-is-doubted', async () => {

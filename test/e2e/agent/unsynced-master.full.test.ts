@@ -217,7 +217,7 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
     expect({ content: await content(), uuid: await uuid() }).toEqual({ content: before.content, uuid: before.uuid });
   });
 
-  test('the marker decides, not the setting: a node that comes back with sync_master discards its binlog', async () => {
+  test('a node that restarts with sync_master still discards its binlog if the unsynced marker exists', async () => {
     await survivesAfter(async () => {
       if (node.syncMaster) {
         node.syncMaster = false;

@@ -39,7 +39,7 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
     return (rows as unknown[]).length;
   };
 
-  test('kill -9 while an XA PREPARE waits for its ack: nothing of it is left', async () => {
+  test('an XA PREPARE that waits for its ack leaves nothing behind after kill -9', async () => {
     await node.isMaster();
     const root = await node.root();
     for (const statement of ['CREATE DATABASE xa', 'CREATE TABLE xa.t (id INT PRIMARY KEY)'])
@@ -58,7 +58,7 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
     expect(await node.one('SELECT COUNT(*) FROM xa.t')).toBe('0');
   });
 
-  test('kill -9 while an XA COMMIT waits for its ack: it is prepared as before, and can be committed', async () => {
+  test('a transaction whose XA COMMIT waits for its ack is still prepared after kill -9, and can be committed', async () => {
     const root = await node.root();
     for (const statement of ["XA START 'y'", 'INSERT INTO xa.t VALUES (2)', "XA END 'y'", "XA PREPARE 'y'"]) {
       await root.query(statement);
@@ -83,7 +83,7 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
    * The same server follows its own log with an empty data directory. What it replicates is not in its own binlog, and
    * MySQL keeps the GTIDs of the XA PREPAREs only in memory.
    */
-  test('a replica that is killed has forgotten XA PREPAREs; what it had resolved counts as executed again', async () => {
+  test('a killed replica forgets its XA PREPAREs, and counts the resolved ones as executed again', async () => {
     const root = await node.root();
     await root.query("XA START 'z'");
     await root.query('INSERT INTO xa.t VALUES (3)');

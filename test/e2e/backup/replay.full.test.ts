@@ -3,8 +3,7 @@
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { OfflineServer } from '../../../agent/host/offline-server.ts';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Archive } from '../../../backup/archive/files.ts';
 import { type BackupFacts, planReplay } from '../../../backup/archive/plan.ts';
 import { type Replayed, replayArchive } from '../../../backup/archive/replay.ts';
@@ -13,6 +12,7 @@ import { parseStopPoint, type StopFlags } from '../../../backup/archive/stop-poi
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { OfflineServer } from '../../../mysqld/host/offline-server.ts';
 import { archiveBinlogs, binlogsIn, LIKE_A_MASTER, logFacts } from '../../support/fixtures/archive-binlogs.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
@@ -158,4 +158,35 @@ describe.runIf(FULL)('replaying the archive', () => {
     const [, ids] = await restore({}, 'SELECT GROUP_CONCAT(id ORDER BY id) AS ids FROM shop.payments');
     expect(ids).toEqual([{ ids: '1,2,11' }]);
   });
+});
+
+it.runIf(FULL)('replays binlog files that use the same XIDs, as those of two masters may', async () => {
+  const home = mkdtempSync(join(tmpdir(), 'phx-replay-'));
+  const master = await PlainServer.make(join(home, 'master'));
+  onTestFinished(async () => {
+    await master.kill();
+    rmSync(home, { recursive: true, force: true });
+  });
+  const executed = async (): Promise<string> =>
+    GtidSet.parse(String((await master.query('SELECT @@gtid_executed AS g'))[0]?.['g'])).toString();
+  await master.start(LIKE_A_MASTER);
+  await master.query('CREATE DATABASE shop', 'CREATE TABLE shop.orders (id INT AUTO_INCREMENT PRIMARY KEY)');
+  const backup = { gtidSet: await executed(), finishedAt: new Date().toISOString() };
+  await master.stop();
+  const datadir = join(home, 'copy');
+  cpSync(master.datadir, datadir, { recursive: true, filter: (path) => !/binlog\.|auto\.cnf/.test(path) });
+  // An XID is the number of a query since mysqld started. DDL between the rows keeps them out of batches.
+  const statements = ['INSERT INTO shop.orders VALUES ()', 'CREATE TABLE shop.t (id INT)', 'DROP TABLE shop.t'];
+  let gtidSet = '';
+  for (let life = 0; life < 2; life += 1) {
+    await master.start(LIKE_A_MASTER);
+    await master.query(...Array.from({ length: 10 }, () => statements).flat());
+    gtidSet = await executed();
+    await master.stop();
+  }
+  const archive = { target: await openTarget(join(home, 'target')), key: null };
+  await archiveBinlogs(archive, binlogsIn(master.datadir), logFacts(gtidSet));
+  const plan = await planReplay(archive, [backup], parseStopPoint({}).stop);
+  const replayed = await replayArchive(plan, { install: testMysqlInstall(), datadir, args: ARGS });
+  expect(replayed).toMatchObject({ gtidSet, transactions: 60 });
 });

@@ -168,7 +168,7 @@ describe.runIf(FULL)('backup and restore', () => {
     expect(await cluster.refused('restore', ...from)).toContain('there is a cluster in it');
   });
 
-  it('names what is wrong, and leaves nothing behind', async () => {
+  it('a restore that fails names the cause and leaves nothing behind', async () => {
     const copy = join(work, 'damaged');
     const dir = join(work, 'refused');
     const refused = async (...args: string[]): Promise<string> => {

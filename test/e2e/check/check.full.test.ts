@@ -150,7 +150,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
     expect(JSON.parse(await cluster.cli(['repair', '--from', String(former), '--json'])).repaired).toEqual([]);
   });
 
-  test('if all replicas are wrong alike, one is elected only when the master stays away, and its copy repairs both', async () => {
+  test('if all replicas differ alike, one is elected only while the master stays away, and a repair from the master mends both', async () => {
     const [master, ...replicas] = await roles();
     for (const node of replicas) await plant(node, 5);
     await differing(...replicas);

@@ -37,7 +37,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     return named(check).map(({ what }) => what.replace(/^node \d: /, ''));
   };
 
-  test('what MySQL replicates rightly raises no alarm, after a switchover and a restart neither', async () => {
+  test('data that MySQL replicates correctly raises no alarm, even after a switchover and a restart', async () => {
     await sql(`${VERIFIED_TABLES}; ${HARMLESS_OBJECTS}`);
     await cluster.converged();
     const before = (await cluster.master()).id;
@@ -79,7 +79,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     await cluster.requireNoAlarm();
   });
 
-  test('what LIMITS.md lists as replicated wrongly is found, and the alarms end with the tables', async () => {
+  test('the cases that LIMITS.md lists as replicated wrongly are found, and dropping the tables ends the alarms', async () => {
     cluster.expectDifferences(/^(l\.|plugins$)/);
     await sql(`CREATE DATABASE l; USE l;
       CREATE TABLE a_stopwords_off (id INT PRIMARY KEY, v TEXT); INSERT INTO a_stopwords_off VALUES (1, 'about this');
@@ -95,10 +95,11 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
       SET block_encryption_mode = 'aes-256-ecb'; ALTER TABLE e_cipher ADD c VARBINARY(32) AS (AES_ENCRYPT(id, 'k')) STORED;
       CREATE TEMPORARY TABLE model (v VARCHAR(10)) CHARSET latin1; CREATE TABLE g_alike LIKE model;
       CREATE TABLE f_numbered (v INT)`);
-    // A table without a key keeps its rows in the order of their arrival, which parallel appliers need not follow.
+    // A table without a key keeps its rows in the order of their arrival, and a replica gets them in the order of commits.
     const sessions = await Promise.all([1, 2].map(async () => cluster.connect((await cluster.master()).rw, 'l')));
     await sessions[0]?.query('BEGIN; INSERT INTO f_numbered VALUES (1)');
     await sessions[1]?.query('INSERT INTO f_numbered VALUES (2)');
+    await cluster.converged();
     await sessions[0]?.query('COMMIT; ALTER TABLE f_numbered ADD id INT AUTO_INCREMENT PRIMARY KEY');
     for (const session of sessions) session.destroy();
     await sql("INSTALL PLUGIN auth_socket SONAME 'auth_socket.so'");

@@ -130,7 +130,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
     }
   });
 
-  test.runIf(FULL)('two nodes join: they take its data by themselves and are equal', async () => {
+  test.runIf(FULL)('two joining nodes clone its data by themselves and end up equal', async () => {
     for (const id of [2, 3]) {
       await cluster!.cli(['member', 'add', '--timeout', '150']);
       await cluster!.converged();

@@ -174,7 +174,7 @@ describe('a running cluster', () => {
     expect((await cluster.status()).epoch).toBe(status.epoch);
   });
 
-  test('events whose first byte is 0xEF pass unharmed (docs/SCHEDULES.md 9)', async () => {
+  test('binlog events whose first byte is 0xEF are replicated intact (docs/SCHEDULES.md 9)', async () => {
     const { nodes } = await cluster.converged();
     const connection = await cluster.connect(nodes[0]!.rw, 'one');
     try {

@@ -129,7 +129,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     expect(logOf(replica.id, 'mysqld.log')).not.toContain('GTID_PURGED was changed');
   });
 
-  test('apply nothing twice when mysqld reconnects by itself with holes open', async () => {
+  test('apply nothing twice when mysqld reconnects by itself while gtid_executed has holes', async () => {
     await withHolesOpen(async () => {
       kill(replica.pids.binlogsvr);
       await eventually('the dump server knows the holes', 30_000, () =>
@@ -139,15 +139,18 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     await allEqual();
   });
 
-  test.each(['mysqld', 'agent'] as const)('apply nothing twice when %s is killed with holes open', async (who) => {
-    const closings = () => logOf(replica.id, 'agent.log').split('closed holes in gtid_executed').length;
-    const before = closings();
-    await withHolesOpen(() => kill(replica.pids[who]));
-    await eventually('the holes are closed before the attach', 60_000, () => closings() > before);
-    await allEqual();
-  });
+  test.each(['mysqld', 'agent'] as const)(
+    'apply nothing twice when %s is killed while gtid_executed has holes',
+    async (who) => {
+      const closings = () => logOf(replica.id, 'agent.log').split('closed holes in gtid_executed').length;
+      const before = closings();
+      await withHolesOpen(() => kill(replica.pids[who]));
+      await eventually('the holes are closed before the attach', 60_000, () => closings() > before);
+      await allEqual();
+    },
+  );
 
-  test('take over under load with everything listed, and the former master then gets batches', async () => {
+  test('take over under load with a complete gtid_executed, and the former master then gets batches', async () => {
     startLoad(replica.rw);
     await hasOpenHoles(replica.id);
     await cluster.killMysqld(master.id);
@@ -272,7 +275,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     });
   });
 
-  test('name the original transaction when the applier fails in a batch, and only then give up their data', async () => {
+  test('name the original transaction when the applier fails in a batch, and are re-cloned only after that', async () => {
     await cluster.sql(master.rw, 'INSERT INTO b.keyed (id) VALUES (7)');
     await cluster.converged();
     cluster.expectDifferences(/^b\.keyed$/);

@@ -45,7 +45,7 @@ describe.runIf(FULL)('a node whose mysqld does not start', { timeout: 240_000 },
   const setAside = (): string[] => readdirSync(dir).filter((name) => name.startsWith('mysql.set-aside-'));
   const logged = (message: string): number => readFileSync(join(dir, 'log', 'agent.log'), 'utf8').split(message).length;
   const starts = (): number => logged('"starting mysqld"');
-  const refusals = (): number => logged('"reprovision: not yet"');
+  const refusals = (): number => logged('"reclone: not yet"');
   const says = (reason: RegExp): Promise<string> =>
     eventually(`the status says ${reason}`, 120_000, async () => {
       const node = await cluster.node(id);

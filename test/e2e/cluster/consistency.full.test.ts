@@ -9,12 +9,12 @@ import { HistoryWriter } from '../../../chaos/history/write.ts';
 import type { Consistency } from '../../../chaos/run/target.ts';
 import { VisibilityWorkload } from '../../../chaos/workloads/visibility.ts';
 import { DATABASE } from '../../../chaos/workloads/workload.ts';
-import { violations } from '../../chaos/checkers/build.ts';
 import { MachineTarget } from '../../chaos/machine-target.ts';
 import { kill } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
+import { violations } from '../../unit/chaos/checkers/build.ts';
 
 const OPERATIONS = 3000;
 
@@ -68,7 +68,7 @@ describe.runIf(FULL)('[split] consistency in a cluster with two workers on each 
     await readsAtReplicasUnderLoad(target);
   });
 
-  it('the checker catches session', async () => {
+  it('the checker finds stale reads when the cluster runs with consistency = "session"', async () => {
     expect(violations(await verdictOf(await start('session'), 'node'))).toEqual(['write-at-node-unseen']);
   });
 

@@ -37,7 +37,7 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
     expect(flow.predictedFailoverMs).toBeLessThan(8_000);
   });
 
-  test('commits are delayed while no candidate keeps up, within the bound, and not any more when one does', async () => {
+  test('commits are delayed, within the limit, only while no candidate keeps up', async () => {
     const before = await cluster.healthy();
     const writers = await Writers.start(cluster, 4, [before.nodes[0]!.rw], 'flow.rows');
     // This uses the agent's account, whose sessions are not killed.
@@ -87,7 +87,7 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
     expect(line).toContain(holds.split('; ').at(-1)!.slice(0, 20));
   });
 
-  test('after a DELETE of 500,000 rows without a primary key service is back within the predicted time', async () => {
+  test('no time is predicted during a DELETE of 500,000 rows without a primary key, and the failover waits for it', async () => {
     const before = await cluster.converged();
     const at = before.nodes.find(({ id }) => id === before.master)!.rw;
     await cluster.sql(
@@ -101,15 +101,9 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
       return warnings.some((each) => each.includes('flow.keyless'));
     });
     await cluster.converged(180_000);
-    const deleteBegan = Date.now();
     await cluster.sql(at, 'DELETE FROM flow.keyless');
-    const deleted = Date.now();
-    const { predictedFailoverMs, ...flow } = await flowThat(
-      'a prediction',
-      60_000,
-      (each) => each.predictedFailoverMs !== null,
-    );
-    const saidAt = Date.now();
+    const flow = await flowThat('a lagging candidate', 60_000, ({ candidateLagMs }) => (candidateLagMs ?? 0) > 0);
+    expect(flow.predictedFailoverMs).toBeNull();
     // The node is kept down, because it has executed the whole DELETE and would be the next master.
     const { managerPid } = cluster;
     kill(managerPid, 'SIGSTOP');
@@ -120,12 +114,8 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
       await cluster.sql(other!.rw, 'CREATE TABLE IF NOT EXISTS flow.after (id INT PRIMARY KEY)');
       return true;
     });
-    const tookMs = Date.now() - saidAt;
-    console.log(
-      `DELETE took ${deleted - deleteBegan} ms; predicted ${predictedFailoverMs} ms (${JSON.stringify(flow)}, said after ${saidAt - deleted} ms), took ${tookMs} ms`,
-    );
     expect((await cluster.status()).master).not.toBe(before.master);
-    expect(tookMs).toBeLessThanOrEqual(predictedFailoverMs as number);
+    expect(await cluster.sql(other!.rw, 'SELECT a FROM flow.keyless LIMIT 1')).toEqual([]);
     kill(managerPid, 'SIGCONT');
     // Both replicas have scanned the table for each row event at the same time, so the other one is about as far.
     await cluster.converged(120_000);

@@ -67,7 +67,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     });
   const ids = (list: MemberList): readonly number[] => list.members.map(({ node }) => node);
 
-  test.each(ADDED)('member add: node %i joins, votes, and serves reads through its own port', async (id) => {
+  test.each(ADDED)('member add lets node %i join, vote, and serve reads through its own port', async (id) => {
     const { list, stallMs } = await member('add');
     expect(list.members.at(-1)).toMatchObject({ node: id, kind: 'voter', voting: true });
     expect(list.voters).toBe(id);
@@ -163,7 +163,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     );
   });
 
-  test("member remove of the master's node: it hands over, its node is stopped, nothing acknowledged is lost", async () => {
+  test('member remove of the master switches over, stops its node and loses no acknowledged commit', async () => {
     const before = await cluster.healthy();
     const victim = before.nodes.find(({ id }) => id === before.master)!;
     const { list, stallMs } = await member('remove', String(victim.id));
@@ -178,7 +178,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     expect(await writers.check(after.master as number)).toEqual({ lost: [], invented: [] });
   });
 
-  test('member replace: a new node takes the seat of a dead one', async () => {
+  test('member replace puts a new node in the place of a dead one', async () => {
     const before = await cluster.healthy();
     const dead = before.nodes.find(({ id }) => id !== before.master)!;
     // Its manager would start it again.
@@ -193,7 +193,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     await cluster.healthy();
   });
 
-  test('member remove of a replica: from five back to three, and nothing acknowledged is lost', async () => {
+  test('member remove shrinks the cluster from five nodes to three and loses no acknowledged commit', async () => {
     const { master, nodes } = await cluster.healthy();
     const victim = nodes.find(({ id }) => id !== master)!;
     const { list, stallMs } = await member('remove', String(victim.id));

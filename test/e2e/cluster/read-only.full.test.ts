@@ -73,7 +73,7 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', { timeou
     await backAgain(node);
   });
 
-  test('when the applier of a replica stops with an error', async () => {
+  test('a replica whose applier stops with an error gets no more readers', async () => {
     const node = await replica();
     cluster.expectDifferences(/^data\.gone$/);
     const admin = await cluster.admin(node.id);

@@ -28,6 +28,7 @@ import {
   differencesOfRestore,
 } from '../../support/differential/copies.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
+import { FULL } from '../../support/tier.ts';
 import { initStandby, untilItHas } from '../standby/site.ts';
 
 const canLogCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
@@ -55,7 +56,8 @@ describe.each([
   ["InnoDB's cascades", false],
   ['logged cascades', true],
 ])('with %s', (_, logsCascades) => {
-  test.runIf(canLogCascades || !logsCascades)(
+  // Logged cascades are not the default, and each variant takes two minutes, so CI runs only the first.
+  test.runIf(!logsCascades || (FULL && canLogCascades))(
     "the replicas, a standby and a restore get the master's data without a re-clone",
     async () => {
       using home = mkdtempDisposableSync(join(tmpdir(), 'phx-repaired-'));

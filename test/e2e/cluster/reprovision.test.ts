@@ -176,7 +176,7 @@ describe('a node with unusable data recovers by itself', () => {
   });
 
   test.runIf(FULL)(
-    'a node that is down until the log reaches its cap is left behind, and is cloned when it returns',
+    'a node that is down until the log reaches its cap is left behind, and is re-cloned when it returns',
     async () => {
       const node = await replica();
       const { rw } = await cluster.master();
@@ -280,7 +280,7 @@ describe('a node with unusable data recovers by itself', () => {
     },
   );
 
-  test.runIf(FULL)('without a healthy donor its data stays where it is, and nobody reads it', async () => {
+  test.runIf(FULL)('a node without a healthy donor keeps its data and serves no reads', async () => {
     const node = await replica();
     const before = statSync(join(cluster.nodeDir(node.id), 'mysql')).ino;
     const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);

@@ -98,7 +98,7 @@ describe('the statement-aware port of a cluster', () => {
       await connection.end();
     });
 
-    it('an idle session survives a failover, and other sessions get an error that says why they do not', async () => {
+    it('an idle session survives a failover, and other sessions get an error that gives the reason', async () => {
       const { master } = await cluster.healthy();
       const local = (await cluster.replicas())[0]!.id;
       const [calm, prepared, inside, fragile] = await Promise.all([1, 2, 3, 4].map(() => connect(local)));
@@ -183,7 +183,7 @@ describe('the statement-aware port of a cluster', () => {
       await reader.end();
     });
 
-    it('sysbench through every port, with and without prepared statements', async () => {
+    it('sysbench runs through every port, with and without prepared statements', async () => {
       const { nodes } = await cluster.healthy();
       const { rw, ro } = nodes[0]!;
       const args = (what: string, port: number, command: string, mode: string): string[] => [
@@ -213,37 +213,37 @@ describe('the statement-aware port of a cluster', () => {
       await runToEnd('sysbench', args('oltp_read_write', rw.port, 'cleanup', 'disable'), 60_000);
     });
 
-    describe('examples/ work as they stand', () => {
+    describe('the programs in examples/ work unchanged', () => {
       const user = { host: '127.0.0.1', user: 'root', password: ROOT_PASSWORD, database: 'd' };
       const ports = async (): Promise<Ports> => {
         const { nodes } = await cluster.healthy();
         return { ...user, rw: nodes[0]!.rw.port, ro: nodes.map(({ ro }) => ro.port) };
       };
 
-      it('mysql2, a pool for each port', async () => {
+      it('mysql2 works with a pool for each port', async () => {
         expect(await withMysql2(await ports())).toEqual({ written: 150, read: 150, balance: 80 });
       });
 
-      it("MariaDB's connector, a pool for each port", async () => {
+      it("MariaDB's connector works with a pool for each port", async () => {
         expect(await withMariadbCluster(await ports())).toEqual({ written: 3, read: 3 });
       });
 
-      it("MariaDB's connector with this port alone", async () => {
+      it("MariaDB's connector works with this port alone", async () => {
         expect(await withMariadbConnector({ ...user, split: at(1).port })).toEqual({ mine: 1, batch: 4 });
       });
 
-      it('Sequelize with its own replication', async () => {
+      it('Sequelize works with its own read replication', async () => {
         expect(await withSequelize(await ports())).toEqual({ written: 150, read: 150, inTransaction: 2 });
       });
 
-      it('TypeORM with its own replication', async () => {
+      it('TypeORM works with its own read replication', async () => {
         const { written, read } = await withTypeOrm(await ports());
         expect(written).toBeGreaterThanOrEqual(2);
         expect(read).toBe(written);
       });
     });
 
-    it('mysqldump | mysql, from and to every port', async () => {
+    it('mysqldump piped into mysql works from and to every port', async () => {
       const { nodes } = await cluster.healthy();
       const { rw, ro } = nodes[0]!;
       const client = (port: number): string =>

@@ -70,7 +70,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(result.reason).toMatch(/master already/);
   });
 
-  test.runIf(FULL)('is refused while the successor lags: nothing is closed', async () => {
+  test.runIf(FULL)('is refused while the successor lags, and closes no session', async () => {
     const before = await cluster.healthy();
     const replica = before.nodes.find(({ id }) => id !== before.master)!.id;
     const seen = writers.errors.length;
@@ -110,7 +110,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(after.nodes.map(({ pids }) => pids.mysqld)).toEqual(before.nodes.map(({ pids }) => pids.mysqld));
   });
 
-  test('nothing acknowledged is lost and all three are equal', async () => {
+  test('no acknowledged commit is lost and all three nodes are equal', async () => {
     await writers.stop();
     await cluster.converged();
     for (const { id } of (await cluster.status()).nodes)

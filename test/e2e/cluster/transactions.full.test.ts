@@ -122,7 +122,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     expect(rows.map(([row]) => row?.n)).toEqual(rows.map(() => 2));
   });
 
-  test('LOAD DATA of 100 MiB in one transaction', async () => {
+  test('a LOAD DATA of 100 MiB in one transaction replicates', async () => {
     const lines = 1_000_000;
     await session(async (connection) => {
       await connection.query('CREATE TABLE loaded (id INT PRIMARY KEY, v VARCHAR(100))');
@@ -141,7 +141,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     expect(rows.map(([row]) => row?.n)).toEqual(rows.map(() => lines));
   });
 
-  test('a DELETE of 200,000 rows', async () => {
+  test('a DELETE of 200,000 rows replicates', async () => {
     await session((connection) => connection.query('DELETE FROM loaded WHERE id <= 200000'));
     await equalEverywhere(120_000);
     const rows = await ask<{ n: number }>('SELECT COUNT(*) AS n FROM odd.loaded');
@@ -149,7 +149,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     expect(beyond(peakMemory(await cluster.status()), MEMORY_MAX)).toEqual([]);
   });
 
-  test('definitions, accounts, temporary tables, savepoints, triggers', async () => {
+  test('definitions, accounts, temporary tables, savepoints and triggers replicate', async () => {
     await session((connection) => run(connection, [...DEFINITIONS, ...ACCOUNTS, ...SESSION]));
     await equalEverywhere();
     const grants = await ask("SHOW GRANTS FOR 'odd_u'@'%'");
@@ -163,7 +163,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     expect(new Set(audit.map((rows) => JSON.stringify(rows))).size).toBe(1);
   });
 
-  test('GTIDs with tags', async () => {
+  test('transactions with tagged GTIDs replicate', async () => {
     await privileged((connection) =>
       run(connection, [
         "SET SESSION gtid_next = 'AUTOMATIC:nightly'",
@@ -179,7 +179,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     expect((await cluster.status()).gtid).toMatch(/nightly:1-2/);
   });
 
-  test('compressed transactions', async () => {
+  test('compressed transactions replicate', async () => {
     await privileged((connection) =>
       run(connection, [
         'SET SESSION binlog_transaction_compression = ON',

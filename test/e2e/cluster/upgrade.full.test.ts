@@ -96,7 +96,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   };
   const upgraded: number[] = [];
 
-  test('a replica runs this build, the others the older one: all follow the log, and XA passes', async () => {
+  test('one replica runs this build beside older nodes, all follow the log, and XA works', async () => {
     const id = await replicaOf([1, 2, 3]);
     await upgrade(id);
     upgraded.push(id);
@@ -116,7 +116,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     await cluster.healthy();
   });
 
-  test('this build is master over the older ones', async () => {
+  test('a master of this build serves replicas of the older one', async () => {
     const [id] = upgraded as [number];
     await cluster.cli(['switchover', String(id), '--timeout', '60']);
     expect((await cluster.master()).id).toBe(id);
@@ -145,7 +145,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     },
   );
 
-  test('an older build is master again, with its mysqld and this build as replicas', async () => {
+  test('a node of the older build becomes master again, and this build follows it', async () => {
     const [id] = upgraded as [number];
     const { nodes: all, epoch } = await cluster.healthy();
     const master = all.find((node) => node.id === id);

@@ -122,7 +122,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     await (what === "the master's mysqld" ? cluster.killMysqld(master) : cluster.killNode(master));
     const next = await newMaster(before.epoch);
     expect(log(next).slice(said[next - 1])).toMatch(
-      /XA transactions are prepared .*log_replica_updates=ON before it stands/,
+      /XA transactions are prepared .*log_replica_updates=ON before it campaigns/,
     );
     // A node that restarted mysqld for the election and was not elected restarts it once more.
     await eventually('it is prepared on every node', 120_000, async () => {
@@ -135,7 +135,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(setAside()).toEqual([]);
   });
 
-  test('a switchover: the successor restarts before the master is closed', async () => {
+  test('at a switchover the successor restarts its mysqld before the master closes its sessions', async () => {
     const { xid, id } = await prepare();
     const [replica] = await cluster.replicas();
     const to = (replica as { id: number }).id;
@@ -157,7 +157,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     await cluster.converged();
   });
 
-  test('status names an abandoned one and the statements that end it, until one of them is run', async () => {
+  test('status names an abandoned XA transaction and the statements that end it, until one of them is run', async () => {
     const { id } = await prepare();
     const named =
       /XA transaction (X'.*',7) has been prepared for 1 min \(.*:\d+\); end it .* with XA COMMIT (.*) or XA ROLLBACK (.*)$/;
@@ -173,7 +173,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect((await cluster.status()).warnings.filter((warning) => /XA|prepared/.test(warning))).toEqual([]);
   });
 
-  test('one whose format id no replica can follow is lost with its session, and the cluster goes on', async () => {
+  test('an XA PREPARE whose format id no replica can apply fails, and the cluster keeps serving', async () => {
     const before = await cluster.converged();
     const client = await cluster.connect((await cluster.master()).rw);
     client.on('error', () => {});
@@ -190,7 +190,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(await cluster.adminQuery(1, 'SELECT id FROM xa.t WHERE id >= 5000')).toEqual([{ id: 5001 }]);
   });
 
-  test('one that wrote nothing and is prepared on a replica is in no log: a restart rolls it back', async () => {
+  test('an XA transaction that is prepared on a replica without writes is not logged, and a restart rolls it back', async () => {
     const [replica] = await cluster.replicas();
     const { ro, id, pids } = replica as NodeStatus;
     const app = await cluster.connect(ro, undefined, APP);
@@ -207,7 +207,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(setAside()).toEqual([]);
   });
 
-  test('XA COMMIT by a user on a replica is noticed, its data set aside, and it comes back with new data', async () => {
+  test('a replica on which a user runs XA COMMIT sets its data aside and is re-cloned', async () => {
     await useXa(20);
     const { xid, id } = await prepare();
     const [replica] = await cluster.replicas();
@@ -273,7 +273,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
         expect(log(node), `node ${node}`).not.toMatch(/Error_code: 1062|re-provision|re-clon/);
     }
 
-    test('a replica is killed, and the other one', async () => {
+    test('the cluster recovers when one replica is killed, and then the other', async () => {
       const { replicas } = await used();
       for (const replica of replicas) {
         const said = log(replica).length;
@@ -284,7 +284,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
       await allIsWell();
     });
 
-    test('both replicas are killed at once, twice', async () => {
+    test('the cluster recovers when both replicas are killed at once, twice', async () => {
       const { replicas } = await used();
       for (let round = 0; round < 2; round += 1) {
         for (const replica of replicas) await cluster.killMysqld(replica);
@@ -296,21 +296,21 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
       await allIsWell();
     });
 
-    test('the master is killed: every candidate restarts for what is prepared, and forgets what was resolved', async () => {
+    test('when the master is killed, every candidate restarts for the prepared transactions and forgets the resolved ones', async () => {
       const { before, master } = await used();
       await cluster.killNode(master);
       await newMaster(before.epoch);
       await allIsWell();
     });
 
-    test('all mysqlds are killed at once', async () => {
+    test('the cluster recovers when all mysqlds are killed at once', async () => {
       const { before } = await used();
       await Promise.all([1, 2, 3].map((node) => cluster.killMysqld(node)));
       await newMaster(before.epoch);
       await allIsWell();
     });
 
-    test('the whole cluster is killed at once', async () => {
+    test('the cluster recovers when all its processes are killed at once', async () => {
       await used();
       await cluster.killAll();
       await cluster.resume();

@@ -179,7 +179,10 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     expect(JSON.stringify(await diagnosis(id, cause, '--dir', cluster.dir))).not.toContain('firewall');
     await diagnosis(id, cause, '--config', configOf(1));
 
-    writeFileSync(configOf(id), `${readFileSync(configOf(id), 'utf8')}\n[proxy]\nmax_conections = 5\n`);
+    writeFileSync(
+      configOf(id),
+      readFileSync(configOf(id), 'utf8').replace('[proxy]\n', '[proxy]\nmax_conections = 5\n'),
+    );
     await cluster.killNode(id);
     await diagnosis(id, /^its supervisor process exited: .*max_conections/, '--dir', cluster.dir);
   });

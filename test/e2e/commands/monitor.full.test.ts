@@ -29,7 +29,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
   });
   afterAll(() => cluster?.destroy());
 
-  test('a restart of binlogsvr does not take it down', async () => {
+  test('the monitor keeps answering while binlogsvr restarts', async () => {
     const { nodes } = await cluster.healthy();
     const node = nodes.find(({ state }) => state === 'slave')!;
     kill(node.pids.binlogsvr);
@@ -49,7 +49,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     expect(metrics).toContain('phxsql_process_starts_total{process="monitor"} 1');
   });
 
-  test('one that dies is started again, and nothing else happens', async () => {
+  test('a monitor that dies is restarted, and nothing else happens', async () => {
     const before = await cluster.healthy();
     const [node] = before.nodes;
     kill(node!.pids.monitor);
@@ -147,7 +147,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     type Entry = { kind: string; what: string; node: number; nodes: number[]; facts: Record<string, unknown> };
     const entries = JSON.parse(await cluster.cli(['events', '--since', '10m', '--json'])) as Entry[];
     const elections = entries.filter(({ kind, facts }) => kind === 'election' && facts['epoch'] === after.epoch);
-    expect(elections.map(({ what }) => what)).toEqual([`node ${after.master} was elected for epoch ${after.epoch}`]);
+    expect(elections.map(({ what }) => what)).toEqual([`node ${after.master} was elected master`]);
     expect(elections[0]!.nodes).toEqual([1, 2, 3]);
     const gone = entries.find(
       ({ kind, node, facts }) => kind === 'mysqld' && node === before.master && facts['role'] === 'master',
@@ -165,7 +165,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     await cluster.healthy();
   });
 
-  test('a node in maintenance votes, is not elected and takes no readers; the master hands over first', async () => {
+  test('a node in maintenance votes but is not elected and serves no reads, and a master switches over first', async () => {
     const before = await cluster.healthy();
     const resting = before.master!;
     await cluster.cli(['maintenance', 'on', String(resting)]);
@@ -190,7 +190,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     await eventually('in the rotation again', 20_000, async () => (await codeOf(node, '/replica')) === 200);
   });
 
-  test('master and gtid are read by a majority', async () => {
+  test('phxsql master and phxsql gtid ask a majority', async () => {
     const status = await cluster.converged();
     const master = JSON.parse(await cluster.cli(['master', '--json'])) as Record<string, unknown>;
     expect(master).toMatchObject({ master: status.master, epoch: status.epoch });

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempDisposableSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -28,6 +28,9 @@ test.runIf(FULL && inHistory(FIRST_RELEASE))(
     const write = (name: string, text: string): void => writeFileSync(join(cluster.dir, name), text, { mode: 0o600 });
     write('cluster.secret', `# The secret of our production cluster, never share it\n${SECRET}\n`);
     write('root.password', 'with a space \n');
+    // The first release does not know this setting of new clusters.
+    for (const file of [1, 2, 3].map((id) => `node-${id}/node.toml`))
+      write(file, readFileSync(join(cluster.dir, file), 'utf8').replace('distinct_connection_ids = false', ''));
     const nodes = new Map<number, ChildProcess>();
     const start = (id: number, bin: string): void => {
       const args = [bin, 'node', '--config', join(cluster.nodeDir(id), 'node.toml')];

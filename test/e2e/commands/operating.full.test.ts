@@ -43,6 +43,10 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'backup prune': ['test/e2e/backup/restore.full.test.ts', /'backup', 'prune'/],
   restore: ['test/e2e/backup/restore.full.test.ts', /'restore', /],
   'log search': ['test/e2e/backup/restore.full.test.ts', /'log',\s+'search'/],
+  pause: ['test/e2e/commands/pause.full.test.ts', /'pause'/],
+  resume: ['test/e2e/commands/pause.full.test.ts', /'resume'/],
+  'upgrade check': ['test/e2e/cluster/mysql-upgrade.full.test.ts', /'upgrade', 'check'/],
+  'scheduler resume': ['test/e2e/backup/point-in-time.test.ts', /'scheduler', 'resume'/],
   promote: ['test/e2e/standby/move.full.test.ts', /'promote', '--stop-source-writes'/],
   follow: ['test/e2e/standby/lost-source.full.test.ts', /'follow', source\.url/],
   init: ['test/e2e/cluster/adopt.test.ts', /'init', '--adopt'/],
@@ -159,7 +163,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     await cluster.healthy();
   });
 
-  test('commands that only read', async () => {
+  test('the commands that only read report the state of the cluster', async () => {
     const status = await json('status');
     expect(status.master).not.toBeNull();
     expect(await run('status')).toContain('master');
@@ -215,7 +219,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     await cluster.adminQuery(master!, 'DROP USER stops');
   });
 
-  test('commands that change something', async () => {
+  test('the commands that change the cluster take effect', async () => {
     expect(await run('log level', 'debug', '--node', '2', '--process', 'agent')).toContain('node 2: agent log debug');
     await run('log level', 'info');
     const { master } = await cluster.healthy();
@@ -300,7 +304,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     );
   });
 
-  test('are all the commands there are', () => {
+  test('every command is run here or in another named test', () => {
     const elsewhere = Object.entries(ELSEWHERE).filter(([, [file, how]]) =>
       how.test(readFileSync(new URL(file, root), 'utf8')),
     );

@@ -247,7 +247,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     }
   });
 
-  test('the dump port takes the replica account only, verifies it each time, and no SQL', async () => {
+  test('the dump port checks the password of the replica account at each login, and refuses root and other SQL', async () => {
     const { nodes } = await cluster.healthy();
     const { host, port } = nodes[0]!.dump;
     const ssl = { ca: readFileSync(ca()), verifyIdentity: true };
@@ -280,7 +280,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     expect(await cluster.sql(nodes[0]!.rw, 'SELECT COUNT(*) AS n FROM s.t')).toEqual([{ n: 0 }]);
   });
 
-  test('no secret in arguments, environments, logs, status, or where clients can read', async () => {
+  test('no secret appears in arguments, environments, logs, the status, or anything that clients can read', async () => {
     const { nodes } = await cluster.healthy();
     const secrets = new Map<string, string>([
       ['the secret of the cluster', secret],
@@ -344,7 +344,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     expect(found).toEqual([]);
   });
 
-  test('a switchover over HTTPS, with the token only', async () => {
+  test('a switchover over HTTPS needs the token', async () => {
     const { nodes, master } = await cluster.healthy();
     const node = nodes.find(({ id }) => id !== master)!;
     const token = 'e'.repeat(64);
@@ -384,12 +384,13 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     expect((await cluster.healthy()).master).toBe(master);
     expect(await ask('/switchover', to, `Bearer ${token}`)).toMatchObject({ code: 200 });
     expect((await cluster.healthy()).master).toBe(node.id);
+    expect(await cluster.cli(['events', '--kind', 'command'])).toMatch(/switchover over HTTP.*127\.0\.0\.1/);
     writeFileSync(config, was);
     await cluster.cli(['node', 'restart', String(node.id)]);
     await cluster.healthy();
   });
 
-  test("mysqld shows certificates of the user's own: clients, copies between nodes and verify trust them", async () => {
+  test("mysqld shows the user's own certificates, and clients, clones and verify trust them", async () => {
     const { nodes } = await cluster.healthy();
     const company = await createAuthority('company', Date.now());
     const companyFile = join(cluster.dir, 'company.pem');

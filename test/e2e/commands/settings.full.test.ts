@@ -136,7 +136,7 @@ describe.runIf(FULL)('settings of a cluster', () => {
     expect(await cluster.cli(['config', 'list'])).toBe(before);
   });
 
-  test('a setting that needs a restart waits for one, and the log is what keeps it', async () => {
+  test('a setting that needs a restart waits for one, and is stored in the log', async () => {
     expect(await cluster.cli(['config', 'set', 'back_log=77'])).toContain('needs a restart for mysqld.back_log');
     await cluster.cli(['cluster', 'stop']);
     const copy = join(cluster.nodeDir(1), 'run', 'cluster-settings.json');

@@ -44,7 +44,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
     return nodes.find(({ id }) => id !== master)!;
   };
 
-  test('equal data of all kinds is equal', async () => {
+  test('equal data of all column types is reported as equal', async () => {
     const { code, found, said } = await verify('--load', '100');
     expect({ code, said, differences: found.differences }).toEqual({ code: 0, said: '', differences: [] });
     expect(found.nodes).toEqual([1, 2, 3]);

@@ -76,7 +76,7 @@ describe.skipIf(missing !== null)(
       connection.destroy();
     };
 
-    test('comes up from nothing, within a minute', async () => {
+    test('the cluster starts from empty volumes within a minute', async () => {
       const begun = performance.now();
       await cluster.up();
       await cluster.master(5 * UP_MS_MAX);
@@ -115,7 +115,7 @@ describe.skipIf(missing !== null)(
           });
           expect([...seen]).toEqual([10 + node]);
           // This is the cipher of the session with a mysqld, whose certificate must come from the cluster's authority
-          // (proxy/split/backend.ts).
+          // (proxy/split/connections/server-connection.ts).
           expect(await ask("SHOW SESSION STATUS LIKE 'Ssl_cipher'")).toMatchObject({
             Value: expect.stringMatching(/^TLS_/),
           });
@@ -145,7 +145,7 @@ describe.skipIf(missing !== null)(
       await expect(cluster.exec(1, ['ls', '/setup/ca/ca.key']), 'the authority is not in a node').rejects.toThrow();
     });
 
-    test('a container that is killed: another node takes over, nothing acknowledged is lost, it comes back', async () => {
+    test('when a container is killed, another node takes over, no acknowledged commit is lost, and it rejoins', async () => {
       const before = await cluster.master();
       await sql(before, 'INSERT INTO compose.t VALUES (100)');
       await cluster.docker(['kill'], before);
@@ -189,7 +189,19 @@ describe.skipIf(missing !== null)(
       expect(JSON.parse(await cluster.exec(other, ['phxsql', 'status', '--json']))).toMatchObject({ master: other });
     });
 
-    test('a new image, one node after the other: nothing acknowledged is lost', async () => {
+    test('when its container is stopped, the master switches over first', async () => {
+      const { master } = await cluster.healthy();
+      await sql(master!, 'INSERT INTO compose.t VALUES (200)');
+      await cluster.docker(['stop'], master!);
+      expect((await cluster.docker(['inspect', '--format', '{{.State.ExitCode}}'], master!)).trim()).toBe('0');
+      const next = await cluster.master(30_000, master);
+      const events = await cluster.exec(next, ['phxsql', 'events', '--verbose']);
+      expect(events.match(/node \d became master.*/g)?.at(-1)).toContain(`node ${next} became master by switchover`);
+      expect(await sql(next, 'SELECT id FROM compose.t WHERE id = 200')).toEqual([{ id: 200 }]);
+      await cluster.docker(['start'], master!);
+    });
+
+    test('replacing the image node by node loses no acknowledged commit', async () => {
       await cluster.healthy();
       await cluster.takeNextImage();
       await sql(1, 'CREATE TABLE compose.upgrade (id INT PRIMARY KEY)');
@@ -227,7 +239,7 @@ describe.skipIf(missing !== null)(
       expect(acknowledged.filter((id) => !there.has(id))).toEqual([]);
     });
 
-    test('goes away without a trace', async () => {
+    test('taking the cluster down leaves nothing behind', async () => {
       await cluster.down();
       const its = `label=com.docker.compose.project=${cluster.project}`;
       for (const what of [

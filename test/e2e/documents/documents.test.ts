@@ -1,15 +1,16 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { cpSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it, test } from 'vitest';
 import { dockerMissing } from '../../support/compose.ts';
-import { DOCUMENTS, shownCommands } from '../../support/documents.ts';
+import { DOCUMENTS, FOLDER_PAGES, shownCommands } from '../../support/documents.ts';
 import { Hosts } from '../../support/hosts.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
 import { BACKUPS } from './backup-script.ts';
+import { isRunElsewhere } from './run-elsewhere.ts';
 import {
   aside,
   CONTAINERS,
@@ -41,55 +42,43 @@ const BY_CI = [
   'npm run test:clients',
 ];
 
+/** The pages whose commands are typed. */
+const PAGES = [
+  ...DOCUMENTS,
+  ...FOLDER_PAGES.filter((file) => /^(?:test\/(?:(?:bench|chaos|sim)\/)?|examples\/.*)README/.test(file)),
+];
+
 const steps: readonly Step[] = [
   ...[...FIRST_CLUSTER, ...EXAMPLES, ...BACKUPS, ...EXISTING_SERVER, ...MOVING_IN, ...CONTAINERS, ...DEVELOPERS],
   ...SEVERAL_HOSTS.flatMap(([, typed]) => typed),
 ];
 
-describe('every command that documents show is typed below', () => {
+describe('every command that the manual shows is typed below or run by another test', () => {
   const typed = [...steps.filter((step) => step.aside !== true).map(({ command }) => command), ...BY_CI];
   /** A bare command name counts if a typed command begins with it, as `phxsql member add` does with `phxsql member`. */
   const known = (command: string): boolean =>
     typed.some((each) => each === command || each.replace(/^npx /, '').startsWith(`${command} `));
 
-  it.each(DOCUMENTS)('of %s', (file) => {
-    expect(shownCommands(file).filter((command) => !known(command))).toEqual([]);
+  it.each(PAGES)('of %s', (file) => {
+    expect(shownCommands(file).filter((command) => !known(command) && !isRunElsewhere(file, command))).toEqual([]);
+  });
+
+  it('only the commands of the chart and of the package are left to other tests', () => {
+    expect(isRunElsewhere('docs/KUBERNETES.md', 'helm install db deploy/helm/phxsql --wait')).toBe(true);
+    expect(isRunElsewhere('docs/INSTALL.md', 'apt install ./phxsql.deb')).toBe(true);
+    expect(isRunElsewhere('docs/INSTALL.md', 'phxsql status')).toBe(false);
+    expect(isRunElsewhere('docs/OPERATIONS.md', 'systemctl stop phxsql@node')).toBe(false);
   });
 
   it('no command is typed below that the documents no longer show', () => {
-    const shown = new Set(DOCUMENTS.flatMap(shownCommands));
+    const shown = new Set(PAGES.flatMap(shownCommands));
     expect(typed.filter((command) => !shown.has(command))).toEqual([]);
-  });
-});
-
-describe('the pages', () => {
-  const read = (file: string) => readFileSync(join(ROOT, file), 'utf8');
-  const anchorsOf = (file: string) =>
-    [...read(file).matchAll(/^#+ (.*)$/gm)].map(([, title = '']) =>
-      title
-        .toLowerCase()
-        .replace(/[^\w -]/g, '')
-        .replaceAll(' ', '-'),
-    );
-
-  it.each(DOCUMENTS)('%s links only to files and headings that exist', (file) => {
-    const broken = [...read(file).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)].filter(([, path, anchor]) => {
-      const target = path ? join(dirname(file), path) : file;
-      return !existsSync(join(ROOT, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor));
-    });
-    expect(broken.map(([link]) => link)).toEqual([]);
-  });
-
-  it('the README is at most 6 KB and links to every page', () => {
-    const readme = read('README.md');
-    expect(Buffer.byteLength(readme)).toBeLessThanOrEqual(6000);
-    expect(DOCUMENTS.filter((file) => file !== 'README.md' && !readme.includes(`](${file})`))).toEqual([]);
   });
 });
 
 const root = process.getuid?.() === 0;
 
-describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () => {
+describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600_000 }, () => {
   let hosts: Hosts;
   /** Puts MySQL into the caches of the hosts, so that they need not each unpack their own. */
   const startHosts = async (...names: readonly string[]): Promise<void> => {

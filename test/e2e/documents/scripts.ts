@@ -201,18 +201,18 @@ export type Places = readonly (readonly [readonly (string | null)[], readonly St
 const ADMIN = [null];
 const FIRST_THREE = ['db1', 'db2', 'db3'];
 const INSTALL = plain(`
-  npm install -g ./phxsql-0.1.0.tgz
+  npm install -g ./phxsql-0.2.0.tgz
   useradd --system --home-dir /var/lib/phxsql phxsql
   chown -R phxsql: /etc/phxsql
   cp phxsql@.service /etc/systemd/system/
   systemctl enable --now phxsql@node`);
-const PACKAGE = aside('npm install -g ./phxsql-0.1.0.tgz');
+const PACKAGE = aside('npm install -g ./phxsql-0.2.0.tgz');
 const CONFIG: Step = { command: 'export PHXSQL_CONFIG=/etc/phxsql/node.toml' };
 const UP_AGAIN = aside('until phxsql doctor > /dev/null; do sleep 1; done');
 const HOST_PASSWORD = '-u root -p"$(cat /etc/phxsql/root.password)"';
 /** Adds a host as docs/OPERATIONS.md describes, with its files and the package. */
 const bring = (host: string, node: number): Step =>
-  aside(`scp -r prod/node-${node} ${host}:/etc/phxsql && scp phxsql-0.1.0.tgz deploy/phxsql@.service ${host}:`);
+  aside(`scp -r prod/node-${node} ${host}:/etc/phxsql && scp phxsql-0.2.0.tgz deploy/phxsql@.service ${host}:`);
 
 /** docs/BACKUP.md "Logical dumps". backup-script.ts has the rest of that page. */
 const DUMPS = plain(`
@@ -229,8 +229,8 @@ export const SEVERAL_HOSTS: Places = [
         npx phxsql init --hosts db1,db2,db3 --out ./prod
         scp -r prod/node-1 db1:/etc/phxsql
         scp -r prod/node-2 db2:/etc/phxsql
-        scp -r prod/node-3 db3:/etc/phxsql
-        for host in db1 db2 db3; do scp phxsql-0.1.0.tgz deploy/phxsql@.service $host:; done`),
+        scp -r prod/node-3 db3:/etc/phxsql`),
+      aside('for host in db1 db2 db3; do scp phxsql-0.2.0.tgz deploy/phxsql@.service $host:; done'),
     ],
   ],
   [FIRST_THREE, INSTALL],
@@ -415,9 +415,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench -- --soak', /inserts\/s/),
   until('npm run bench:switchover', /\d/),
   until('npm run bench:proposals', /\d/),
-  until('npm run bench:codecs', /ns|µs/),
   until('npm run bench:store', /\d/),
-  until('node test/bench/probes/purge-stall.ts 128', /\d/),
   until('node test/bench/probes/catch-up.ts', /MB in appends/),
   // It exits with 1 when a target is missed.
   { command: 'node test/bench/probes/consumers.ts --transactions 30000 --seconds 6', codes: [0, 1] },
@@ -425,6 +423,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/logical-copy.ts', /data MiB/),
   until('node test/bench/probes/archive-replay.ts', /times as fast/),
   until('node test/bench/probes/check.ts load', /load average/),
+  until('node test/bench/probes/memory.ts', /The run takes/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
   ...plain(`
@@ -432,7 +431,6 @@ export const DEVELOPERS: readonly Step[] = [
     node test/bench/probes/commit-stages.ts`),
   // The hosts of this test reach no mirror that would have it.
   until('node test/bench/probes/proxy.ts', /round 1|no MySQL Router on this machine/),
-  until('node test/bench/probes/chaos-checkers.ts', /\d/),
   until('node test/bench/probes/xa-failover.ts', /killing/),
   // The hosts of this test cannot download the engine. test/clients/shards.test.ts runs the example to its end.
   until('npm run example:shards', /Starting two clusters/),

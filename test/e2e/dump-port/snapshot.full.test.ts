@@ -137,7 +137,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
     await cluster.cli(['maintenance', 'off', String(other.id)]);
   });
 
-  test('a session that cannot move to a replica locks the master, if its account may', async () => {
+  test('a session that cannot move to a replica locks the master, if its account has the privilege', async () => {
     const connection = await connect(master);
     await connection.query('SET @kept = 1');
     await expect(connection.query('FLUSH TABLES WITH READ LOCK')).rejects.toMatchObject({

@@ -8,7 +8,7 @@ import { FULL } from '../../support/tier.ts';
 const RUN_MS_MAX = 600_000;
 
 test.runIf(FULL)(
-  'phxsql chaos kills servers of a marked cluster, and comes to a verdict that --check repeats',
+  'phxsql chaos kills servers of a cluster that allows it, and --check repeats its verdict',
   async () => {
     const cluster = await TestCluster.start({ config: '[chaos]\nallow = true\n' });
     onTestFinished(() => cluster.destroy());

@@ -153,7 +153,7 @@ describe('clients during a change of master', () => {
   }
 
   for (let round = 1; round <= ROUNDS; round += 1) {
-    test(`its mysqld is killed (${round} of ${ROUNDS})`, async () => {
+    test(`clients continue when the master's mysqld is killed (${round} of ${ROUNDS})`, async () => {
       const before = await cluster.healthy(BACK_MS_MAX);
       const master = before.nodes.find(({ id }) => id === before.master)!;
       const { idle, reading } = await sessions(before.nodes);
@@ -182,7 +182,7 @@ describe('clients during a change of master', () => {
       cutOff(cut);
     });
 
-    test.runIf(FULL)(`its whole node freezes (${round} of ${ROUNDS})`, async () => {
+    test.runIf(FULL)(`clients continue when the master's whole node freezes (${round} of ${ROUNDS})`, async () => {
       const before = await cluster.healthy(BACK_MS_MAX);
       const master = before.nodes.find(({ id }) => id === before.master)!;
       const others = before.nodes.filter(({ id }) => id !== master.id);
@@ -212,7 +212,7 @@ describe('clients during a change of master', () => {
       await Promise.all([...behind.idle, ...late]);
     });
 
-    test.runIf(FULL)(`it hands over as planned (${round} of ${ROUNDS})`, async () => {
+    test.runIf(FULL)(`clients continue after a planned switchover (${round} of ${ROUNDS})`, async () => {
       const before = await cluster.healthy(BACK_MS_MAX);
       const master = before.nodes.find(({ id }) => id === before.master)!;
       const { idle, reading } = await sessions(before.nodes);

@@ -21,7 +21,7 @@ describe('losing more nodes than the cluster tolerates', () => {
     await cluster?.destroy();
   });
 
-  test('un-acknowledged commits of a killed master are gone after it rejoins, rows and DDL', async () => {
+  test('the unacknowledged rows and DDL of a killed master are gone after it rejoins', async () => {
     const before = await cluster.converged();
     const master = before.nodes.find((node) => node.id === before.master)!;
     await cluster.sql(
@@ -68,7 +68,7 @@ describe('losing more nodes than the cluster tolerates', () => {
     expect(new Set(after.nodes.map((node) => node.gtidExecuted)).size).toBe(1);
   });
 
-  test('two of three nodes dead: no write is acknowledged; when one returns, service resumes', async () => {
+  test('no write is acknowledged while two of three nodes are dead, and writes resume when one returns', async () => {
     const before = await cluster.converged();
     const [first, second] = before.nodes.filter((node) => node.id !== before.master);
     const master = before.nodes.find((node) => node.id === before.master)!;
@@ -109,7 +109,7 @@ describe('losing more nodes than the cluster tolerates', () => {
     expect(new Set(await cluster.checksums('ua')).size).toBe(1);
   });
 
-  test('whole cluster kill -9 at once under load, then start: nothing acknowledged is lost, a master within 15 s', async () => {
+  test('after kill -9 of the whole cluster under load, no acknowledged commit is lost and a master is elected within 15 s', async () => {
     const { nodes } = await cluster.converged();
     const writers = await Writers.start(
       cluster,

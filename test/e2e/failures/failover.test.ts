@@ -65,7 +65,7 @@ describe('killing the master under a 4-thread insert load', () => {
     });
   }
 
-  test('nothing acknowledged is lost, all three are equal, and service was back in time', async () => {
+  test('no acknowledged commit is lost, all three nodes are equal, and writes resumed in time', async () => {
     await writers.stop();
     await cluster.converged();
     for (const { id } of (await cluster.status()).nodes)

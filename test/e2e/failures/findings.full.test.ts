@@ -15,8 +15,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { BIN, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { WAIT_FOR_ONE_ACK } from '../../support/faults/diverge.ts';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
@@ -29,7 +29,7 @@ import { eventually } from '../../support/wait.ts';
 const NOBODY_TAKES_OVER_MS = 6000;
 
 /** The findings of docs/SCHEDULES.md that no other test runs against real servers. */
-describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
+describe.runIf(FULL)('the schedules of docs/SCHEDULES.md on real servers', () => {
   let cluster: TestCluster;
   let row = 0;
   beforeAll(async () => {
@@ -95,7 +95,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect((await cluster.node(slave.id)).pids.mysqld).toBe(slave.pids.mysqld);
   });
 
-  test('24: an application user makes a histogram on a replica: it stays electable', async () => {
+  test('24: a replica stays electable after an application user creates a histogram on it', async () => {
     const before = await cluster.converged();
     const [, slave] = await masterAndReplica();
     const app = await createConnection({ ...slave.mysql, user: 'app', password: 'app' });
@@ -126,7 +126,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(await cluster.status()).toMatchObject({ epoch: before.epoch, master: master.id });
   });
 
-  test('4: nobody ends the wait for acks by a statement: RESTART and UNINSTALL PLUGIN are refused', async () => {
+  test('4: RESTART and UNINSTALL PLUGIN are refused, so no statement ends the wait for acks', async () => {
     const [master] = await masterAndReplica();
     for (const statement of ['RESTART', 'UNINSTALL PLUGIN rpl_semi_sync_source']) {
       await expect(cluster.adminQuery(master.id, statement), statement).rejects.toThrow();
@@ -135,7 +135,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect((await cluster.node(master.id)).pids.mysqld).toBe(master.pids.mysqld);
   });
 
-  test('PURGE BINARY LOGS on the master, then its death: it follows with what is left', async () => {
+  test('a master that dies after PURGE BINARY LOGS rejoins as a replica', async () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, 'FLUSH BINARY LOGS');
@@ -183,7 +183,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(await cluster.adminQuery(slave.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test('10: a replica has the master’s auto.cnf, and takes over from it while a commit waits: one history', async () => {
+  test('10: the nodes stay equal when a replica with the master’s auto.cnf takes over while a commit waits', async () => {
     const { nodes, master } = await cluster.converged();
     const [slave, third] = nodes.filter(({ id }) => id !== master) as [NodeStatus, NodeStatus];
     const old = nodes.find(({ id }) => id === master) as NodeStatus;
@@ -289,7 +289,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     ],
   ];
   test.each(openings)(
-    '%s on a replica, and a row is written: killed at once, and nobody has the row',
+    'a replica that writes a row after %s is killed at once, and no node has the row',
     async (_, statement, words) => {
       const [, slave] = await masterAndReplica();
       const writer = await cluster.admin(slave.id);
@@ -309,7 +309,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     },
   );
 
-  test('a pinned setting is changed on the master: another one takes over, and it comes back as it was', async () => {
+  test('when a pinned setting is changed on the master, another node takes over and the setting is restored', async () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, "SET GLOBAL binlog_format = 'STATEMENT'").catch(() => {});
@@ -435,7 +435,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(readdirSync(cluster.nodeDir(slave.id)).filter((name) => name.startsWith('mysql.trial'))).toEqual([]);
   });
 
-  test('21: one node alone serves reads, and no writes', async () => {
+  test('21: a node without a majority serves reads but no writes', async () => {
     const rows = await write();
     const [, slave] = await masterAndReplica();
     await cluster.cli(['cluster', 'stop']);

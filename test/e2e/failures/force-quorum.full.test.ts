@@ -5,7 +5,7 @@ import { BIN, kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-describe.runIf(FULL)('a majority that is lost for ever', { timeout: 900_000 }, () => {
+describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout: 900_000 }, () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start();
@@ -21,7 +21,7 @@ describe.runIf(FULL)('a majority that is lost for ever', { timeout: 900_000 }, (
       (error: { stderr?: string }) => error.stderr ?? String(error),
     );
 
-  test('is given up only with the confirming flag, and the survivor then continues with all its data', async () => {
+  test('the lost nodes are given up only with the confirming flag, and the survivor then continues with all its data', async () => {
     const { nodes } = await cluster.converged();
     const rw = nodes[0]!.rw;
     for (let i = 0; i < 20; i += 1) await cluster.sql(rw, `INSERT INTO q.t VALUES (${i})`);
@@ -41,14 +41,17 @@ describe.runIf(FULL)('a majority that is lost for ever', { timeout: 900_000 }, (
     await cluster.sql(rw, 'INSERT INTO q.t VALUES (100)');
   });
 
-  test('outlives a restart of everything', async () => {
+  test('the survivor keeps every row and stays the only member when all its processes are killed', async () => {
     await cluster.killAll();
     await cluster.resume();
     const { rw } = await cluster.master(60_000);
     await cluster.sql(rw, 'INSERT INTO q.t VALUES (101)');
+    const rows = await cluster.sql<{ id: number }>(rw, 'SELECT id FROM q.t ORDER BY id');
+    expect(rows.map(({ id }) => id)).toEqual([...Array(20).keys(), 100, 101]);
+    expect((await cluster.status()).nodes.map(({ id, state }) => [id, state])).toEqual([[1, 'master']]);
   });
 
-  test('those that were lost are refused when they come back with their data', async () => {
+  test('the lost nodes are refused when they come back with their data', async () => {
     const config = `${cluster.nodeDir(2)}/node.toml`;
     const node = spawn(process.execPath, [BIN, 'node', '--config', config], { stdio: 'ignore' });
     try {

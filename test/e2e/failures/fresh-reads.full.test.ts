@@ -49,15 +49,15 @@ describe.runIf(FULL).each(['lease', 'quorum'] as const)('fresh_reads = %s', (mod
     });
   }
 
-  test('the whole node freezes, and its mysqld answers before its proxies go on', async () => {
+  test('no stale read is served when the whole node freezes and its mysqld resumes before its proxies', async () => {
     await freeze(all, [({ mysqld }) => [mysqld], ({ proxy }) => proxy]);
   });
 
-  test('the whole node freezes, and goes on in the other order', async () => {
+  test('no stale read is served when the whole node freezes and its proxies resume before its mysqld', async () => {
     await freeze(all, [({ proxy }) => proxy, ({ supervisor }) => [supervisor], ({ mysqld }) => [mysqld]]);
   });
 
-  test('its binlogsvr and its agent freeze, while its mysqld and its proxies keep running', async () => {
+  test('no stale read is served when binlogsvr and the agent freeze while mysqld and the proxies keep running', async () => {
     await freeze(({ binlogsvr, agent }) => [agent, binlogsvr], [({ binlogsvr }) => [binlogsvr]]);
   });
 });

@@ -89,7 +89,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
     });
 
   test.skipIf(noStall !== '')(
-    `the data directory hangs: mysqld cannot even be killed, and another node is master ${noStall}`,
+    `another node takes over when the data directory hangs, although mysqld cannot be killed ${noStall}`,
     async () => {
       await grey.makeMaster(STALLING);
       await grey.failsOver('disk of the datadir hangs', DISK_FAILS_MS_MAX, {
@@ -101,19 +101,19 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
   );
 
   test.skipIf(noStall !== '')(
-    `the store hangs: its binlogsvr answers, and nothing is chosen for it ${noStall}`,
+    `another node takes over when the store hangs, although its binlogsvr still answers ${noStall}`,
     async () => {
       await grey.makeMaster(STALLING);
       await grey.failsOver('disk of the store hangs', DISK_FAILS_MS_MAX, {
         inflict: () => stallingStore?.stall(),
         meanwhile: () =>
-          says(STALLING, /no renewal accepted|without any progress|its lease is over|has not heard of epoch/),
+          says(STALLING, /no renewal accepted|without any progress|its lease is over|has not learned of its successor/),
         heal: () => stallingStore?.heal(),
       });
     },
   );
 
-  test('the data directory is full', async () => {
+  test('another node takes over when the data directory is full', async () => {
     await grey.makeMaster(SMALL_DATA);
     await grey.failsOver('disk of the datadir is full', DISK_FAILS_MS_MAX, {
       inflict: () => data?.fill(),
@@ -123,7 +123,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
     await expectDiskOutage(SMALL_DATA);
   });
 
-  test('the store is full: binlogsvr takes no part, and is not started again and again', async () => {
+  test('when the store is full, binlogsvr stops taking part and is not restarted again and again', async () => {
     await grey.makeMaster(SMALL_STORE);
     const log = join(cluster.nodeDir(SMALL_STORE), 'log', 'supervisor.log');
     const starts = (): number => readFileSync(log, 'utf8').split('"process":"binlogsvr"').length;
@@ -138,7 +138,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
     expect(starts() - before).toBeLessThanOrEqual(4);
   });
 
-  test('nothing acknowledged is lost and all three are equal', async () => {
+  test('no acknowledged commit is lost and all three nodes are equal', async () => {
     await grey.allEqual('grey');
   });
 });

@@ -19,7 +19,7 @@ const MAX_CONNECTIONS = 40;
 /** Fewer than that is enough to fill them up. */
 const GREEDY = MAX_CONNECTIONS + 10;
 
-describe.runIf(FULL)('the master is alive and does not work', () => {
+describe.runIf(FULL)('a master that runs but does not work', () => {
   let cluster: TestCluster;
   let writers: Writers;
   let grey: GreyFaults;
@@ -43,7 +43,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     heal: ({ pids }) => kill(pick(pids), 'SIGCONT'),
   });
 
-  test('SIGSTOP of its mysqld', async () => {
+  test('the cluster fails over when its mysqld gets SIGSTOP', async () => {
     await grey.failsOver(
       'mysqld frozen',
       LEASE_ENDS_MS_MAX,
@@ -55,7 +55,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     expect(accounts.find(({ side }) => side === 'former')?.ms['detected']).toBeGreaterThan(1000);
   });
 
-  test('SIGSTOP of its agent, which thaws when another is master', async () => {
+  test('the cluster fails over when its agent gets SIGSTOP, and the agent rejoins when it resumes', async () => {
     await grey.failsOver(
       'agent frozen',
       LEASE_ENDS_MS_MAX,
@@ -63,7 +63,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     );
   });
 
-  test('SIGSTOP of its agent for good: its supervisor replaces it', async () => {
+  test('the supervisor replaces an agent that stays frozen', async () => {
     const after = await grey.failsOver(
       'agent frozen for good',
       LEASE_ENDS_MS_MAX,
@@ -72,7 +72,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     expect(after.nodes.every(({ pids }) => pids.agent !== null)).toBe(true);
   });
 
-  test('SIGSTOP of its binlogsvr and sync, which thaw when another is master', async () => {
+  test('the cluster fails over when its binlogsvr and sync get SIGSTOP, and they rejoin when they resume', async () => {
     await grey.failsOver(
       'binlogsvr frozen',
       LEASE_ENDS_MS_MAX,
@@ -80,7 +80,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     );
   });
 
-  test('SIGSTOP of its binlogsvr and sync for good: their supervisor replaces them', async () => {
+  test('the supervisor replaces a binlogsvr that stays frozen', async () => {
     await grey.failsOver(
       'binlogsvr frozen for good',
       LEASE_ENDS_MS_MAX,
@@ -88,7 +88,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     );
   });
 
-  test('SIGSTOP of its proxy: the proxy is replaced, and no other node notices', async () => {
+  test('a frozen proxy is replaced, and no other node notices', async () => {
     const { before, master } = await grey.victim();
     for (const pid of master.pids.proxy) kill(pid, 'SIGSTOP');
     const began = Date.now();
@@ -105,7 +105,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     expect(now.pids.mysqld).toBe(master.pids.mysqld);
   });
 
-  test('SIGSTOP of its supervisor: the node ends and starts again', async () => {
+  test('a node whose supervisor is frozen ends and starts again', async () => {
     const { master } = await grey.victim();
     kill(master.pids.supervisor, 'SIGSTOP');
     await eventually('another supervisor', SUPERVISOR_ENDED_MS_MAX, async () => {
@@ -147,7 +147,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     await grey.comesBack(master.id);
   });
 
-  test('a statement that ignores KILL: its mysqld is killed when the node is no master any more', async () => {
+  test('a mysqld whose statement ignores KILL is killed when the node stops being master', async () => {
     await cluster.sql((await cluster.master()).rw, 'CREATE TABLE IF NOT EXISTS grey.slow (v INT)');
     const { before, master } = await grey.victim();
     // This uses the agent's account, whose sessions are never killed.
@@ -173,7 +173,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     await grey.comesBack(master.id);
   });
 
-  test('readers on both replicas block what the log holds, and the master is gone', async () => {
+  test('a master is elected although readers block the appliers of both replicas', async () => {
     await cluster.sql((await cluster.master()).rw, 'CREATE TABLE IF NOT EXISTS grey.blocked (v INT)');
     const readers: Connection[] = [];
     const block = async (master: NodeStatus): Promise<void> => {
@@ -201,7 +201,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     for (const reader of readers) reader.destroy();
   });
 
-  test('a replication channel that is not ours, on the master', async () => {
+  test('a replication channel that somebody adds on the master is removed', async () => {
     const { before, master } = await grey.victim();
     const admin = await cluster.admin(master.id);
     admin.on('error', () => {});
@@ -215,7 +215,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     for (const { name } of await cluster.adminQuery<{ name: string }>(master.id, channels)) expect(name).toBe('');
   });
 
-  test('nothing acknowledged is lost and all three are equal', async () => {
+  test('no acknowledged commit is lost and all three nodes are equal', async () => {
     await grey.allEqual('grey');
   });
 });

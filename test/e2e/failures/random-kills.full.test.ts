@@ -52,7 +52,7 @@ describe.runIf(FULL)('random kills under a bank-transfer load', () => {
     expect(bank.faults, what).toEqual([]);
   };
 
-  test(`${KILLS} kills, seed ${SEED}: service comes back after each, and all three nodes do`, async () => {
+  test(`writes resume and all three nodes return after each of ${KILLS} kills (seed ${SEED})`, async () => {
     for (let i = 1; i <= KILLS; i += 1) {
       await log.step(`kill ${i} of ${KILLS}`, killOne, said);
       if (i % KILLS_IN_A_ROW !== 0 && i !== KILLS) continue;
@@ -68,7 +68,7 @@ describe.runIf(FULL)('random kills under a bank-transfer load', () => {
     }
   });
 
-  test('nothing acknowledged is lost, nothing is there that was not sent, the total is what it was, all nodes are equal', async () => {
+  test('no acknowledged transfer is lost, no other appears, the total is unchanged, and all nodes are equal', async () => {
     await bank.stop();
     await log.step('the end', async () => {
       const { nodes } = await cluster.converged(HEALTHY_MS_MAX);

@@ -118,25 +118,27 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
     expect(await events(since)).toEqual([]);
   });
 
-  test('a majority that is lost for less than a lease', async () => {
+  test('a stall is recorded when the majority is lost for less than a lease', async () => {
     await prepare(1);
-    await expectStall(/^only 1 of 3 voters is reachable$/, () => freeze(replicas.map(({ pids }) => pids.binlogsvr)));
+    await expectStall(/^only 1 of 3 voters is reachable; nodes 2 and 3 did not answer in time$/, () =>
+      freeze(replicas.map(({ pids }) => pids.binlogsvr)),
+    );
     expect(await cluster.cli(['events', '--kind', 'writes'])).toMatch(
-      /node 1 +writes +writes resumed after \d\.\d s, with node 1 as master \(cause: only 1 of 3 voters is reachable\)$/m,
+      /node 1 +writes +writes resumed after \d\.\d s, with node 1 as master \(cause: only 1 of 3 voters is reachable; nodes 2 and 3 did not answer in time\)$/m,
     );
   });
 
-  test("the master's mysqld is frozen", async () => {
+  test("a stall is recorded when the master's mysqld is frozen", async () => {
     await prepare(1);
     await expectStall(/^mysqld on the master, node 1, does not answer$/, () => freeze([master.pids.mysqld]));
   });
 
-  test("the master's binlogsvr, in which sync runs, is frozen", async () => {
+  test("a stall is recorded when the master's binlogsvr, in which sync runs, is frozen", async () => {
     await prepare(1);
     await expectStall(/^binlogsvr on the master, node 1, does not answer/, () => freeze([master.pids.binlogsvr]));
   });
 
-  test("all processes of the master's node are frozen", async () => {
+  test("a stall is recorded when all processes of the master's node are frozen", async () => {
     await prepare(1);
     // No process of the node can notice this fault while it lasts, so a replica's mysqld times it.
     const clock = await cluster.admin(replicas[0]!.id);
@@ -148,7 +150,7 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
     );
   });
 
-  test('a session holds the global read lock', async () => {
+  test('a stall is recorded when a session holds the global read lock', async () => {
     await prepare(1);
     await expectStall(/FLUSH TABLES WITH READ LOCK/, async () => {
       const session = await cluster.connect(master.rw);
@@ -160,7 +162,7 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
   test.skipIf(noStall !== '').each([
     ['mysql', /^the disk of the data directory on the master, node 1, is stalled$/],
     ['store', /^the disk of the replicated log on the master, node 1, is stalled$/],
-  ])(`the disk of %s stalls ${noStall}`, async (name, cause) => {
+  ])(`a stall is recorded when the disk of %s hangs ${noStall}`, async (name, cause) => {
     await prepare(1);
     await expectStall(cause, () => {
       disks.get(name)!.stall();
@@ -168,7 +170,7 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
     });
   });
 
-  test('commits wait behind a large transaction', async () => {
+  test('a stall is recorded when commits wait behind a large transaction', async () => {
     await prepare(1);
     await cluster.sql(master.rw, 'CREATE TABLE stalls.large (id INT PRIMARY KEY, pad LONGTEXT)');
     const since = Date.now();
@@ -184,6 +186,11 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
     // The agent does not kill the sessions of its own account.
     const locks = await Promise.all(replicas.map(({ id }) => cluster.admin(id)));
     await eventually('no delay', 30_000, async () => (await cluster.status()).flow?.delayMs === 0);
+    // The large transaction before may have begun a period too, which ends a little after its last delay.
+    await eventually('every period has ended', 30_000, async () => {
+      const states = (await events(Date.now() - 3_600_000)).map(({ facts }) => String(facts['state']));
+      return states.findLast((state) => state.endsWith('throttled')) !== 'throttled';
+    });
     const since = Date.now();
     try {
       for (const lock of locks) await lock.query('LOCK TABLES stalls.t READ');

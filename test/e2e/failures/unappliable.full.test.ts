@@ -184,7 +184,7 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
     expect(await scene.clones()).toBe(3);
   });
 
-  test('one that waits for a prepared XA transaction is named, and the replicas are re-cloned', async () => {
+  test('a transaction that waits for a prepared XA transaction is named, and the replicas are re-cloned', async () => {
     const before = await scene.clones();
     await scene.run(
       'prepared',

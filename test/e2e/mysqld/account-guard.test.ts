@@ -1,18 +1,18 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { TaskContext } from '../../../agent/context.ts';
-import { AdminConnection } from '../../../agent/host/admin-connection.ts';
-import { makeAccounts, missingAccounts, passwordStatements } from '../../../agent/mysqld/accounts.ts';
-import { APPLIER_SETTINGS } from '../../../agent/mysqld/applier-settings.ts';
-import type { Row } from '../../../agent/mysqld/mysqld-admin.ts';
-import { unlessTableIsMissing } from '../../../agent/mysqld/mysqld-admin.ts';
-import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
-import { sqlText } from '../../../agent/mysqld/sql-text.ts';
+import type { TaskContext } from '../../../agent/shared/context.ts';
 import { AccountGuard } from '../../../agent/tasks/account-guard.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { switchOff } from '../../../base/rules.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { makeAccounts, missingAccounts, passwordStatements } from '../../../mysqld/accounts/accounts.ts';
+import { AdminConnection } from '../../../mysqld/host/admin-connection.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import { unlessTableIsMissing } from '../../../mysqld/mysqld-admin.ts';
+import type { MysqldServer } from '../../../mysqld/mysqld-server.ts';
+import { APPLIER_SETTINGS } from '../../../mysqld/settings/applier-settings.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 
@@ -87,12 +87,12 @@ async function expectAccountsToWork(): Promise<void> {
   }
 }
 
-test('sound accounts are left alone', async () => {
+test('intact accounts are left alone', async () => {
   await expectAccountsToWork();
   expect({ repairs, warnings: guard.warnings.join('') }).toEqual({ repairs: 0, warnings: '' });
 });
 
-test('without the repair, one DELETE shuts the cluster out', async () => {
+test("without the repair, one DELETE locks the cluster's own accounts out", async () => {
   onTestFinished(() => guardFor(4));
   const restore = switchOff('service-accounts-are-repaired');
   await asRoot("DELETE FROM mysql.user WHERE User = 'phxsql_sync'; CALL mysql.phxsql_flush_privileges()");

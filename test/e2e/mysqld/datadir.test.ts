@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { initialiseDatadir } from '../../../agent/host/datadir/datadir.ts';
-import { PINNED_PROBE_SQL, PINNED_VARIABLES, pinnedDeviations } from '../../../agent/mysqld/mysql-settings.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
+import { initialiseDatadir } from '../../../mysqld/host/datadir.ts';
+import { PINNED_PROBE_SQL, PINNED_VARIABLES, pinnedDeviations } from '../../../mysqld/settings/mysql-settings.ts';
 import {
   startTestMysqld,
   TEST_AGENT_PASSWORD,
@@ -38,13 +38,13 @@ describe('a fresh server', () => {
     }
   };
 
-  test('has every pinned variable as pinned', async () => {
+  test('has the required value in every pinned variable', async () => {
     const [row] = await server.query(PINNED_PROBE_SQL);
     expect(pinnedDeviations(row ?? {})).toEqual([]);
     expect(Object.keys(row ?? {})).toHaveLength(PINNED_VARIABLES.length);
   });
 
-  test('starts closed: offline, read-only, no events, no transaction of its own', async () => {
+  test('starts offline and read-only, runs no events, and has no transaction of its own', async () => {
     const [row] = await server.query(
       `SELECT @@global.offline_mode AS offline, @@global.super_read_only AS super, @@global.event_scheduler AS events,
               @@global.gtid_executed AS executed, @@global.log_replica_updates AS logged,
@@ -76,7 +76,7 @@ describe('a fresh server', () => {
     await expect(login(tcp)).rejects.toThrow(/not allowed to connect|Access denied/);
   });
 
-  test('gives sync what it needs and no more', async () => {
+  test('gives sync only the privileges that it needs', async () => {
     const grants = await server.query(`SHOW GRANTS FOR ${INTERNAL_ACCOUNTS.sync}@localhost`);
     expect(grants.map((row) => Object.values(row)[0])).toEqual([
       'GRANT REPLICATION SLAVE ON *.* TO `phxsql_sync`@`localhost`',
@@ -196,7 +196,7 @@ describe('initialiseDatadir', () => {
     expect(statSync(join(dir, 'templates')).mode & 0o077).toBe(0);
   });
 
-  test('other accounts or settings decided at creation make another template', async () => {
+  test('different accounts or initial settings get a different template', async () => {
     const settings = { 'lower-case-table-names': 1 };
     await initialiseDatadir({ ...options, settings, datadir: join(dir, 'n4', 'data') });
     expect(readdirSync(join(dir, 'templates')).filter((name) => !name.endsWith('.lock'))).toHaveLength(2);

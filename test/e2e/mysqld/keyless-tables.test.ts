@@ -1,6 +1,6 @@
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { expect, test } from 'vitest';
-import { SLOW_TABLES_SQL } from '../../../agent/tasks/keyless-tables.ts';
+import { SLOW_TABLES_SQL } from '../../../mysqld/objects/keyless-tables.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
 test('there is a warning for tables with no key, or only unique keys that may be NULL', async () => {

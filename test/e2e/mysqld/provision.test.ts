@@ -37,7 +37,7 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
   const lines: string[] = [];
   const progress = (line: string): void => void lines.push(line);
 
-  test('an empty cache: two runs at once, one download, signatures verified', async () => {
+  test('two runs at once with an empty cache download MySQL once and verify its signatures', async () => {
     const [one, two] = await Promise.all([
       findMysqld({ cacheDir, env, progress }),
       findMysqld({ cacheDir, env, progress }),
@@ -68,7 +68,7 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
     await answers(install);
   });
 
-  test.skipIf(!existsSync(REMOVED_KEYS))('a key that signs nothing here: refused, nothing is downloaded', async () => {
+  test.skipIf(!existsSync(REMOVED_KEYS))('nothing is downloaded if the key has not signed the mirror', async () => {
     const refusing = join(dir, 'refusing');
     const attempt = provisionFromApt({ cacheDir: refusing, env, progress, keyrings: [REMOVED_KEYS] });
     await expect(attempt).rejects.toMatchObject({
@@ -110,7 +110,7 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
     },
   );
 
-  test.skipIf(!FULL || process.getuid?.() !== 0)('an ordinary user can do it too', async () => {
+  test.skipIf(!FULL || process.getuid?.() !== 0)('a user other than root can download and unpack MySQL', async () => {
     const home = join(dir, 'home');
     chmodSync(dir, 0o755);
     mkdirSync(home, { mode: 0o777 });

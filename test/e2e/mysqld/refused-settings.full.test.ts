@@ -2,10 +2,10 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { complaintIn } from '../../../agent/host/mysqld-complaint.ts';
-import { mysqldEnv } from '../../../agent/mysqld/mysqld-command.ts';
 import { refusesSetting } from '../../../agent/recovery/start-failure.ts';
 import { dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
+import { complaintIn } from '../../../mysqld/host/mysqld-complaint.ts';
+import { mysqldEnv } from '../../../mysqld/mysqld-command.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
@@ -54,7 +54,7 @@ describe.runIf(FULL)("mysqld's reason for not starting", () => {
     expect([complaint, refusesSetting(complaint)]).toEqual([complaint, true]);
   });
 
-  test.each(['mysql.ibd', 'ibdata1'])('is no setting if %s is damaged', async (file) => {
+  test.each(['mysql.ibd', 'ibdata1'])('is not blamed on a setting if %s is damaged', async (file) => {
     const path = join(datadir, file);
     const sound = readFileSync(path);
     writeFileSync(path, Buffer.alloc(sound.length, 0x5a));

@@ -19,7 +19,7 @@ beforeAll(async () => {
 afterAll(() => server?.[Symbol.asyncDispose]());
 
 const INSERT = 'INSERT INTO d.t VALUES ()';
-const warns = async (): Promise<boolean> => writes.look(await server.query(UNLOGGED_SQL), server.pid) !== '';
+const warns = async (): Promise<boolean> => writes.update(await server.query(UNLOGGED_SQL), server.pid) !== '';
 const logIn = (user: string): Promise<Connection> =>
   createConnection({ host: '127.0.0.1', port: server.port, user, multipleStatements: true });
 
@@ -36,14 +36,14 @@ async function run(user: string, sql: string): Promise<void> {
   await connection.query(sql).finally(() => logOut(connection));
 }
 
-test('a refused SET sql_log_bin is no unlogged write, and neither is reading the variable', async () => {
+test('neither a refused SET sql_log_bin nor reading the variable counts as an unlogged write', async () => {
   await expect(run('app', 'SET @@SESSION.SQL_LOG_BIN = 0')).rejects.toMatchObject({ errno: 1227 });
   await run('app', `SET @old = @@SESSION.SQL_LOG_BIN; ${INSERT}`);
   await run('dba', `SET @old = @@sql_log_bin; SET @on = @@sql_log_bin = 1; SET sql_log_bin = ON; ${INSERT}`);
   expect(await warns()).toBe(false);
 });
 
-test('a session that turns it off and only reads has written nothing, whatever applications write', async () => {
+test('a session that turns sql_log_bin off and only reads causes no warning, whatever applications write', async () => {
   await run('dba', 'SET sql_log_bin = 0; SELECT * FROM d.t; DELETE FROM d.t WHERE id < 0');
   await run('app', INSERT);
   expect(await warns()).toBe(false);

@@ -1,12 +1,12 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { makeAccounts, missingAccounts } from '../../../agent/mysqld/accounts.ts';
-import { OBJECT_KINDS } from '../../../agent/mysqld/describe-procedure.ts';
-import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { makeAccounts, missingAccounts } from '../../../mysqld/accounts/accounts.ts';
+import { OBJECT_KINDS } from '../../../mysqld/accounts/describe-procedure.ts';
+import type { MysqldServer } from '../../../mysqld/mysqld-server.ts';
 import { differingParts } from '../../../node/check/definition.ts';
 import { NodeReader } from '../../../node/check/node-reader.ts';
 import type { KeyRange, KeyValue, Table } from '../../../node/check/table.ts';
@@ -54,7 +54,7 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     return [BigInt(rows), BigInt(sum)];
   };
 
-  test('every table is the sum of its chunks', async () => {
+  test('the checksums of the chunks add up to that of the table', async () => {
     const tables = await reader.tables();
     expect(tables.length).toBe(6);
     let chunks = 0;
@@ -95,7 +95,7 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     }
   });
 
-  test('each change of a definition is named, and a new AUTO_INCREMENT value or a rebuild is none', async () => {
+  test('each change of a definition is named, but a new AUTO_INCREMENT value or a rebuild is not', async () => {
     await admin.query(`CREATE DATABASE w; CREATE TABLE w.p (id INT PRIMARY KEY);
       CREATE TABLE w.t (id INT PRIMARY KEY AUTO_INCREMENT, p INT, v VARCHAR(20), KEY (p), CONSTRAINT c CHECK (v <> 'x'));
       INSERT INTO w.t (v) VALUES ('about this')`);
@@ -126,7 +126,7 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     expect(await changeOf(partition, 'p')).toBe('partition `p0` (extra)');
   });
 
-  test('each change of a stored object or account is named, and what may differ between nodes is none', async () => {
+  test('each change of a stored object or account is named, but not what may differ between nodes', async () => {
     const read = async (): Promise<ReadonlyMap<string, string>> => {
       await reader.snapshot();
       const all = new Map<string, string>();

@@ -24,7 +24,7 @@ function node(id: number, state: NodeState['state'], more: Partial<NodeState> = 
   return {
     id,
     state,
-    reason: state === 'master' ? 'master of epoch 7' : '',
+    reason: state === 'master' ? 'master' : '',
     reachable: true,
     kind: 'voter',
     serving: state === 'master' || state === 'slave',
@@ -92,7 +92,11 @@ const NO_MAJORITY: ClusterStatus = {
   lease: { holder: null, remainingMs: 0 },
   writesStopped: 'only 1 of 3 voters is reachable',
   voters: { total: 3, reachable: 1 },
-  nodes: [node(1, 'recovering', { elected: true, reason: 'master of epoch 7; propose: instance 9' }), down(2), down(3)],
+  nodes: [
+    node(1, 'recovering', { elected: true, reason: 'master; a majority did not confirm it in time' }),
+    down(2),
+    down(3),
+  ],
 };
 
 let status = HEALTHY;
@@ -124,7 +128,7 @@ const monitor = {
       pid: 1,
       seq: 1,
       kind: 'election',
-      what: `node 2 was elected for epoch 7 ${MARKUP}`,
+      what: `node 2 was elected master ${MARKUP}`,
       facts: { epoch: 7 },
     },
     {
@@ -270,7 +274,7 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
     await page.close();
   });
 
-  test('the lease runs down between two answers', async () => {
+  test('the displayed lease counts down between two answers of the node', async () => {
     const { page } = await open();
     const lease = async () => Number(/([\d.]+) s left/.exec(await page.locator('#facts').innerText())?.[1]);
     await eventually('it to run down', 10_000, async () => (await lease()) < 2.5);

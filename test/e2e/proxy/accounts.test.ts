@@ -1,4 +1,5 @@
 /** The rules of MySQL's accounts hold for clients of the statement-aware port as they do on the server itself. */
+
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -11,9 +12,10 @@ import { switchOff } from '../../../base/rules.ts';
 import { matchAccounts } from '../../../mysql/account-match.ts';
 import { scrambleNative } from '../../../mysql/protocol/auth.ts';
 import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
+import { ClientLogin, type ClientLoginOptions } from '../../../mysql/protocol/client-login.ts';
 import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
-import { BackendLogin, type BackendLoginOptions } from '../../../proxy/split/login/backend-login.ts';
+import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -88,12 +90,12 @@ type RawLogin = Readonly<{ payload: Buffer; inSequence: boolean }>;
 /** Logs in without TLS and returns the last packet. `first` replaces the handshake response. */
 async function rawLogin(
   port: number,
-  options: Partial<BackendLoginOptions>,
+  options: Partial<ClientLoginOptions>,
   first?: (nonce: Uint8Array) => Buffer,
 ): Promise<RawLogin> {
   const socket = connect({ host: '127.0.0.1', port });
   const reader = new PacketReader();
-  let login: BackendLogin | null = null;
+  let login: ClientLogin | null = null;
   let expected = 0;
   let inSequence = true;
   for await (const chunk of socket) {
@@ -107,7 +109,7 @@ async function rawLogin(
         const greeting = parseHandshake(packet.payload);
         const credentials = { user: account.user, password: Buffer.from(account.password) };
         const defaults = { credentials, database: 'd', capabilities: 0, charset: CHARSET_UTF8MB4, attributes: {} };
-        login = new BackendLogin({ ...defaults, greeting, secure: false, ...options });
+        login = new ClientLogin({ encrypt: encryptForServer, ...defaults, greeting, secure: false, ...options });
         answer = first?.(greeting.scramble) ?? login.first();
       } else {
         const step = login.next(packet.payload);
@@ -389,7 +391,7 @@ describe('the packets that end a login', () => {
     expect(results.map(({ inSequence }) => inSequence)).toEqual(Array(5).fill(true));
   });
 
-  it('a login that meets a master going offline is taken by the next master', async () => {
+  it('a login that arrives while the master goes offline is served by the next master', async () => {
     const user = await createUser();
     await using proxy = await startProxy();
     const before = await failedLogins(servers.master);

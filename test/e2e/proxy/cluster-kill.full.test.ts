@@ -1,3 +1,5 @@
+// Tests KILL and named locks through the client ports of a real cluster.
+
 import type { RowDataPacket } from 'mysql2/promise';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
@@ -40,12 +42,6 @@ it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a clus
     await victim.end();
     await killer.end();
   }
-  // Each node gives clients other ids, through whichever proxy they come.
-  for (const node of nodes) {
-    const connection = await cluster.connect(node.rw);
-    expect(connection.threadId % nodes.length).toBe(master! % nodes.length);
-    await connection.end();
-  }
   // Between hosts, only the port's own account can see the sessions of another node.
   const grants = await cluster.adminQuery(replicas[0]!.id, 'SHOW GRANTS FOR phxsql_proxy');
   expect(JSON.stringify(grants)).toContain('`performance_schema`.`session_connect_attrs`');
@@ -70,9 +66,15 @@ it.runIf(FULL)('a switchover ends a session that holds a named lock, and not one
 it.runIf(FULL)(
   'a switchover ends a session whose trigger holds a lock, and no id from before it is found',
   async () => {
-    const cluster = await TestCluster.start();
+    const cluster = await TestCluster.start({ config: '[proxy]\ndistinct_connection_ids = true\n' });
     onTestFinished(() => cluster.destroy());
-    const { nodes } = await cluster.healthy();
+    const { nodes, master } = await cluster.healthy();
+    // Each node gives clients other ids, through whichever proxy they come.
+    for (const node of nodes) {
+      const connection = await cluster.connect(node.rw);
+      expect(connection.threadId % nodes.length).toBe(master! % nodes.length);
+      await connection.end();
+    }
     const { rw, split } = nodes[0]!;
     await cluster.sql(
       rw,

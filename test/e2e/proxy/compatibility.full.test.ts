@@ -1,3 +1,5 @@
+// Tests that the features of the client protocol work through every port.
+
 import { execFile } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
@@ -75,7 +77,7 @@ describe.runIf(FULL)('compatibility', () => {
     it.each([
       ['zlib', CAPABILITY.COMPRESS],
       ['zstd', CAPABILITY.ZSTD_COMPRESSION_ALGORITHM],
-    ])('compression by %s', async (_, flag) => {
+    ])('the protocol can be compressed with %s', async (_, flag) => {
       await same(place(name), (port) =>
         withRaw(port, flag | CAPABILITY.DEPRECATE_EOF, async (session) => {
           const before = session.bytesIn;
@@ -92,7 +94,7 @@ describe.runIf(FULL)('compatibility', () => {
     it.each([
       ['with', 0],
       ['without', CAPABILITY.DEPRECATE_EOF],
-    ])('%s EOF packets: rows, none, errors, prepared statements, cursors', async (_, flag) => {
+    ])('rows, empty results, errors, prepared statements and cursors work %s EOF packets', async (_, flag) => {
       const eof = flag === 0 ? 1 : 0;
       await same(place(name), (port) =>
         withRaw(port, flag, async (session) => {
@@ -135,7 +137,7 @@ describe.runIf(FULL)('compatibility', () => {
       );
     });
 
-    it('query attributes', async () => {
+    it('query attributes reach the server', async () => {
       const attributed = Buffer.concat([
         Buffer.from([COMMAND.QUERY, 1, 1, 0, 1, 0xfd, 0]),
         encodeLenencBytes('trace'),
@@ -150,7 +152,7 @@ describe.runIf(FULL)('compatibility', () => {
       expect(Buffer.from(answer[2]!, 'hex').toString()).toContain('b');
     });
 
-    it('several statements, and none when they are not allowed', async () => {
+    it('several statements in one query work only if the client has allowed them', async () => {
       await same(place(name), (port) =>
         withRaw(port, CAPABILITY.MULTI_STATEMENTS | CAPABILITY.DEPRECATE_EOF, async (session) =>
           hex(await session.ask(query('SELECT 1; DO 0; SELECT 2, 3; SELECT nothing'), 4 + 1 + 5 + 1)),
@@ -162,7 +164,7 @@ describe.runIf(FULL)('compatibility', () => {
       expect(refused[0]?.startsWith('ff2804')).toBe(true); // 1064
     });
 
-    it('COM_RESET_CONNECTION, COM_INIT_DB, COM_PING, COM_STATISTICS, COM_SET_OPTION', async () => {
+    it('COM_RESET_CONNECTION, COM_INIT_DB, COM_PING, COM_STATISTICS and COM_SET_OPTION work', async () => {
       await same(place(name), (port) =>
         withRaw(port, CAPABILITY.DEPRECATE_EOF, async (session) => {
           const said: string[] = [];
@@ -185,7 +187,7 @@ describe.runIf(FULL)('compatibility', () => {
       );
     });
 
-    it('COM_CHANGE_USER on an open connection', async () => {
+    it('COM_CHANGE_USER works on an open connection', async () => {
       const [change] = await same(place(name), (port) =>
         withMysql2(port, {}, async (connection) => {
           await connection.query('SET @a = 1');
@@ -202,7 +204,7 @@ describe.runIf(FULL)('compatibility', () => {
       expect(change).toEqual({ u: 'other@%', d: 'd', a: null });
     });
 
-    it('packets of 64 MiB, as text and prepared, both ways', async () => {
+    it('packets of 64 MiB pass both ways, as text and prepared', async () => {
       const value = 'y'.repeat(BIG);
       await same(place(name), (port) =>
         withMysql2(port, {}, async (connection) => {
@@ -216,7 +218,7 @@ describe.runIf(FULL)('compatibility', () => {
       );
     });
 
-    it('as many parameters as a statement may have, of a megabyte and more', async () => {
+    it('a statement may have the maximum of parameters, with more than a megabyte', async () => {
       const values = Array.from({ length: 65_535 }, (_, i) => `${i}`.padStart(20, 'x'));
       const sql = `SELECT ? IN (${values.slice(1).fill('?').join(',')}) AS v`;
       await same(place(name), (port) =>
@@ -236,7 +238,7 @@ describe.runIf(FULL)('compatibility', () => {
       expect(errno).toBe(1153);
     });
 
-    it('LOAD DATA LOCAL', async () => {
+    it('LOAD DATA LOCAL works', async () => {
       const lines = Array.from({ length: 20_000 }, (_, i) => `${i}\t${'x'.repeat(90)}\n`).join('');
       const [loaded] = await same(place(name), (port) =>
         withMysql2(port, {}, async (connection) => {
@@ -255,7 +257,7 @@ describe.runIf(FULL)('compatibility', () => {
     it.each([
       ['in the clear, by RSA', {}],
       ['over TLS', { ssl: { rejectUnauthorized: false } }],
-    ])('full authentication of caching_sha2_password %s', async (_, options) => {
+    ])('the full authentication of caching_sha2_password works %s', async (_, options) => {
       await same(place(name), async (port) => {
         // The server's password cache is now empty, so the next login must be a full authentication.
         for (const server of [servers.master, servers.replica]) await server.query('FLUSH LOCAL PRIVILEGES');
@@ -268,24 +270,34 @@ describe.runIf(FULL)('compatibility', () => {
       await expect(wrong).rejects.toMatchObject({ errno: 1045 });
     });
 
-    it.skipIf(testMysqlInstall().client === null)('MySQL’s own client, compressed, with TLS and without', async () => {
-      const [file, ...prefix] = testMysqlInstall().client!;
-      for (const options of [
-        ['--compression-algorithms=zstd', '--zstd-compression-level=7', '--ssl-mode=REQUIRED'],
-        ['--compression-algorithms=zlib', '--ssl-mode=DISABLED', '--get-server-public-key'],
-      ]) {
-        const output = await same(place(name), async (port) => {
-          const sql =
-            'SELECT id, v FROM n ORDER BY id; SELECT LENGTH(REPEAT("x", 5000000)); SELECT REPEAT("x", 5000000); SELECT DATABASE()';
-          const to = ['--no-defaults', '-h127.0.0.1', `-P${port}`, `-u${user.user}`, `-p${user.password}`, ...options];
-          const { stdout } = await run(file!, [...prefix, ...to, '-N', '-e', sql, 'd'], { maxBuffer: 64 * MIB });
-          return stdout.replace(/x+/, (long) => `${long.length} x`);
-        });
-        expect(output).toBe('1\ta\n2\tb\n3\tc\n5000000\n5000000 x\nd\n');
-      }
-    });
+    it.skipIf(testMysqlInstall().client === null)(
+      'the mysql client works with compression, with and without TLS',
+      async () => {
+        const [file, ...prefix] = testMysqlInstall().client!;
+        for (const options of [
+          ['--compression-algorithms=zstd', '--zstd-compression-level=7', '--ssl-mode=REQUIRED'],
+          ['--compression-algorithms=zlib', '--ssl-mode=DISABLED', '--get-server-public-key'],
+        ]) {
+          const output = await same(place(name), async (port) => {
+            const sql =
+              'SELECT id, v FROM n ORDER BY id; SELECT LENGTH(REPEAT("x", 5000000)); SELECT REPEAT("x", 5000000); SELECT DATABASE()';
+            const to = [
+              '--no-defaults',
+              '-h127.0.0.1',
+              `-P${port}`,
+              `-u${user.user}`,
+              `-p${user.password}`,
+              ...options,
+            ];
+            const { stdout } = await run(file!, [...prefix, ...to, '-N', '-e', sql, 'd'], { maxBuffer: 64 * MIB });
+            return stdout.replace(/x+/, (long) => `${long.length} x`);
+          });
+          expect(output).toBe('1\ta\n2\tb\n3\tc\n5000000\n5000000 x\nd\n');
+        }
+      },
+    );
 
-    it('mysql2 compressed', async () => {
+    it('mysql2 works with compression', async () => {
       await same(place(name), (port) =>
         withMysql2(port, { compress: true } as ConnectionOptions, async (connection) => {
           const [rows] = await connection.query<RowDataPacket[]>(

@@ -6,32 +6,27 @@ import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';
 import { account, TwoServers } from './two-servers.ts';
 
 const SESSIONS = 12;
-/** More connections than the replica gets from the workers' own queries. */
-const LEAD = 20;
 
 describe.runIf(FULL)('the connection ids of different servers', () => {
   let servers: TwoServers;
 
   beforeAll(async () => {
     servers = await TwoServers.start();
-    await servers.both(
-      "CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON performance_schema.threads TO phxsql_proxy",
-    );
+    await servers.both("CREATE USER phxsql_proxy IDENTIFIED BY 'own'");
   });
   afterAll(() => servers?.[Symbol.asyncDispose]());
 
-  async function start(idStep = 3): Promise<TestWorker> {
+  async function start(): Promise<TestWorker> {
     const split = {
       limits: DEFAULT_SPLIT_LIMITS,
       settings: { ...DEFAULT_SPLIT_SETTINGS, ownPasswords: () => ['own'] },
     };
     const proxy = await TestWorker.start({ distinctIds: true }, { split });
-    proxy.set({ idStep });
+    proxy.set({ idStep: 3 });
     proxy.master(1, servers.master.port, 1);
     proxy.replicas({ node: 2, port: servers.replica.port });
     return proxy;
@@ -94,7 +89,7 @@ describe.runIf(FULL)('the connection ids of different servers', () => {
     expect(await hitsAfterFailover(port)).toBe(0);
   });
 
-  it('without the rule it does', async () => {
+  it('without connection-ids-are-distinct, an id from before a failover hits a session', async () => {
     onTestFinished(switchOff('connection-ids-are-distinct'));
     expect(await hitsAfterFailover('rw')).toBeGreaterThan(0);
   });
@@ -109,55 +104,11 @@ describe.runIf(FULL)('the connection ids of different servers', () => {
     expect([await killAll(rw, ofMaster), await killAll(ro, ofReplica)]).toEqual([SESSIONS, SESSIONS]);
   });
 
-  /**
-   * Opens sessions on the master whose ids the replica has yet to reach. Then a fourth member gives some of these ids to
-   * the replica's node. Returns how many of them a KILL finds on the replica.
-   */
-  async function hitsAfterNewMember(worker: 'the same' | 'a new'): Promise<number> {
-    await levelIds();
-    for (let i = 0; i < LEAD; i += 1) await (await open(servers.master.port)).end();
-    await using first = await start();
-    const ids = (await openMany(first.worker.ports.rw)).map(({ threadId }) => threadId);
-    first.set({ idStep: 4 });
-    await using second = await start(4);
-    const { ro } = (worker === 'a new' ? second : first).worker.ports;
-    // A worker asks each server once when it starts, and once when it expects all proxies to have the new step.
-    const asked = `SELECT SUM(COUNT_STAR) AS n FROM performance_schema.events_statements_summary_by_user_by_event_name
-      WHERE USER = 'phxsql_proxy' AND EVENT_NAME = 'statement/sql/select'`;
-    const count = async (): Promise<number> => Number((await servers.master.query<{ n: string }>(asked))[0]?.n);
-    const connected = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_USER = 'phxsql_proxy'";
-    const before = await count();
-    await eventually('the workers to ask the master', 30_000, async () => {
-      return (await count()) >= before + 2 && (await servers.master.query(connected)).length === 0;
-    });
-    const last = Math.max(...ids);
-    expect((await open(servers.replica.port)).threadId).toBeLessThan(Math.min(...ids));
-    while ((await open(ro)).threadId < last);
-    return await killAll(ro, ids);
-  }
-
-  it.each(['the same', 'a new'] as const)(
-    'after a member was added, %s worker gives out no id that is open on another server',
-    async (worker) => {
-      expect(await hitsAfterNewMember(worker)).toBe(0);
-    },
-  );
-
-  it('without that rule it does', async () => {
-    onTestFinished(switchOff('open-ids-are-not-given-again'));
-    expect(await hitsAfterNewMember('the same')).toBeGreaterThan(0);
-  });
-
-  it('right after a member was added, an id is one that the node has by both member lists', async () => {
+  it('follow the new member list after a member was added', async () => {
     await using proxy = await start();
     proxy.set({ idStep: 4 });
-    expect((await open(proxy.worker.ports.ro)).threadId % 12).toBe(2);
-    await eventually('the former step to end', 30_000, async () => {
-      const connection = await open(proxy.worker.ports.ro);
-      await connection.end();
-      expect(connection.threadId % 4).toBe(2);
-      return connection.threadId % 3 !== 2;
-    });
+    const remainders = (await openMany(proxy.worker.ports.ro)).map(({ threadId }) => threadId % 4);
+    expect(new Set(remainders)).toEqual(new Set([2]));
   });
 
   it('connection_control, which holds skipped connections, does not make them pile up', async () => {

@@ -1,9 +1,11 @@
+// Tests which writes a read sees across connections and proxy workers.
+
 import { randomUUID } from 'node:crypto';
 import { closeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { fastClock } from '../../../proxy/relay/fast-clock.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import { LogPosition } from '../../../proxy/split/consistency/log-position.ts';
 import { type Consistency, readFloorFor } from '../../../proxy/split/consistency/read-floor.ts';
 import { createSharedFile } from '../../../proxy/split/consistency/shared-writes.ts';
@@ -58,7 +60,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     const fd = createSharedFile(2, tmpdir());
     onTestFinished(() => closeSync(fd));
     const start = async (index: number): Promise<TestWorker> => {
-      const position: LogPosition = new LogPosition(fastClock, async (ticket) => {
+      const position: LogPosition = new LogPosition(systemClock, async (ticket) => {
         barriers += 1;
         const [row] = await servers.master.query<{ g: string }>('SELECT @@GLOBAL.gtid_executed AS g');
         position.answered(ticket, row!.g);
@@ -75,7 +77,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     return [await start(0), await start(1)];
   }
 
-  it('node: no read goes to a replica that lacks a write, however it was committed', async () => {
+  it('with consistency node, no read goes to a replica that lacks a write, however it was committed', async () => {
     const workers = await node('node');
     const readers = await Promise.all(workers.map((worker) => dial(worker)));
     const readAt = (): Promise<string[]> => Promise.all(readers.map((reader) => who(reader)));
@@ -239,7 +241,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     );
   });
 
-  it('node: ordinary traffic needs no barrier', async () => {
+  it('with consistency node, ordinary traffic needs no read barrier', async () => {
     const [first, second] = await node('node');
     const [writer, reader] = [await dial(first), await dial(second)];
     const round = async (): Promise<void> => {

@@ -1,3 +1,5 @@
+// Tests how much memory a proxy worker needs for idle connections.
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

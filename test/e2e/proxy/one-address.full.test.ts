@@ -1,3 +1,5 @@
+// Tests the limits for many connections from one client address.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -28,18 +30,21 @@ describe.skipIf(!FULL || obstacle !== null)(
     });
     afterAll(() => network?.[Symbol.dispose]());
 
-    it.each(['rw', 'split'] as const)(`%s: ${FAILURES} failed handshakes of one block no other`, async (name) => {
-      await using server = await startServer();
-      // These settings keep mysqld from blocking the address. With a host cache and name lookups it would do so.
-      expect(await server.query('SELECT @@host_cache_size AS cache, @@skip_name_resolve AS skip')).toEqual([
-        { cache: 0, skip: 1 },
-      ]);
-      await using proxy = await proxyBefore(server);
-      await failHandshakes(proxy[name], FAILURES);
-      // The failed handshakes did reach mysqld. The statement-aware port closes its connection when the client leaves.
-      await eventually('mysqld to have counted them', 20_000, async () => (await failures(server)) >= FAILURES);
-      expect(await logIn(proxy[name])).toBe('logged in');
-    });
+    it.each(['rw', 'split'] as const)(
+      `on %s, ${FAILURES} failed handshakes of one client block no other client`,
+      async (name) => {
+        await using server = await startServer();
+        // These settings keep mysqld from blocking the address. With a host cache and name lookups it would do so.
+        expect(await server.query('SELECT @@host_cache_size AS cache, @@skip_name_resolve AS skip')).toEqual([
+          { cache: 0, skip: 1 },
+        ]);
+        await using proxy = await proxyBefore(server);
+        await failHandshakes(proxy[name], FAILURES);
+        // The failed handshakes did reach mysqld. The statement-aware port closes its connection when the client leaves.
+        await eventually('mysqld to have counted them', 20_000, async () => (await failures(server)) >= FAILURES);
+        expect(await logIn(proxy[name])).toBe('logged in');
+      },
+    );
 
     async function startServer(): Promise<TestMysqld> {
       const server = await startTestMysqld({ name: 'shared', cnfOverrides: ['bind_address=*'] });

@@ -1,11 +1,11 @@
+/** Sends commands over a raw session and records each packet of the answers, so that two servers can be compared. */
+
 import { ByteReader } from '../../../mysql/byte-reader.ts';
 import { encodeLenencBytes, u32le } from '../../../mysql/lenenc.ts';
 import { CAPABILITY, SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { encodeQueryFor, encodeStatementCommand, parsePrepared } from '../../../mysql/protocol/statement.ts';
 import type { RawSession } from './raw-session.ts';
-
-/** Sends commands over a raw session and records each packet of the answers, so that two servers can be compared. */
 
 export class PacketClient {
   readonly #session: RawSession;

@@ -1,11 +1,14 @@
+// Provides a MySQL client that sends and receives single packets.
+
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { CAPABILITY, CHARSET_UTF8MB4, hasCapability } from '../../../mysql/protocol/capabilities.ts';
+import { ClientLogin } from '../../../mysql/protocol/client-login.ts';
 import { CompressedStream, compressionOf } from '../../../mysql/protocol/compressed.ts';
 import { type Handshake, parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { encodePackets, PacketReader } from '../../../mysql/protocol/packet.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
-import { BackendLogin } from '../../../proxy/split/login/backend-login.ts';
+import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
 
 const BASE =
   CAPABILITY.LONG_PASSWORD |
@@ -70,7 +73,8 @@ export class RawSession implements Disposable {
     session.greeting = greeting;
     const capabilities = (BASE | flags) >>> 0;
     if (!hasCapability(greeting.capabilities, capabilities)) throw new Error('the server does not offer that');
-    const login = new BackendLogin({
+    const login = new ClientLogin({
+      encrypt: encryptForServer,
       greeting,
       credentials: { user: who.user, password: Buffer.from(who.password) },
       database: who.database ?? '',
@@ -89,7 +93,7 @@ export class RawSession implements Disposable {
   }
 
   /** Runs the steps of a login after its first packet. COM_CHANGE_USER uses them too. */
-  async logIn(login: BackendLogin): Promise<void> {
+  async logIn(login: ClientLogin): Promise<void> {
     for (;;) {
       const { payload, sequence } = await this.next();
       const step = login.next(payload);

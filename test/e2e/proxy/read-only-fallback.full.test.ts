@@ -1,3 +1,5 @@
+// Tests the read-only port while the master serves it.
+
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';

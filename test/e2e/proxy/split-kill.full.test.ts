@@ -1,3 +1,5 @@
+// Tests KILL for sessions of the statement-aware port.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -218,7 +220,7 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     for (const connection of [victim, killer, stranger]) await connection.end();
   });
 
-  it('a session that kills itself hears error 1317', async () => {
+  it('a session that kills itself gets error 1317', async () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy, plain);
     connection.on('error', () => {});

@@ -1,3 +1,5 @@
+/** Runs the same random commands at mysqld and through the statement-aware port, and compares every packet. */
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { u32le } from '../../../mysql/lenenc.ts';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
@@ -8,8 +10,6 @@ import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { PacketClient } from './packet-client.ts';
 import { RawSession } from './raw-session.ts';
 import { account, TwoServers } from './two-servers.ts';
-
-/** Runs the same random commands at mysqld and through the statement-aware port, and compares every packet. */
 
 const user = { ...account, database: 'd' };
 const MIB = 2 ** 20;
@@ -71,6 +71,12 @@ const PREPARED: readonly (readonly [string, ...string[]])[] = [
   ['CALL echo(?, ?)', '40000', ''],
 ];
 
+/** The port answers these itself. Its error replaces the last statement's warnings, where MySQL's is added to them. */
+const MALFORMED: readonly (readonly number[])[] = [
+  ...[[], [0], [99], [COMMAND.STMT_EXECUTE, 1], [COMMAND.STMT_RESET, 1], [COMMAND.STMT_RESET, 9, 9, 9, 9]],
+];
+const CLEAR_WARNINGS = 'SELECT v FROM n';
+
 const COMMANDS: readonly (readonly number[])[] = [
   ...[[COMMAND.PING], [COMMAND.PING], [COMMAND.RESET_CONNECTION], [COMMAND.RESET_CONNECTION], [COMMAND.INIT_DB, 0x64]],
   ...[
@@ -79,7 +85,7 @@ const COMMANDS: readonly (readonly number[])[] = [
     [COMMAND.SET_OPTION, 7, 0],
     [COMMAND.INIT_DB, 0x7a],
   ],
-  ...[[], [0], [99], [COMMAND.STMT_EXECUTE, 1], [COMMAND.STMT_RESET, 1], [COMMAND.STMT_RESET, 9, 9, 9, 9]],
+  ...MALFORMED,
 ];
 
 type Step = Readonly<{ name: string; run: (client: PacketClient) => Promise<void> }>;
@@ -91,6 +97,20 @@ function relativeTo({ uuid, number }: Gtid, packet: string): string {
   const digits = '(?:3\\d){6}';
   const gtids = new RegExp(`(?<=${Buffer.from(`${uuid}:`).toString('hex')}(?:${digits}2d)?)${digits}`, 'g');
   return packet.replace(gtids, (hex) => `(${Number(Buffer.from(hex, 'hex').toString()) - number})`);
+}
+
+const NO_CURSOR_HEX = Buffer.from('#HY000The statement (').toString('hex');
+
+/** MySQL also uses up an id for a failed prepare and for PREPARE in SQL, and the port does not. */
+function skipsStatementId({ name }: Step, answer = ''): boolean {
+  return name.startsWith('PREPARE ') || (name.startsWith('prepare ') && / ff/.test(answer));
+}
+
+function withoutStatementId(step: Step, packets: string[], answerAt: number): string[] {
+  if (!step.name.startsWith('prepare ')) return packets;
+  return packets.map((packet, i) =>
+    packet.replace(i === answerAt ? /(?<= 00).{8}/ : new RegExp(`(?<=${NO_CURSOR_HEX})(?:3\\d)+`), '(id)'),
+  );
 }
 
 function randomFrom(seed: number): (below: number) => number {
@@ -123,7 +143,8 @@ function stepFrom(random: (below: number) => number, noisy: boolean): Step {
       name: `command ${bytes}, warnings ${asksWarnings}`,
       run: async (client) => {
         await client.command(Buffer.from(bytes));
-        if (asksWarnings) await client.query('SHOW WARNINGS');
+        if (MALFORMED.includes(bytes)) await client.query(CLEAR_WARNINGS);
+        else if (asksWarnings) await client.query('SHOW WARNINGS');
       },
     };
   }
@@ -140,7 +161,8 @@ function stepFrom(random: (below: number) => number, noisy: boolean): Step {
       for (const rows of cursor ? [1, 9, 1] : []) {
         await client.rows(Buffer.concat([encodeStatementCommand(COMMAND.STMT_FETCH, id), u32le(rows)]));
       }
-      if (cursor && !noisy) await client.query('SHOW WARNINGS');
+      // The last fetch had no open cursor, which counts as malformed too.
+      if (cursor) await client.query(CLEAR_WARNINGS);
       await client.command(encodeStatementCommand(COMMAND.STMT_RESET, id));
     },
   };
@@ -198,11 +220,15 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
         const client = new PacketClient(session, flags);
         const answers: string[][] = [];
         const committed = await lastGtid();
+        let idsDiffer = false;
         for (const step of steps) {
           // With NO_SCHEMA every statement leaves a deprecation warning, the port's own statements too.
           if (noisy) await client.query('DO 0');
           await step.run(client);
-          answers.push(client.take().map((packet) => relativeTo(committed, packet)));
+          const packets = client.take().map((packet) => relativeTo(committed, packet));
+          const answerAt = noisy ? 1 : 0;
+          answers.push(idsDiffer ? withoutStatementId(step, packets, answerAt) : packets);
+          idsDiffer ||= skipsStatementId(step, packets[answerAt]);
           // The replica keeps up, so that reads go there whenever the session allows it.
           if (port !== servers.master.port && /INSERT|LOAD|COMMIT|DROP|transaction_info/.test(step.name))
             await servers.replicate();

@@ -1,3 +1,5 @@
+// Tests that a session's settings mean the same on every server.
+
 import type { RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { READ_FUNCTIONS } from '../../../proxy/split/sql/sql-functions.ts';

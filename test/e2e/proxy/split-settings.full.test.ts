@@ -1,17 +1,19 @@
 /** Checks that the statements which the proxy runs in a client's session mean the same under all of its settings. */
+
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { CDC_ROLE } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { ResultReader } from '../../../mysql/protocol/result-reader.ts';
 import { encodeQueryFor } from '../../../mysql/protocol/statement.ts';
-import { Logins } from '../../../proxy/logins.ts';
-import { Networks } from '../../../proxy/networks.ts';
-import { fastClock } from '../../../proxy/relay/fast-clock.ts';
+import { Logins } from '../../../proxy/net/logins.ts';
+import { Networks } from '../../../proxy/net/networks.ts';
 import { LeaseGuard } from '../../../proxy/routing/lease-guard.ts';
 import { dumpVariablesOn, grantsOn, mayReadLog, untilExecuted } from '../../../proxy/source/own-queries.ts';
-import { BackendSession } from '../../../proxy/split/backend.ts';
+import { BackendSession } from '../../../proxy/split/connections/backend-session.ts';
+import { ServerConnection } from '../../../proxy/split/connections/server-connection.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { backendHostOf, DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
 import { FULL } from '../../support/tier.ts';
@@ -203,18 +205,22 @@ describe.runIf(FULL)("the proxy's own statements", () => {
   });
 
   it.each([...COPIED, ...NOT_COPIED.slice(0, 2)])('answer for the dump port after SET %s', async (setting) => {
-    const [clock, log] = [fastClock, silentLogger];
+    const [clock, log] = [systemClock, silentLogger];
     const host = backendHostOf(
       {
         ...{ clock, log, limits: DEFAULT_SPLIT_LIMITS, guard: new LeaseGuard(clock), confirmer: null },
-        ...{ logins: new Logins({ addressLoginsMax: 1 }), headersFrom: new Networks([]), sendsHeader: false },
+        ...{
+          logins: new Logins({ addressLoginsMax: 1 }, systemClock),
+          headersFrom: new Networks([]),
+          sendsHeader: false,
+        },
         readBuffer: Buffer.alloc(65_536),
       },
       DEFAULT_SPLIT_SETTINGS,
     );
     const target = { node: 1, host: '127.0.0.1', port: servers.master.port };
-    const server = await BackendSession.dial(target, 0, host, { address: '127.0.0.1', port: 0 });
-    onTestFinished(() => server.close());
+    const server = new BackendSession(await ServerConnection.dial(target, 0, host, { address: '127.0.0.1', port: 0 }));
+    onTestFinished(() => server.connection.close());
     await server.login({
       credentials: { user: account.user, password: Buffer.from(account.password) },
       capabilities: CAPABILITY.SESSION_TRACK | CAPABILITY.PLUGIN_AUTH,

@@ -1,7 +1,9 @@
+// Tests session state that triggers, views and functions hide.
+
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { lockFunctionStatements } from '../../../agent/mysqld/lock-function.ts';
 import { switchOff } from '../../../base/rules.ts';
+import { lockFunctionStatements } from '../../../mysqld/accounts/lock-function.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
@@ -71,7 +73,7 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
   });
 
   it.each(['DO 0', "SET time_zone = '+01:00'", 'SELECT 1', 'SHOW WARNINGS'])(
-    'so is one that a failed statement has left, after %s',
+    'a temporary table that a failed statement has left is read on the master, after %s',
     async (next) => {
       await using proxy = await servers.proxy();
       const connection = await dial(proxy);
@@ -106,7 +108,7 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
     connection.destroy();
   });
 
-  it('variables that are set after a failover work as ever', async () => {
+  it('variables that are set after a failover work as usual', async () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
     await write(connection, 'INSERT INTO harmless VALUES (1)');
@@ -174,7 +176,7 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
     await reader.end();
   });
 
-  it('a view that the session replaces is judged anew at once', async () => {
+  it('a view that the session replaces is examined again at once', async () => {
     await servers.both('CREATE VIEW d.changing AS SELECT name FROM d.who');
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
@@ -225,11 +227,11 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
   it.each([
     [PLAIN_VIEW, READ],
     [`${PLAIN_VIEW}; CREATE OR REPLACE VIEW d.around AS SELECT name FROM d.replaced`, 'SELECT name FROM around'],
-  ])('a view that is replaced through another node is judged anew for any session: %s', async (before, sql) => {
+  ])('a view that is replaced through another node is examined again for every session: %s', async (before, sql) => {
     expect(await readReplaced(before, 'DO 0', WHO_RUNS_IT, sql)).toBe('master');
   });
 
-  it('so is a view that did not exist a moment ago', async () => {
+  it('a view that did not exist a moment ago is judged anew', async () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
     await expect(connection.query('SELECT name FROM later')).rejects.toMatchObject({ errno: 1146 });

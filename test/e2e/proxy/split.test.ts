@@ -1,3 +1,5 @@
+// Tests the statement-aware port in front of two real mysqlds.
+
 import { execFile } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +29,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
   it.each([
     ['in the clear', {}],
     ['over TLS', { ssl: { rejectUnauthorized: false } }],
-  ])('logs in %s, again and again, and hears of a wrong password', async (_, options) => {
+  ])('a client logs in %s repeatedly, and gets an error for a wrong password', async (_, options) => {
     await using proxy = await start();
     for (let i = 0; i < 3; i += 1) {
       const connection = await dial(proxy, options);
@@ -94,7 +96,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     await connection.end();
   });
 
-  it('servers that begin with autocommit off: each session has what its client set', async () => {
+  it('each session has the autocommit that its client set, although the servers begin with it off', async () => {
     const begin = async (autocommit: number): Promise<void> => {
       for (const server of [servers.master, servers.replica]) await server.query(`SET GLOBAL autocommit=${autocommit}`);
     };
@@ -113,7 +115,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     }
   });
 
-  it('reads its own writes: a replica that has not executed them is not asked', async () => {
+  it('a session reads its own writes, because a replica that has not executed them gets no read', async () => {
     await using proxy = await start();
     const [writer, other] = [await dial(proxy), await dial(proxy)];
     for (const each of [writer, other]) expect(await who(each)).toBe('slave');
@@ -153,7 +155,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     await connection.end();
   });
 
-  it('prepared statements, on whichever server they run', async () => {
+  it('runs prepared statements on either server', async () => {
     await using proxy = await start();
     const connection = await dial(proxy);
     const read = await connection.prepare('SELECT name, ? AS a, ? AS b FROM who');
@@ -172,7 +174,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     await connection.end();
   });
 
-  it('rows and parameters of 20 MiB and more', async () => {
+  it('passes rows and parameters of 20 MiB and more', async () => {
     await using proxy = await start();
     const connection = await dial(proxy);
     const value = 'v'.repeat(20 * 1024 * 1024);
@@ -185,7 +187,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     await connection.end();
   });
 
-  it('several statements, a procedure with results, LOAD DATA LOCAL', async () => {
+  it('passes several statements, a procedure with results, and LOAD DATA LOCAL', async () => {
     await using proxy = await start();
     const connection = await dial(proxy, { multipleStatements: true });
     const [sets] = await connection.query<RowDataPacket[][]>('SELECT 1 AS a; SELECT name FROM who; SET @x = 3');
@@ -204,7 +206,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     await connection.end();
   });
 
-  it('COM_CHANGE_USER on an open connection', async () => {
+  it('supports COM_CHANGE_USER on an open connection', async () => {
     await using proxy = await start();
     await servers.both("CREATE USER IF NOT EXISTS other@'%' IDENTIFIED BY 'o'; GRANT SELECT ON d.* TO other@'%'");
     const connection = await dial(proxy);
@@ -220,7 +222,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     connection.destroy();
   });
 
-  it.skipIf(!existsSync(CLI))('the mysql client', async () => {
+  it.skipIf(!existsSync(CLI))('works with the mysql client', async () => {
     await using proxy = await start();
     const args = [
       '--no-defaults',

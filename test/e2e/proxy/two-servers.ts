@@ -1,3 +1,5 @@
+// Starts two real mysqlds with a proxy in front of them.
+
 import { type Connection, type ConnectionOptions, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS, type SplitSettings } from '../../../proxy/split/split-port.ts';

@@ -1,3 +1,5 @@
+// Tests the read-write and read-only ports in front of a real mysqld.
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
@@ -42,7 +44,7 @@ describe('a proxy worker in front of a real mysqld', () => {
     );
   };
 
-  it('login, text and prepared statements, big rows, transactions', async () => {
+  it('passes a login, text and prepared statements, large rows and transactions', async () => {
     await using proxy = await TestWorker.start();
     proxy.master(1, server.port, 1);
     const connection = await dial(proxy.worker.ports.rw);
@@ -55,7 +57,7 @@ describe('a proxy worker in front of a real mysqld', () => {
     await until(() => proxy.worker.stats.rw.connections === 0, 'the session to end');
   });
 
-  it('without a master: mysql2 and the mysql client show why', async () => {
+  it('tells mysql2 and the mysql client why there is no master', async () => {
     await using proxy = await TestWorker.start({ writeWaitMs: 200, readWaitMs: 200 });
     proxy.fenced(3);
     const { rw, ro } = proxy.worker.ports;
@@ -127,7 +129,7 @@ describe('a proxy worker in front of a real mysqld', () => {
     expect(await answer).toBe('PROTOCOL_CONNECTION_LOST');
   });
 
-  it.skipIf(!existsSync(CLI))('the mysql client through both ports', async () => {
+  it.skipIf(!existsSync(CLI))('serves the mysql client on both ports', async () => {
     await using proxy = await TestWorker.start();
     proxy.master(1, server.port, 1);
     proxy.replicas({ node: 1, port: server.port, local: true });

@@ -64,7 +64,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     await standby.healthy(120_000);
   });
 
-  test('a switchover', async () => {
+  test('it keeps following after a switchover', async () => {
     const { epoch } = await standby.status();
     await standby.cli(['switchover', '--timeout', '60']);
     await laterThan(epoch);

@@ -101,7 +101,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     expect((await statusOf(standby)).standby?.state).toBe('following');
   });
 
-  test('promote stops writes for less than 2 s, and no row is lost', async ({ annotate }) => {
+  test('promote stops writes for less than 2 s and loses no row', async ({ annotate }) => {
     const { rw } = await standby.master();
     application.ports.push(rw.port);
     const first = application.ackTimes.length - 1;

@@ -113,11 +113,13 @@ describe('binlog from a real master through the log to a real replica', () => {
     await master.query(
       "INSERT INTO d.big VALUES (1, REPEAT('a', 3000000)), (2, REPEAT('b', 20000000)), (3, REPEAT('c', 100))",
     );
+    // The agent takes these for progress while the event of 20 MB arrives.
+    expect(sync.status.largeEventSteps).toBe(4);
     await caughtUp();
     expect(await sums(replica, 'd')).toBe(await sums(master, 'd'));
   });
 
-  test('group commit: many clients, few appends', async () => {
+  test('the commits of many clients share few appends', async () => {
     await master.query('CREATE TABLE d.g (id INT AUTO_INCREMENT PRIMARY KEY, v INT)');
     const before = sync.status;
     await Promise.all(
@@ -171,7 +173,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     expect(await replica.query("SELECT user FROM mysql.user WHERE user='spare'")).toHaveLength(1);
   });
 
-  test('a new sync process attaches after exactly what the log holds', async () => {
+  test('a new sync process continues exactly where the log ends', async () => {
     await sync.close();
     const waiting = master.query("INSERT INTO d.t (v) VALUES ('while sync is away')");
     await eventually('it waits', 5000, async () => (await waiters(master)) === 1);
@@ -196,7 +198,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     await caughtUp();
   });
 
-  test('a fresh replica, mysqlbinlog and a wrong password at the dump server', async () => {
+  test('the dump server serves a fresh replica and mysqlbinlog, and refuses a wrong password', async () => {
     await using fresh = await startTestMysqld({ name: 'fresh' });
     const source = `SOURCE_HOST='127.0.0.1', SOURCE_PORT=${dump.port}, SOURCE_USER='${REPLICA.user}', SOURCE_AUTO_POSITION=1, SOURCE_SSL=0`;
     await fresh.query(`CHANGE REPLICATION SOURCE TO ${source}, SOURCE_PASSWORD='wrong'; START REPLICA`);

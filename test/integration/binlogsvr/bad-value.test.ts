@@ -78,7 +78,7 @@ async function filled(): Promise<number> {
   await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
   const lease = new LeaseService(at(1).replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
-  expect(await lease.stand('', 0, 10_000)).toMatchObject({ accepted: true });
+  expect(await lease.campaign('', 0, 10_000)).toMatchObject({ accepted: true });
   const { epoch, appendSeq } = at(1).replicatedLog.state;
   const appends = Array.from({ length: 100 }, (_, i) => {
     const events = Buffer.alloc(1000, i);
@@ -95,7 +95,7 @@ async function filled(): Promise<number> {
 test.each([
   ['a byte of it', -1, 'ballot'],
   ['its ballot', BALLOT_BYTE, 'majority'],
-] as const)('a value comes back from those who accepted it: %s went bad', async (_, byte, by) => {
+] as const)('a chosen value is repaired from the nodes that accepted it when %s is damaged', async (_, byte, by) => {
   const upTo = await filled();
   const before = await at(2).replicatedLog.readLog(instanceId(BAD), 1);
   for (const node of [1, 2, 3]) await stop(node);
@@ -106,7 +106,7 @@ test.each([
   for (const node of [1, 3]) await rm(statePath(storeOf(node)), { recursive: true });
   await start(2);
   await expect(at(2).replicatedLog.readLog(instanceId(BAD), 1)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
-  expect(at(2).status().badValues).toContain(`instance ${BAD} is bad`);
+  expect(at(2).status().badValues).toContain(`log entry ${BAD} is bad`);
   for (const node of [1, 3]) await start(node);
   await expect.poll(() => [1, 3].every((node) => applied(node) >= upTo), { timeout: 20_000 }).toBe(true);
   expect(repairs).toEqual([{ node: 2, by }]);

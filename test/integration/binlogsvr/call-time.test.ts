@@ -9,7 +9,7 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 
 const SECURITY = { clusterSecret: 'a secret of the cluster', tls: null };
 
-test.each([10_000, 600_000])('a switchover has the %i ms that it was given', async (timeoutMs) => {
+test.each([10_000, 600_000])('a switchover may take the %i ms that its caller gave it', async (timeoutMs) => {
   const switchover = vi.fn(async () => ({ accepted: true }));
   const server = new Server();
   onTestFinished(() => server.forceShutdown());

@@ -112,7 +112,7 @@ const answer = (security: Security, wanted: number | null = null): Promise<strin
     (error: Error & { code: string }) => `${error.code} ${error.message}`,
   );
 
-test('who shows no certificate, or one that says nothing, gets no answer; the right one does', async () => {
+test('a caller without a certificate or without an identity gets no answer, and one with the right certificate does', async () => {
   await start(1, await asNode(1));
   expect(await answer(await asAdmin(), 1)).toBe('node 1');
   expect(await answer(await asNode(2), 1)).toBe('node 1');
@@ -132,7 +132,7 @@ test('who shows no certificate, or one that says nothing, gets no answer; the ri
   expect(await answer({ ...ofAnother, tls: { ...ofAnother.tls!, cluster: CLUSTER } })).toMatch(/PEER_REFUSED/);
 });
 
-test('who stands in the door does not keep it from closing', async () => {
+test('a client that stalls in the handshake does not keep the port from closing', async () => {
   const svr = await start(1, await asNode(1));
   const silent = connect(nodes[0]!.rpc, '127.0.0.1').on('error', () => {});
   try {
@@ -144,7 +144,7 @@ test('who stands in the door does not keep it from closing', async () => {
   }
 });
 
-test('another authority, an expired certificate, one not valid yet: refused in the handshake', async () => {
+test('a certificate that is foreign, expired or not yet valid is refused in the handshake', async () => {
   await start(1, await asNode(1));
   const theirs = await loadAuthority(await createAuthority(CLUSTER, Date.now()), 'theirs');
   expect(await answer(await by(adminRequest(CLUSTER), theirs))).toMatch(/^UNAVAILABLE/);
@@ -156,7 +156,7 @@ test('another authority, an expired certificate, one not valid yet: refused in t
   expect(await answer(await asAdmin())).toBe('node 1');
 });
 
-test('a server that is another node than was wanted, or has ended, is not talked to', async () => {
+test("a client refuses a server whose certificate is another node's or has expired", async () => {
   await start(1, await asNode(2)); // node 2's certificate at node 1's address
   expect(await answer(await asAdmin(), 1)).toMatch(/^UNAVAILABLE .*that of node 2, not of node 1/);
   expect(await answer(await asAdmin(), 2)).toBe('node 1');
@@ -166,7 +166,7 @@ test('a server that is another node than was wanted, or has ended, is not talked
   expect(await answer(await asAdmin(), 1)).toMatch(/^UNAVAILABLE .*(expired|CERT_HAS_EXPIRED)/i);
 });
 
-test("what this node's own components say, nobody else may; what changes the cluster, only an administrator", async () => {
+test("only a node's own components may make its internal calls, and only an administrator may change the cluster", async () => {
   await start(1, await asNode(1));
   const calls = async (security: Security): Promise<Record<string, string>> => {
     await using client = createBinlogsvrClient(address(1), security);
@@ -178,7 +178,7 @@ test("what this node's own components say, nobody else may; what changes the clu
     return {
       renew: await outcome(client.renew(1, 15_000)),
       fence: await outcome(client.fence(1, true, 15_000)),
-      stand: await outcome(client.stand('', 0, 15_000)),
+      stand: await outcome(client.campaign('', 0, 15_000)),
       report: await outcome(client.report({} as never, 15_000)),
       compareTail: await outcome(client.compareTail([], 15_000)),
       lease: await outcome(client.lease(15_000)),
@@ -232,7 +232,7 @@ test("what this node's own components say, nobody else may; what changes the clu
   expect([byOther.lease, byAdmin.lease, byOwn.lease]).toEqual(['answered', 'answered', 'answered']);
 });
 
-test('a node that says it is another one is refused as a peer, and so is an administrator', async () => {
+test('a peer is refused if its certificate is that of another node or of an administrator', async () => {
   const one = await start(1, await asNode(1));
   const reason = (node: number): string => one.status().peers.find((peer) => peer.node === node)?.reason ?? '';
   await start(3, await asNode(2)); // it says it is node 3
@@ -254,7 +254,7 @@ test('a node that says it is another one is refused as a peer, and so is an admi
   });
 });
 
-test('what was recorded of a session that was let in opens nothing when it is said again', async () => {
+test('replaying the bytes of an accepted session gives no access', async () => {
   await start(1, await asNode(1));
   const recorded: Buffer[] = [];
   const tap = await listen((client) => {
@@ -279,7 +279,7 @@ test('what was recorded of a session that was let in opens nothing when it is sa
   expect(await answer(await asAdmin(), 1)).toBe('node 1');
 });
 
-test('a peer that accepts connections and says nothing costs one of them at a time', async () => {
+test('a peer that accepts connections and stays silent is dialled with one connection at a time', async () => {
   const open = new Set<Socket>();
   let most = 0;
   let dialled = 0;
@@ -306,7 +306,7 @@ test('a peer that accepts connections and says nothing costs one of them at a ti
   for (const socket of open) socket.destroy();
 });
 
-test('new certificates are taken into use without a restart, and one that does not fit is not', async () => {
+test('new certificates are used without a restart, and an invalid one is ignored', async () => {
   const security = await asNode(1);
   await start(1, security);
   const shown = async () => {

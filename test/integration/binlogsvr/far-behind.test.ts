@@ -84,7 +84,7 @@ async function elect(): Promise<void> {
   await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
   const lease = new LeaseService(at(1).replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
-  expect(await lease.stand('', 0, 10_000)).toMatchObject({ accepted: true });
+  expect(await lease.campaign('', 0, 10_000)).toMatchObject({ accepted: true });
 }
 
 /** Appends `count` transactions of 64 KiB. */
@@ -117,7 +117,7 @@ async function report(node: number, nothing = false): Promise<void> {
   await client[Symbol.asyncDispose]();
 }
 
-test('a node that asks for what is purged gets a snapshot and the log behind it', async () => {
+test('a node that asks for purged entries gets a snapshot and the log after it', async () => {
   const small: PurgePolicy = { keepMs: 3_600_000, keepBytes: 8 * 1024 * 1024, capBytes: 12 * 1024 * 1024 };
   for (const node of [1, 2, 3]) await start(node, small);
   await elect();

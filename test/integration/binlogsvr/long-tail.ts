@@ -108,7 +108,7 @@ export class LongTail {
         return await vi.waitFor(async () => {
           if (this.log(node).state.epoch === epoch) await client.fence(epoch, false, CALL_MS);
           const { state } = this.log(node);
-          if (state.epoch === epoch) await client.stand(state.gtidSet.toString(), epoch, CALL_MS);
+          if (state.epoch === epoch) await client.campaign(state.gtidSet.toString(), epoch, CALL_MS);
           expect(this.log(node).state.epoch).toBe(epoch + 1);
           return this.log(node).state.master;
         }, PATIENCE);

@@ -94,12 +94,12 @@ function append(node: number, epoch: number, follows: number): Promise<Applied> 
   return at(node).replicatedLog.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', 5000);
 }
 
-test('3 -> 5 -> 3 while appends go on: dialled by the address in the log, nothing lost, no stall of a lease', async () => {
+test('a cluster grows from 3 to 5 nodes and shrinks again under load, with nothing lost and no stall as long as a lease', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
   await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
   expect(await client(1).baseline('', 5000)).toMatchObject({ accepted: true });
-  const { epoch } = await client(1).stand('', 0, 5000);
+  const { epoch } = await client(1).campaign('', 0, 5000);
   let going = true;
   let appended = 0;
   let longestMs = 0;
@@ -165,7 +165,7 @@ test('3 -> 5 -> 3 while appends go on: dialled by the address in the log, nothin
   await expect.poll(async () => (await status(4)).view.voting, WAIT).toBe(true);
 });
 
-test('phxsql member: a node that joins is added, its address is in every view, one is removed, one replaced', async () => {
+test('phxsql member adds a joining node with its address, removes one, and replaces one', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
   await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
@@ -205,7 +205,7 @@ test('phxsql member: a node that joins is added, its address is in every view, o
   expect(replacedOnes.map(({ node }) => node).sort()).toEqual([1, 4, 5]);
 });
 
-test('an election rule and a witness show in status; what may not stand says why', async () => {
+test('the status shows election rules and witnesses, and a node that may not campaign says why', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
   await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
@@ -225,7 +225,7 @@ test('an election rule and a witness show in status; what may not stand says why
     { node: 4, kind: 'witness', rpc: nodes[3]?.rpc },
   ]);
   for (const node of [2, 4]) {
-    expect(await client(node).stand('', 0, 2000)).toMatchObject({ accepted: false, code: 'MEMBER_REFUSED' });
+    expect(await client(node).campaign('', 0, 2000)).toMatchObject({ accepted: false, code: 'MEMBER_REFUSED' });
   }
   // Only where each of them tells that it knows such a value.
   await change(1, { change: 'setMaintenance', node: 4, on: true });
@@ -235,7 +235,7 @@ test('an election rule and a witness show in status; what may not stand says why
   });
 });
 
-test('who reads at once that a node was removed and came back does not let it go', async () => {
+test("a node that learns of a member's removal and return in one step keeps that member", async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
   await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
@@ -258,7 +258,7 @@ test('who reads at once that a node was removed and came back does not let it go
   expect(peers.filter(({ connected }) => connected).map(({ node }) => Number(node))).toEqual([1, 2, 3, 4]);
 });
 
-test('a member that lost its store comes back though all whom its configuration names were replaced meanwhile', async () => {
+test('a member that lost its store rejoins although all nodes in its configuration have been replaced', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
   await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
@@ -281,7 +281,7 @@ test('a member that lost its store comes back though all whom its configuration 
   await rm(join(dir, '3'), { recursive: true });
   await start(3, founders);
   // Somebody has to lead, to bind its new store.
-  await expect.poll(async () => (await client(4).stand('', 0, 5000)).accepted, WAIT).toBe(true);
+  await expect.poll(async () => (await client(4).campaign('', 0, 5000)).accepted, WAIT).toBe(true);
   await expect.poll(async () => (await status(3)).view.voting, WAIT).toBe(true);
   expect((await status(3)).members?.map(({ node }) => Number(node)).sort()).toEqual([3, 4, 5]);
   const connected = async (): Promise<number[]> =>
@@ -289,7 +289,7 @@ test('a member that lost its store comes back though all whom its configuration 
   await expect.poll(async () => (await connected()).sort(), WAIT).toEqual([4, 5]);
 });
 
-test('a member that was away makes a majority with one it has never heard of', async () => {
+test('a member that was away forms a majority with a member that it has never met', async () => {
   const founders = [1, 2, 3];
   const stop = async (node: number): Promise<void> => {
     await at(node).close();
@@ -306,7 +306,7 @@ test('a member that was away makes a majority with one it has never heard of', a
   await expect.poll(async () => (await status(4)).view.voting, WAIT).toBe(true);
   for (const node of [3, 1]) await stop(node);
   await start(2, founders);
-  await expect.poll(async () => (await client(4).stand('', 0, 5000)).accepted, WAIT).toBe(true);
+  await expect.poll(async () => (await client(4).campaign('', 0, 5000)).accepted, WAIT).toBe(true);
   await expect.poll(async () => (await status(2)).view.master, WAIT).toBe(4);
 });
 
@@ -314,12 +314,12 @@ test.each([
   ['that may not found a cluster any more', { join: true }],
   ['that listens before it founds one', { listenMs: 6000 }],
 ])(
-  'a node that began alone, %s: with a new disk it is found by the members, who are in no file of its',
+  'a node that bootstrapped alone, %s, is found by members that it does not list after it gets a new disk',
   async (_, more) => {
     await start(1, [], false, { listenMs: 100 });
     await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
     await client(1).baseline('', 5000);
-    const { epoch } = await client(1).stand('', 0, 5000);
+    const { epoch } = await client(1).campaign('', 0, 5000);
     for (const node of [2, 3]) {
       await start(node, [1], true);
       const seat = async (): Promise<string | undefined> => {

@@ -104,12 +104,12 @@ async function elect(node: number): Promise<number> {
   await viewWhere(node, (view) => view.voting && view.quorum);
   const { baseline, gtidSet, epoch } = (await client(node).status(1000)).view;
   if (!baseline) expect(await client(node).baseline('', 5000)).toMatchObject({ accepted: true });
-  const outcome = await client(node).stand(gtidSet, epoch, 5000);
+  const outcome = await client(node).campaign(gtidSet, epoch, 5000);
   expect(outcome).toMatchObject({ accepted: true, epoch: epoch + 1 });
   return outcome.epoch;
 }
 
-test('elect, renew, append, lose nodes, come back', async () => {
+test('three nodes elect a master, renew its lease and append, while nodes fail and return', async () => {
   const begun = performance.now();
   await start(1);
   expect(performance.now() - begun).toBeLessThan(1500);
@@ -125,7 +125,7 @@ test('elect, renew, append, lose nodes, come back', async () => {
   expect((await client(2).lease(1000)).remainingMs).toBe(0);
   expect(await client(2).renew(epoch, 1000)).toMatchObject({ accepted: false, code: 'WRONG_EPOCH' });
   expect(await client(2).fence(epoch, false, 1000)).toMatchObject({ accepted: false, code: 'LEASE_RUNS' });
-  expect(await client(2).stand('', epoch, 1000)).toMatchObject({ accepted: false, code: 'WRONG_EPOCH' });
+  expect(await client(2).campaign('', epoch, 1000)).toMatchObject({ accepted: false, code: 'WRONG_EPOCH' });
 
   const outcomes = await Promise.all(Array.from({ length: 200 }, (_, i) => append(1, epoch, i)));
   expect(outcomes.every((outcome) => outcome.accepted)).toBe(true);
@@ -161,7 +161,7 @@ test('elect, renew, append, lose nodes, come back', async () => {
   });
 });
 
-test('all lose power in the middle of an import: they know little to be chosen, and find a leader all the same', async () => {
+test('a leader is found after all nodes have lost power during an import', async () => {
   for (const node of [1, 2, 3]) await start(node);
   const epoch = await elect(1);
   for (let i = 0; i < 24; i += 1) expect(await append(1, epoch, i, 1024 * 1024)).toMatchObject({ accepted: true });
@@ -177,7 +177,7 @@ test('all lose power in the middle of an import: they know little to be chosen, 
   });
 });
 
-test('views are pushed, reports are shown, a slow report goes stale', async () => {
+test("views are pushed to subscribers and show the agent's report, which goes stale without a new one", async () => {
   for (const node of [1, 2, 3]) await start(node);
   const epoch = await elect(1);
   const report: AgentReport = {
@@ -210,7 +210,7 @@ test('views are pushed, reports are shown, a slow report goes stale', async () =
   await Promise.all(heard);
 });
 
-test('who does not belong is refused, and status says why', async () => {
+test('a node that does not belong to the cluster is refused, and the status says why', async () => {
   await start(1);
   const stranger = createBinlogsvrClient(`127.0.0.1:${nodes[0]?.rpc}`, { clusterSecret: 'another', tls: null });
   await expect(stranger.status(1000)).rejects.toMatchObject({ code: 'PEER_REFUSED' });

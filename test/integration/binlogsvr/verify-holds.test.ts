@@ -99,7 +99,7 @@ async function elect(): Promise<void> {
   await expect.poll(() => replicatedLog.mayVote && replicatedLog.quorum, { timeout: 30_000 }).toBe(true);
   const lease = new LeaseService(replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
-  expect(await lease.stand('', 0, 10_000)).toMatchObject({ accepted: true });
+  expect(await lease.campaign('', 0, 10_000)).toMatchObject({ accepted: true });
 }
 
 /** As sync and mysqld of a master under load. */
@@ -145,7 +145,7 @@ const held = (i: number) => {
   };
 };
 
-test('snapshots of all nodes are of one place of the log, wherever it is, while clients write', {
+test('all nodes take their snapshots at the same log position while clients write', {
   timeout: 120_000,
 }, async () => {
   for (const address of addresses) await start(address);
@@ -180,7 +180,7 @@ test('snapshots of all nodes are of one place of the log, wherever it is, while 
   for (const { client } of [master!, ...replicas]) await client[Symbol.asyncDispose]();
 });
 
-test('the master lets commits go on by itself while its caller hangs, and that snapshot does not count', {
+test('the master resumes commits by itself if the caller hangs, and that snapshot does not count', {
   timeout: 60_000,
 }, async () => {
   for (const address of addresses) await start(address);
@@ -203,7 +203,7 @@ test('the master lets commits go on by itself while its caller hangs, and that s
   await master.client[Symbol.asyncDispose]();
 });
 
-test('the end of an epoch ends the hold of a replica at once: it may have to be elected', {
+test("the end of an epoch releases a replica's hold at once, so that the replica can be elected", {
   timeout: 60_000,
 }, async () => {
   for (const address of addresses) await start(address);

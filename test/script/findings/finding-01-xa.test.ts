@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../../agent/decide.ts';
 import { attachStatements } from '../../../agent/mysqld/replica-channel.ts';
+import { XA_DOUBT_MS } from '../../../agent/mysqld/xa.ts';
 import { recover, settle } from '../../../agent/recovery/recovery.ts';
 import { promote } from '../../../agent/roles/promotion.ts';
-import { XA_DOUBT_MS } from '../../../agent/roles/xa.ts';
 import type { AppendItem } from '../../../binlogsvr/state/values.ts';
 import type { World } from '../../unit/binlogsvr/log-world.ts';
 import { agentOf, type ScriptedAgent } from '../scripted-agent.ts';
@@ -45,18 +45,18 @@ async function look(world: World, { context }: ScriptedAgent): Promise<void> {
 async function takesOver(world: World, agent: ScriptedAgent): Promise<readonly string[]> {
   const { context, mysqld, observe } = agent;
   const did: string[] = [];
-  let stoodUpon = -1;
+  let campaignedIn = -1;
   while (did.length < 8 && did.at(-1) !== 'promote') {
-    const action = decide(observe({ stoodUpon }));
+    const action = decide(observe({ campaignedIn }));
     did.push(action.do === 'recover' && action.logsReplicated ? 'recover, to log what it replicates' : action.do);
     if (action.do === 'recover') {
       await world.done(recover(context, action.reason, action.suspects, action.logsReplicated));
     } else if (action.do === 'settle') {
       await world.done(settle(context, action.reason));
       if (!mysqld.committed.has(T(2).gtid)) mysqld.prepare(X, T(2)); // The log sends T2 again.
-    } else if (action.do === 'stand') {
-      stoodUpon = action.epoch;
-      await world.done(world.lease(2).stand(action.gtidExecuted, action.epoch, 3000));
+    } else if (action.do === 'campaign') {
+      campaignedIn = action.epoch;
+      await world.done(world.lease(2).campaign(action.gtidExecuted, action.epoch, 3000));
     } else if (action.do === 'promote') {
       const { signal } = new AbortController();
       const promoted = promote(context, action.epoch, action.gtidSet, signal);
@@ -97,7 +97,7 @@ test('1a: a candidate restarts once, and an XA COMMIT after the failover is logg
   expect(await failover()).toEqual([
     'recover, to log what it replicates',
     'settle',
-    'stand',
+    'campaign',
     'promote',
     'open for writes',
     `logs XA COMMIT ${X}`,
@@ -105,13 +105,18 @@ test('1a: a candidate restarts once, and an XA COMMIT after the failover is logg
 });
 
 test('1a: were it elected as it runs, it would give the epoch back', async () => {
-  without('stand-logs-xa');
-  expect(await failover()).toEqual(['stand', 'promote', 'GivenUp']);
+  without('campaign-logs-xa');
+  expect(await failover()).toEqual(['campaign', 'promote', 'GivenUp']);
 });
 
-test('1a: without stand-logs-xa and promote-logs-xa an acknowledged XA COMMIT is in no log', async () => {
-  without('stand-logs-xa', 'promote-logs-xa');
-  expect(await failover()).toEqual(['stand', 'promote', 'open for writes', `commits ${X} WITHOUT A WORD TO THE LOG`]);
+test('1a: without campaign-logs-xa and promote-logs-xa an acknowledged XA COMMIT is in no log', async () => {
+  without('campaign-logs-xa', 'promote-logs-xa');
+  expect(await failover()).toEqual([
+    'campaign',
+    'promote',
+    'open for writes',
+    `commits ${X} WITHOUT A WORD TO THE LOG`,
+  ]);
 });
 
 /*
@@ -130,16 +135,16 @@ async function resolvedOnReplica() {
   await world.run(XA_DOUBT_MS + 100);
   await look(world, agent);
   const later = decide(agent.observe({}));
-  return { atOnce, later: later.do, cure: later.do === 'fail' ? later.cure : '' };
+  return { atOnce, later: later.do, remedy: later.do === 'fail' ? later.remedy : '' };
 }
 
 test('1b: a replica on which an XA transaction was resolved gets new data, once that has been seen for a while', async () => {
-  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'fail', cure: 'reprovision' });
+  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'fail', remedy: 'reclone' });
 });
 
 test('1b: without xa-prepared-as-logged it goes on serving rows nobody else has', async () => {
   without('xa-prepared-as-logged');
-  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'openForReads', cure: '' });
+  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'openForReads', remedy: '' });
 });
 
 /*

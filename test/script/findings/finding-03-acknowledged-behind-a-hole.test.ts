@@ -33,7 +33,7 @@ function takenOver(script: Script) {
   return [2, 3].map((node) => script.emitted.get(node));
 }
 
-test('what is chosen behind a hole is not acted upon, and keeps its place before what comes later', () => {
+test('a value that is chosen behind a hole is not applied yet, and keeps its place before later values', () => {
   const script = behindAHole();
   expect(actsOnT(script)).toBe(false);
   const log = ['noop', 'T', 'elect', 'renew'];

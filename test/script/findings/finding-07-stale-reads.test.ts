@@ -132,7 +132,7 @@ async function catchingUp() {
   return { readsForMs: Math.max(0, proxyViewOf(known, monoMs(now), 0).readUntil - now) > 1000 };
 }
 
-test('7c: what others learned allows no reads', async () => {
+test('7c: what other nodes know of a lease allows no reads', async () => {
   expect(await catchingUp()).toEqual({ readsForMs: false });
 });
 

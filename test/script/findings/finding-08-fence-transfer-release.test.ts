@@ -95,7 +95,7 @@ test('8c: without closed-epoch-takes-nothing the append counts and nobody can be
   expect(await behindRelease()).toMatchObject({ fates: ['accepted', 'accepted', 'accepted'], elect: 'NOT_EXECUTED' });
 });
 
-test('8: every node comes to the same end', async () => {
+test('8: all nodes reach the same state', async () => {
   const world = await mastered();
   await fate(
     world,

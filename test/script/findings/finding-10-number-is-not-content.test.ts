@@ -34,16 +34,16 @@ async function restoredSnapshot() {
   return { binlog: mysqld.written.map(({ gtid }) => gtid), sameName: mysqld.uuid === FIRST_UUID };
 }
 
-test('10a: a transaction of the same number and another content is cut', async () => {
+test('10a: a transaction with the same GTID and other content is truncated', async () => {
   expect(await restoredSnapshot()).toEqual({ binlog: [T(1).gtid, T(2).gtid], sameName: false });
 });
 
-test('10a: without number-is-not-content it stays: divergence with equal GTIDs', async () => {
+test('10a: without number-is-not-content it stays, and the node diverges with equal GTIDs', async () => {
   without('number-is-not-content');
   expect(await restoredSnapshot()).toEqual({ binlog: [1, 2, 3].map((n) => T(n).gtid), sameName: true });
 });
 
-test('10a: what a replica logged of what the log sent it is held by its number: those are bytes of its own', async () => {
+test('10a: a transaction that a replica logged itself is compared by its GTID alone, because its bytes differ', async () => {
   const world = await mastered();
   const { epoch } = world.at(1).state;
   const value = { kind: 'append', epoch, follows: 0, items: [T(1), T(2)].map(logged) } as const;
@@ -73,14 +73,14 @@ async function committedUnderAnotherContent() {
   );
 }
 
-test('10a: the same number, another content, and committed: it does not serve', async () => {
+test('10a: a node that has committed other content under the same GTID does not serve', async () => {
   expect(await committedUnderAnotherContent()).toMatch(
     /^NeedsRepairError: mysqld has executed .* with different content than in the log/,
   );
 });
 
-test('10a: without cut-is-rolled-back it serves, unlike all others with equal GTIDs', async () => {
-  without('cut-is-rolled-back');
+test('10a: without truncation-is-rolled-back it serves, unlike all others with equal GTIDs', async () => {
+  without('truncation-is-rolled-back');
   expect(await committedUnderAnotherContent()).toBe('serves');
 });
 
@@ -102,11 +102,11 @@ async function cutAndWriteAgain() {
   return { binlog: mysqld.written.length, numbersCanRepeat: mysqld.uuid === FIRST_UUID };
 }
 
-test('10b: a cut gives the server a new name', async () => {
+test('10b: a truncation gives the server a new server_uuid', async () => {
   expect(await cutAndWriteAgain()).toEqual({ binlog: 2, numbersCanRepeat: false });
 });
 
-test('10b: without numbers-are-never-reused the next transaction takes the number of the one that was cut', async () => {
+test('10b: without numbers-are-never-reused the next transaction takes the number of the one that was truncated', async () => {
   without('numbers-are-never-reused');
   expect(await cutAndWriteAgain()).toEqual({ binlog: 2, numbersCanRepeat: true });
 });
@@ -149,7 +149,7 @@ async function oneAutoCnf() {
   return { shared, accepted, settled, keepsX, stillShared: mysqld.uuid === second.uuid };
 }
 
-test('10c: of two servers with one auto.cnf the one that comes back loses what the other numbered alike', async () => {
+test('10c: of two servers with the same auto.cnf, the one that returns loses the transactions whose GTIDs the other has used', async () => {
   expect(await oneAutoCnf()).toEqual({
     shared: true,
     accepted: true,

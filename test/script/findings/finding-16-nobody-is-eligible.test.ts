@@ -66,9 +66,9 @@ async function zombie(fenceFirst: boolean) {
     const { epoch, appendSeq } = world.at(leader()).state;
     const append = propose(world, leader(), world.appendOf(epoch, appendSeq));
     const elect = { kind: 'elect', node: nodeId(2), basedOnEpoch: epochOf(1), executedUpTo } as const;
-    const stood = propose(world, leader(), elect);
+    const campaigned = propose(world, leader(), elect);
     await fate(world, append);
-    ends.push(await fate(world, stood));
+    ends.push(await fate(world, campaigned));
   }
   return ends;
 }
@@ -82,11 +82,11 @@ test('16b: without closed-epoch-takes-nothing the fence is no help: each electio
   expect(await zombie(true)).toEqual(Array(5).fill('NOT_EXECUTED'));
 });
 
-test('16b: who stands without a fence is refused because the epoch is open, whatever it has executed', async () => {
+test('16b: a node that campaigns without a fence is refused because the epoch is open, whatever it has executed', async () => {
   expect(await zombie(false)).toEqual(Array(5).fill('WRONG_EPOCH'));
 });
 
-test('16b: without elect-needs-closed-epoch, standing at once, each election is refused by the next append', async () => {
+test('16b: without elect-needs-closed-epoch, campaigning at once, each election is refused by the next append', async () => {
   without('elect-needs-closed-epoch');
   expect(await zombie(false)).toEqual(Array(5).fill('NOT_EXECUTED'));
 });

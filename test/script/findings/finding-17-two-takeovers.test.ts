@@ -25,7 +25,7 @@ async function failoverMs(): Promise<number> {
   return takeOver(world, 2, 1);
 }
 
-test('17a: a power-off costs one takeover', async () => {
+test('17a: a master that loses its power is replaced after one takeover time', async () => {
   expect(await failoverMs()).toBeLessThan(DEFAULT_LEASE.takeoverMs + 300);
 });
 
@@ -53,7 +53,7 @@ async function newcomerWaitsMs(): Promise<number> {
   return takeOver(world, 3, 1);
 }
 
-test('17b: a lease that is told with its age is not waited for again', async () => {
+test('17b: a node that learns the age of a lease does not wait for all of it again', async () => {
   expect(await newcomerWaitsMs()).toBeLessThan(700);
 });
 

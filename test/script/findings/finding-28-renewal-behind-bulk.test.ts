@@ -25,7 +25,7 @@ async function underWay() {
   return { ...sent, renewed: await fate(world, renewed) };
 }
 
-test('28: a renewal is under way at once whatever bulk is before it', async () => {
+test('28: a renewal is proposed at once, however many appends are waiting', async () => {
   expect(await underWay()).toEqual({ renewals: true, appends: true, renewed: 'accepted' });
 });
 

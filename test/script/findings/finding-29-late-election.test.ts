@@ -34,7 +34,7 @@ async function lateElection() {
   context.become('replica', 'runs');
   await world.done(context.views.refresh());
   await world.done(context.watch.probeNow());
-  const action = decide(observe({ stoodUpon: -1 }));
+  const action = decide(observe({ campaignedIn: -1 }));
   let promoted = '';
   if (action.do === 'promote') {
     const { signal } = new AbortController();
@@ -48,17 +48,17 @@ async function lateElection() {
   return { action: action.do, promoted, opensLacking: mysqld.writable && mysqld.committed.size < 2 };
 }
 
-test('29a: an election that this mysqld did not stand for is given back', async () => {
+test('29a: a node steps down if it wins an election for which its present mysqld did not campaign', async () => {
   expect(await lateElection()).toEqual({ action: 'release', promoted: '', opensLacking: false });
 });
 
 test('29a: were it promoted, what it has executed is compared with the log once more', async () => {
-  without('only-who-stood-promotes');
+  without('only-a-candidate-promotes');
   expect(await lateElection()).toEqual({ action: 'promote', promoted: 'GivenUp', opensLacking: false });
 });
 
-test('29a: without only-who-stood-promotes and promote-needs-all-executed a master lacks acknowledged commits', async () => {
-  without('only-who-stood-promotes', 'promote-needs-all-executed');
+test('29a: without only-a-candidate-promotes and promote-needs-all-executed a master lacks acknowledged commits', async () => {
+  without('only-a-candidate-promotes', 'promote-needs-all-executed');
   expect(await lateElection()).toEqual({ action: 'promote', promoted: 'opened', opensLacking: true });
 });
 
@@ -79,10 +79,10 @@ async function heardLate() {
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   await world.done(world.at(2).lead(1000));
   const slow = (['accepted', 'commit', 'learned'] as const).map((kind) => world.network.hold({ to: 2, kind }));
-  const stood = fate(world, world.lease(2).stand('', 1, 8000));
+  const campaigned = fate(world, world.lease(2).campaign('', 1, 8000));
   await world.run(3450);
   for (const held of slow) held.release();
-  await stood;
+  await campaigned;
   for (const other of [1, 3]) world.network.cut(2, other);
   await takeOver(world, 3, 2);
   await world.elect(3);
@@ -112,14 +112,14 @@ async function standsBehind() {
   );
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.until('2 knows', () => world.allApplied(world.at(1).state.appliedIndex));
-  return fate(world, world.lease(2).stand(T(1).gtid, 1, 2000));
+  return fate(world, world.lease(2).campaign(T(1).gtid, 1, 2000));
 }
 
-test('29c: only a node that has executed everything stands', async () => {
+test('29c: only a node that has executed everything campaigns', async () => {
   expect(await standsBehind()).toBe('NOT_EXECUTED');
 });
 
-test('29c: without stand-needs-all-executed it is elected lacking acknowledged commits', async () => {
-  without('stand-needs-all-executed');
+test('29c: without campaign-needs-all-executed it is elected lacking acknowledged commits', async () => {
+  without('campaign-needs-all-executed');
   expect(await standsBehind()).toBe('accepted');
 });

@@ -29,13 +29,13 @@ it('a transaction in the log that no client wrote is noticed', () => {
   expect(() => history.verify()).toThrow(/k0 = v2, which no client wrote/);
 });
 
-it('an acknowledgement of what no log holds is noticed', () => {
+it('the checker notices an acknowledged write that no log holds', () => {
   const history = new History(log);
   history.invoke({ key: 'k0', value: 'v3', by: 'a' }, 0);
   expect(() => history.ack('v3', 5)).toThrow(/no node has it in its log/);
 });
 
-it('a write in the log behind one that began after it was acknowledged is noticed', () => {
+it('the checker notices a write that the log orders behind one that began after its acknowledgement', () => {
   const history = new History(log);
   for (const [i, value] of WRITES.toReversed().entries()) {
     history.invoke({ key: 'k0', value, by: 'a' }, 10 * i);

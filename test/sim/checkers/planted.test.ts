@@ -97,7 +97,7 @@ const PLANTED: readonly Readonly<{ what: string; by: Checker; saying: RegExp; da
   },
 ];
 
-it('the world passes if nothing is planted', async () => {
+it('the checkers pass a run without a planted fault', async () => {
   expect((await new Planted(() => {}).run()).counts['write acknowledged']).toBeGreaterThan(0);
 });
 

@@ -53,7 +53,7 @@ async function cutAfterCrash(seed: number, opensBetween: boolean) {
 
 const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
 
-it('what a process wrote and did not sync may be gone after a power cut; what was synced is not', async () => {
+it('a power cut may lose unsynced writes, but never synced ones', async () => {
   const seen = new Set<number>();
   for (const seed of seeds) seen.add((await cutAfterCrash(seed, false)).left);
   expect([...seen].sort()).toEqual([1, 2, 3, 4]);

@@ -10,7 +10,7 @@ function world(seed = 1, drain: 'checkpoint' | 'turns' = 'checkpoint') {
 }
 
 describe.each(['checkpoint', 'turns'] as const)('the kernel, drained by %s', (drain) => {
-  it('fires in the order of time, ties in the order made, and not what was cancelled', async () => {
+  it('fires timers in the order of their time and then of their creation, and skips cancelled ones', async () => {
     const { kernel } = world(1, drain);
     const seen: string[] = [];
     kernel.at(5, () => seen.push('b'));
@@ -39,7 +39,7 @@ describe.each(['checkpoint', 'turns'] as const)('the kernel, drained by %s', (dr
     expect(seen).toEqual(['first', 'second']);
   });
 
-  it('ends with the first error: thrown, reported, or a rejection nobody handles', async () => {
+  it('ends at the first error, whether it is thrown, reported or an unhandled rejection', async () => {
     const thrown = world(1, drain).kernel;
     thrown.at(3, () => {
       throw new Error('broken');
@@ -92,7 +92,7 @@ describe('a process', () => {
     expect(seen).toEqual(['effect after']);
   });
 
-  it('may die just before something leaves it, or just after; dead, it sends nothing', () => {
+  it('may die just before or just after it sends a message, and sends nothing once dead', () => {
     const { kernel, machine } = world();
     const left: string[] = [];
     for (const crash of ['before', 'after', 'never'] as const) {
@@ -114,7 +114,7 @@ describe('a process', () => {
     expect(seen).toEqual(['effect at 15', 'settled at 100', 'timer at 100']);
   });
 
-  it('has the clocks of its machine: drift, wall jumps, suspend', async () => {
+  it('follows the drift, wall clock jumps and suspensions of its machine', async () => {
     const kernel = new Kernel(1);
     const machine = new Machine(kernel, 'fast', 0.5);
     const process = new SimProcess(kernel, 'p', machine);
@@ -149,7 +149,7 @@ describe('a process', () => {
   });
 });
 
-it('the same seed gives the same run, however microtasks are drained; another seed another', async () => {
+it('the same seed gives the same run however microtasks are drained, and another seed gives another run', async () => {
   const run = async (seed: number, drain: 'checkpoint' | 'turns') => {
     const { kernel, process } = world(seed, drain);
     const random = kernel.fork();

@@ -76,8 +76,8 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
     return this.#call('baseline', timeoutMs, ({ lease }, ms) => lease.baseline(gtidSet, ms));
   }
 
-  stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {
-    return this.#call('stand', timeoutMs, ({ lease }, ms) => lease.stand(gtidExecuted, basedOnEpoch, ms));
+  campaign(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {
+    return this.#call('campaign', timeoutMs, ({ lease }, ms) => lease.campaign(gtidExecuted, basedOnEpoch, ms));
   }
 
   renew(epoch: number, timeoutMs: number): Promise<Outcome> {

@@ -1,10 +1,10 @@
-import { ADMIN_PROCEDURES } from '../../../agent/mysqld/admin-procedures.ts';
-import { KILL_PROCEDURES } from '../../../agent/mysqld/kill-procedures.ts';
-import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../agent/mysqld/mysqld-admin.ts';
 import { BATCH_USER } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { ADMIN_PROCEDURES } from '../../../mysqld/accounts/admin-procedures.ts';
+import { KILL_PROCEDURES } from '../../../mysqld/accounts/kill-procedures.ts';
+import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../mysqld/mysqld-admin.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
@@ -133,7 +133,7 @@ async function runOn(lane: Lane, statements: readonly string[], deadlineMs: numb
   }
 }
 
-/** A connection that runs one query at a time, like the one in agent/host/admin-connection.ts. */
+/** A connection that runs one query at a time, like the one in mysqld/host/admin-connection.ts. */
 class Lane {
   readonly #agent: SimProcess;
   readonly #find: () => ScriptedMysqld | null;

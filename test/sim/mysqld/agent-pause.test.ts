@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { startAgent } from '../../../agent/agent.ts';
-import type { AgentStore } from '../../../agent/context.ts';
-import type { MysqldAdmin } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { AgentStore } from '../../../agent/shared/context.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import type { MysqldAdmin } from '../../../mysqld/mysqld-admin.ts';
 import { view } from '../../unit/proxy/fakes.ts';
 import { addressOf } from '../machine/addresses.ts';
 import { Bench } from './bench.ts';
@@ -21,7 +21,7 @@ const store: AgentStore = {
     await new Promise(() => {});
   },
   baseline: away,
-  stand: away,
+  campaign: away,
   renew: away,
   fence: away,
   transfer: away,
@@ -34,7 +34,7 @@ const store: AgentStore = {
  * A failed probe must not end the pause that follows a failure. Otherwise an agent whose mysqld refuses connections
  * retries in a busy loop.
  */
-it('an agent whose mysqld answers nothing more pauses between its attempts', async () => {
+it('an agent whose mysqld has stopped answering pauses between its attempts', async () => {
   const bench = new Bench();
   const server = bench.server;
   let probes = 0;

@@ -129,7 +129,7 @@ class Cluster {
 }
 
 describe('production agent and sync over a scripted mysqld', () => {
-  it('one node founds its cluster, is elected, opens, and its writes are acknowledged by the log', async () => {
+  it('one node bootstraps its cluster, is elected and becomes writable, and the log acknowledges its writes', async () => {
     const cluster = new Cluster(1, 1);
     for (let n = 0; n < 10; n += 1) await cluster.write();
     const { node, side } = await cluster.masterServes();
@@ -139,7 +139,7 @@ describe('production agent and sync over a scripted mysqld', () => {
     expect(side.mysqld.disk.engine.rows.get('mysql.user root@%')).toBe('N');
   });
 
-  it('the same seed is the same run', async () => {
+  it('the same seed gives the same run', async () => {
     const run = async (seed: number): Promise<string> => {
       const cluster = new Cluster(3, seed);
       for (let n = 0; n < 3; n += 1) await cluster.write();
@@ -205,7 +205,7 @@ describe('production agent and sync over a scripted mysqld', () => {
     }
   });
 
-  it('an epoch that ends while the accounts of a first master wait for their acks is left at once', async () => {
+  it('a first master steps down at once if its epoch ends while its CREATE USER statements wait for acks', async () => {
     const cluster = new Cluster(3, 1);
     const opening = () => cluster.nodes.find(({ node }) => node.server?.services.agentReport?.role === 'promoting');
     await cluster.until(
@@ -221,7 +221,7 @@ describe('production agent and sync over a scripted mysqld', () => {
     await cluster.allEqual(false);
   });
 
-  it('a snapshot of a master with a commit waiting is restored after others went on (docs/SCHEDULES.md 10)', async () => {
+  it('the nodes stay equal when an old snapshot of a master with a waiting commit is restored (docs/SCHEDULES.md 10)', async () => {
     let cuts = 0;
     for (let seed = 1; seed <= 6; seed += 1) {
       const cluster = new Cluster(3, seed);
@@ -322,11 +322,11 @@ describe('a master that syncs only the replicated log', () => {
     return inLog !== undefined && taken?.isSubsetOf(inLog) === true;
   }
 
-  it('gives no number of the log to another statement', async () => {
+  it('never reuses a GTID of the log for another statement', async () => {
     expect(await reusesNumber()).toBe(false);
   });
 
-  it('does so without lost-numbers-are-not-reused', async () => {
+  it('reuses a GTID of the log without lost-numbers-are-not-reused', async () => {
     onTestFinished(switchOff('lost-numbers-are-not-reused'));
     expect(await reusesNumber()).toBe(true);
   });
@@ -346,7 +346,7 @@ describe('a replica that is sent batches', () => {
     await cluster.until('a hole opens', () => !batchHoles(side.mysqld.disk.engine.gtidSet).isEmpty);
   }
 
-  it('closes their holes also if it is a former master whose agent was restarted while it was master', async () => {
+  it('fills the holes in gtid_executed even as a former master whose agent was restarted', async () => {
     const cluster = new Cluster(3, 1);
     const former = await cluster.masterServes();
     const { node } = former;
@@ -362,7 +362,7 @@ describe('a replica that is sent batches', () => {
     await cluster.allEqual(false);
   });
 
-  it('keeps its channel running when a new agent finds their holes: the applier may be in a long DDL', async () => {
+  it('keeps its channel running when a new agent finds holes, because the applier may be in a long DDL', async () => {
     const cluster = new Cluster(3, 1);
     const master = await cluster.masterServes();
     const replica = cluster.nodes.find((each) => each !== master) as Full;

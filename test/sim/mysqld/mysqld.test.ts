@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { planCut } from '../../../agent/recovery/binlog-truncation.ts';
 import { findTail } from '../../../agent/recovery/tail-scan.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { planTruncation } from '../../../mysqld/datadir/binlog-truncation.ts';
 import { ATTACH, Bench, Stream } from './bench.ts';
 import { LostConnection } from './client.ts';
 import { reaches } from './replication/semi-sync.ts';
@@ -44,7 +44,7 @@ describe('commits', () => {
     expect(bench.rows()).toEqual({ a: '5' });
   });
 
-  it('an ack of a part releases that part', async () => {
+  it('are released by an ack only up to its position', async () => {
     const bench = new Bench();
     await bench.up();
     const client = await bench.open();
@@ -59,7 +59,7 @@ describe('commits', () => {
     expect(await bench.settled(second)).toBe(false);
   });
 
-  it('file names of acks compare as strings (9.9), and an ack of what is not there yet counts', async () => {
+  it('are matched with acks by comparing file names as strings (9.9), and an ack beyond the end of the binlog counts', async () => {
     expect(reaches({ file: 'binlog.000010', position: 4 }, { file: 'binlog.000009', position: 900 })).toBe(true);
     expect(reaches({ file: 'binlog.999999', position: 900 }, { file: 'binlog.1000000', position: 4 })).toBe(true);
     const bench = new Bench();
@@ -70,7 +70,7 @@ describe('commits', () => {
     await bench.done(client.write({ a: '1' }));
   });
 
-  it('a lost ack is not asked for again: the heartbeat names what to ack (18)', async () => {
+  it('do not ask again for a lost ack, but the heartbeat gives the position to acknowledge (18)', async () => {
     const bench = new Bench();
     await bench.up();
     const client = await bench.open();
@@ -87,7 +87,7 @@ describe('commits', () => {
     await bench.done(write);
   });
 
-  it('the ack of a stream that was replaced counts for nothing', async () => {
+  it('ignore an ack on a dump connection that has been replaced', async () => {
     const bench = new Bench();
     const mysqld = await bench.up();
     const client = await bench.open();
@@ -206,11 +206,11 @@ describe('ends', () => {
     const tail = await bench.done(binlog.index().then((index) => findTail(index, binlog, store)));
     if (tail.held) return;
     const index = await bench.done(binlog.index());
-    const plan = planCut(index, tail, binlog, { serverUuid: binlog.freshUuid(), wallMs: 0 });
-    await bench.done(binlog.cut(plan));
+    const plan = planTruncation(index, tail, binlog, { serverUuid: binlog.freshUuid(), wallMs: 0 });
+    await bench.done(binlog.truncate(plan));
   };
 
-  it('kill -9 with waiting commits and no truncation: recovery commits them (9.4)', async () => {
+  it('recovery after kill -9 commits the waiting transactions unless the binlog is truncated (9.4)', async () => {
     const bench = new Bench();
     const { writes } = await waiting(bench);
     bench.node.kill();
@@ -264,7 +264,7 @@ describe('ends', () => {
       bench.agent.fate = (what) => ({ crash: what === step ? 'after' : 'never', extraMs: 0 });
       await expect(cutTo(bench, 1)).rejects.toThrow('has not ended');
       bench.agent = bench.spawn('agent');
-      expect(await bench.done(bench.server.binlog.finishCut())).toBe(step !== 'remove cut plan');
+      expect(await bench.done(bench.server.binlog.finishTruncation())).toBe(step !== 'remove cut plan');
       await bench.up();
       expect(bench.rows()).toEqual({ a: '1' });
     },
@@ -284,7 +284,7 @@ describe('ends', () => {
     expect(bench.mysqld.executed.count()).toBe(3);
   });
 
-  it('semi-sync switched off lets every waiter through, and the probe shows it for ever (9.7)', async () => {
+  it('turning semi-sync off releases every waiting commit, and the probe reports that from then on (9.7)', async () => {
     const bench = new Bench();
     const { writes } = await waiting(bench);
     bench.node.change('rpl_semi_sync_source_enabled', 'OFF');
@@ -301,7 +301,7 @@ describe('ends', () => {
     expect(await bench.done(bench.server.ignoredSettings())).toContain('rpl_semi_sync_source_enabled');
   });
 
-  it('a crash between flush and sync, and a power cut: the binlog decides, torn or not', async () => {
+  it('after a crash between flush and sync or a power cut, recovery follows the binlog even if it is torn', async () => {
     let kept = 0;
     let lost = 0;
     for (let seed = 1; seed <= 40; seed += 1) {
@@ -333,7 +333,7 @@ describe('ends', () => {
     }
   });
 
-  it('the binlog on disk is one the production scanner reads', async () => {
+  it('the production scanner can read the simulated binlog', async () => {
     const bench = new Bench();
     await waiting(bench);
     const scanner = new BinlogFileScanner();
@@ -343,9 +343,9 @@ describe('ends', () => {
   });
 
   it('starting two mysqlds on one data directory, or truncating the binlog of a running one, fails the run (12)', async () => {
-    const cutting = new Bench();
-    await waiting(cutting);
-    await expect(cutTo(cutting, 0)).rejects.toThrow(/while mysqld \d+ has the data directory/);
+    const truncation = new Bench();
+    await waiting(truncation);
+    await expect(cutTo(truncation, 0)).rejects.toThrow(/while mysqld \d+ has the data directory/);
     const starting = new Bench();
     await starting.up();
     expect(() => starting.node.start()).toThrow('runs already');
@@ -354,7 +354,7 @@ describe('ends', () => {
     await expect(starting.run()).rejects.toThrow('on the data directory of mysqld 1001');
   });
 
-  it('a restored snapshot brings un-acked transactions and the old uuid back (10)', async () => {
+  it('a restored snapshot brings back unacknowledged transactions and the old server_uuid (10)', async () => {
     const bench = new Bench();
     await waiting(bench);
     const snapshot = bench.node.disk.snapshot();
@@ -367,7 +367,7 @@ describe('ends', () => {
     expect([bench.mysqld.uuid, bench.mysqld.executed.toString()]).toEqual([uuid, `${uuid}:1-3`]);
   });
 
-  it('a frozen mysqld answers nothing, then everything', async () => {
+  it('a frozen mysqld answers nothing, and answers all waiting requests when it resumes', async () => {
     const bench = new Bench();
     await bench.up();
     const client = await bench.open();

@@ -1,10 +1,10 @@
 // Starts and reaps the scripted mysqld of one node, and injects faults into it.
 
-import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { uuidFromBytes } from '../../../mysql/gtid/gtid.ts';
+import type { MysqldExit, MysqldProcess } from '../../../mysqld/mysqld-host.ts';
 import type { ConnectSource } from '../../../sync/source-connection.ts';
 import type { Kernel } from '../machine/kernel.ts';
 import type { SimProcess } from '../machine/process.ts';

@@ -1,16 +1,16 @@
 // The simulated implementation of the agent's MysqldServer interface.
 
-import type { MysqldAdmin } from '../../../agent/mysqld/mysqld-admin.ts';
-import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
-import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { ignoredSettings } from '../../../agent/mysqld/persisted-settings.ts';
-import { type BinlogIndex, binlogPath } from '../../../agent/recovery/binlog-index.ts';
-import type { CutPlan } from '../../../agent/recovery/binlog-truncation.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { EVENT_FLAG_IN_USE } from '../../../mysql/binlog/binlog-event.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type BinlogIndex, binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
+import type { TruncationPlan } from '../../../mysqld/datadir/binlog-truncation.ts';
+import type { MysqldAdmin } from '../../../mysqld/mysqld-admin.ts';
+import type { MysqldExit, MysqldProcess } from '../../../mysqld/mysqld-host.ts';
+import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../mysqld/mysqld-server.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { SimAdmin } from './admin.ts';
 import type { MysqldNode } from './node.ts';
@@ -32,7 +32,7 @@ export class SimMysqldServer implements MysqldServer {
   readonly #node: MysqldNode;
   readonly #agent: SimProcess;
 
-  constructor(node: MysqldNode, agent: SimProcess) {
+  constructor(node: MysqldNode, agent: SimProcess, showsWork = false) {
     const { disk } = node;
     this.#node = node;
     this.#agent = agent;
@@ -48,26 +48,29 @@ export class SimMysqldServer implements MysqldServer {
       find: () => this.#do('find mysqlds', () => [...node.alive.keys()]),
       kill: (pid) => node.signal(pid, 'SIGKILL'),
       lockHolders: () => this.#do('look at locks', () => (disk.holder === null ? [] : [disk.holder])),
+      ...(showsWork
+        ? { workDone: (pid) => this.#do('read processor time', () => node.alive.get(pid)?.process.eventsRun ?? null) }
+        : {}),
     };
     this.binlog = {
-      cutDir: '/sim/cut',
+      truncatedDir: '/sim/cut',
       index: () =>
         this.#do('read index', (): BinlogIndex => ({ path: `${DATADIR}/binlog.index`, lines: [...disk.index] })),
       read: (index, line) => this.#read(index, line),
       freshUuid: () => node.freshUuid(),
-      cut: async (plan) => {
+      truncate: async (plan) => {
         await this.#write('write cut plan', () => {
-          disk.cutPlan = plan;
+          disk.truncationPlan = plan;
         });
         await this.#perform(plan);
       },
-      finishCut: async () => {
-        const plan = await this.#do('read cut plan', () => disk.cutPlan);
+      finishTruncation: async () => {
+        const plan = await this.#do('read cut plan', () => disk.truncationPlan);
         if (plan === null) return false;
         const last = plan.keep.at(-1);
         if (last !== undefined && disk.file(last) === undefined) {
           await this.#write('remove cut plan', () => {
-            disk.cutPlan = null;
+            disk.truncationPlan = null;
           });
           return false;
         }
@@ -150,7 +153,7 @@ export class SimMysqldServer implements MysqldServer {
   }
 
   /** Follows the steps of agent/host/datadir/binlog-truncator.ts. The agent may die after any of them. */
-  async #perform(plan: CutPlan): Promise<void> {
+  async #perform(plan: TruncationPlan): Promise<void> {
     const { disk } = this.#node;
     try {
       this.#node.onCut?.(takenBy(plan, disk));
@@ -179,7 +182,7 @@ export class SimMysqldServer implements MysqldServer {
       for (const line of plan.drop) disk.files.delete(nameOf(line));
     });
     await this.#write('remove cut plan', () => {
-      disk.cutPlan = null;
+      disk.truncationPlan = null;
     });
   }
 
@@ -227,7 +230,7 @@ export class SimMysqldServer implements MysqldServer {
 }
 
 /** Returns the transactions that the plan removes and that are still on disk. */
-function takenBy({ keep, length, drop }: CutPlan, disk: MysqldDisk): readonly CutTransaction[] {
+function takenBy({ keep, length, drop }: TruncationPlan, disk: MysqldDisk): readonly CutTransaction[] {
   const last = keep.at(-1);
   const pieces = drop.map((line) => ({ line, from: 0 }));
   if (last !== undefined && length !== null) pieces.unshift({ line: last, from: length });

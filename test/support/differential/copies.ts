@@ -3,8 +3,8 @@
 import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { OfflineServer } from '../../../agent/host/offline-server.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { OfflineServer } from '../../../mysqld/host/offline-server.ts';
 import { kill, type TestCluster } from '../cluster.ts';
 import { testMysqlInstall } from '../mysqld.ts';
 import { type Contents, contentsOf, differenceOf, type Query } from './contents.ts';

@@ -144,7 +144,7 @@ export class MemoryLogStore implements LogStore {
       const applied = store.#applied;
       const appliedIndex = applied?.appliedIndex ?? 0;
       const bad = [...disk.damaged].find((instance) => instance > appliedIndex && store.#entries.has(instance));
-      if (bad !== undefined) disk.amnesia ??= `the acceptor record of instance ${bad} is damaged`;
+      if (bad !== undefined) disk.amnesia ??= `the acceptor record of log entry ${bad} is damaged`;
       const report: OpenReport = {
         identity,
         empty: disk.records.length === 0 && disk.base === null && disk.amnesia === null,
@@ -191,7 +191,7 @@ export class MemoryLogStore implements LogStore {
     await this.#device.touch('log');
     this.#assertUsable();
     if (from < firstRetained(this.base)) {
-      throw new PhxError('PURGED', `read instance ${from}: purged, the log begins at ${firstRetained(this.base)}`);
+      throw new PhxError('PURGED', `read log entry ${from}: purged, the log begins at ${firstRetained(this.base)}`);
     }
     const found: Entry[] = [];
     let bytes = 0;
@@ -201,7 +201,7 @@ export class MemoryLogStore implements LogStore {
       const damaged = this.#disk.damaged.has(instance);
       const entry = damaged ? this.#disk.repaired.get(instance) : written;
       if (entry === undefined && written !== undefined && found.length === 0) {
-        throw new PhxError('STORE_CORRUPT', `read instance ${from}: its record is missing or damaged`);
+        throw new PhxError('STORE_CORRUPT', `read log entry ${from}: its record is missing or damaged`);
       }
       if (entry === undefined) return found;
       bytes += entry.value.length;

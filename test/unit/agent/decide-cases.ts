@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { type Action, decide, type Observation } from '../../../agent/decide.ts';
-import type { Channel, Probe } from '../../../agent/mysqld/mysqld-admin.ts';
 import type { MysqldFacts } from '../../../agent/mysqld/mysqld-watch.ts';
 import { monoMs } from '../../../base/brands.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import type { Channel, Probe } from '../../../mysqld/mysqld-admin.ts';
 import type { MembershipView, SyncStatus, View } from '../../../proto/binlogsvr-types.ts';
 
 /** A healthy node of a healthy cluster, seen in parts; cases change what they are about. */
@@ -87,7 +87,7 @@ export const observe = (change: Partial<Observation> = {}): Observation => ({
   role: 'replica',
   view: view(),
   mysqld: running(),
-  stoodUpon: -1,
+  campaignedIn: -1,
   masterEpoch: 0,
   lastSwitchoverId: 0,
   unhealthy: null,
@@ -116,7 +116,7 @@ export const asMaster = (change: Partial<Observation> = {}): Observation =>
 export const writable = (change: Partial<Running> = {}): MysqldFacts =>
   running({ probe: probe({ superReadOnly: false }), channel: null, openedFor: 5, ...change });
 
-export const seat = (change: Partial<MembershipView>): Partial<View> => ({
+export const membership = (change: Partial<MembershipView>): Partial<View> => ({
   membership: { kind: 'voter', election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0, ...change },
 });
 

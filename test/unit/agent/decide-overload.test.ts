@@ -1,7 +1,7 @@
 // Tests the agent's decisions on an overloaded host and in a paused cluster.
 
 import { SLOW_MS_MAX } from '../../../agent/decide.ts';
-import { NEW_DATA_WANTED } from '../../../agent/errors.ts';
+import { NEW_DATA_WANTED } from '../../../agent/shared/errors.ts';
 import { asMaster, closed, ME, observe, running, table, view, writable } from './decide-cases.ts';
 
 const silentMaster = { mysqld: writable({ silentMs: 8_000 }) };
@@ -9,8 +9,8 @@ const silentReplica = { mysqld: running({ silentMs: 30_000 }) };
 const late = { reason: 'it is late', sinceMs: 7_000 };
 const overdue = { view: view({ takeoverDue: true }), overdueMs: 5_000 };
 const ofSlowMaster = { view: view({ takeoverDue: true, masterIsSlow: true }), overdueMs: 5_000 };
-const reprovision = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as const;
-const failed = { role: 'failed', failure: 'it has diverged', cure: 'reprovision', reprovision } as const;
+const reclone = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as const;
+const failed = { role: 'failed', failure: 'it has diverged', remedy: 'reclone', reclone } as const;
 
 table('an overloaded host', [
   ['A silent master that does not run is killed.', asMaster(silentMaster), 'recover', /8.0 s/],
@@ -35,7 +35,7 @@ table('an overloaded host', [
 table('a paused cluster', [
   ['No other node ends the epoch.', observe({ ...overdue, paused: true }), 'wait', /paused/],
   ['No other node stands for election.', observe({ view: closed(), paused: true }), 'wait', /only node 2/],
-  ['The last master stands again.', observe({ view: closed({ master: ME }), paused: true }), 'stand', null],
+  ['The last master stands again.', observe({ view: closed({ master: ME }), paused: true }), 'campaign', null],
   ['A frozen master is not killed.', asMaster({ ...silentMaster, unhealthy: late, paused: true }), 'wait', null],
   ['A frozen replica is not killed.', observe({ ...silentReplica, paused: true }), 'wait', null],
   ['A deposed master is demoted.', asMaster({ view: closed(), paused: true, slowdown: 20 }), 'demote', null],
@@ -43,7 +43,7 @@ table('a paused cluster', [
   [
     'A node is cloned if an operator asks for it.',
     observe({ ...failed, failure: NEW_DATA_WANTED, paused: true }),
-    'reprovision',
+    'reclone',
     null,
   ],
 ]);

@@ -1,7 +1,18 @@
-import type { Probe } from '../../../agent/mysqld/mysqld-admin.ts';
 import type { MysqldFacts } from '../../../agent/mysqld/mysqld-watch.ts';
+import type { Probe } from '../../../mysqld/mysqld-admin.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
-import { asMaster, closed, observe, probe, type Running, running, SET, seat, table, view } from './decide-cases.ts';
+import {
+  asMaster,
+  closed,
+  membership,
+  observe,
+  probe,
+  type Running,
+  running,
+  SET,
+  table,
+  view,
+} from './decide-cases.ts';
 
 const X = { xid: "X'78',X'',1", gtid: `${SET.slice(0, -4)}:9` };
 const withXa = (change: Partial<View> = {}): View =>
@@ -23,7 +34,7 @@ table('XA transactions are prepared', [
     'recover',
     /X'78'.*restarting mysqld once with log_replica_updates=ON/,
   ],
-  ['no master, in MySQL only', observe({ view: closed(), mysqld: has() }), 'recover', /before it stands/],
+  ['no master, in MySQL only', observe({ view: closed(), mysqld: has() }), 'recover', /before it campaigns/],
   ['no master, in the log only', observe({ view: view(due), mysqld: running() }), 'recover', null],
   [
     'no master, behind',
@@ -37,7 +48,7 @@ table('XA transactions are prepared', [
     'wait',
     null,
   ],
-  ['restarted for it', observe({ view: view(due), mysqld: has({ logsReplicated: true }) }), 'stand', null],
+  ['restarted for it', observe({ view: view(due), mysqld: has({ logsReplicated: true }) }), 'campaign', null],
   [
     'it is not its turn',
     observe({ view: view(due), mysqld: has(), turn: 1, wantedMs: 4900 }),
@@ -45,28 +56,28 @@ table('XA transactions are prepared', [
     /0.1 s for another node/,
   ],
   ['its turn came', observe({ view: view(due), mysqld: has(), turn: 1, wantedMs: 5000 }), 'recover', null],
-  ['none is', observe({ view: closed(), mysqld: running(), turn: 1 }), 'stand', null],
+  ['none is', observe({ view: closed(), mysqld: running(), turn: 1 }), 'campaign', null],
   [
     'asked to take over',
-    observe({ view: withXa(seat({ takesOver: 5 })), mysqld: has() }),
+    observe({ view: withXa(membership({ takesOver: 5 })), mysqld: has() }),
     'recover',
     /before it takes over/,
   ],
   [
     'asked, and not the first who is',
-    observe({ view: withXa(seat({ takesOver: 5 })), mysqld: has(), turn: 1, wantedMs: 1000 }),
+    observe({ view: withXa(membership({ takesOver: 5 })), mysqld: has(), turn: 1, wantedMs: 1000 }),
     'wait',
     /1.0 s for another node/,
   ],
   [
     'asked, and may not be elected',
-    observe({ view: withXa(seat({ takesOver: 5, standRefusal: 'no' })), mysqld: has() }),
+    observe({ view: withXa(membership({ takesOver: 5, standRefusal: 'no' })), mysqld: has() }),
     'wait',
     null,
   ],
   [
     'asked, and restarted for it',
-    observe({ view: withXa(seat({ takesOver: 5 })), mysqld: has({ logsReplicated: true }) }),
+    observe({ view: withXa(membership({ takesOver: 5 })), mysqld: has({ logsReplicated: true }) }),
     'wait',
     null,
   ],

@@ -10,13 +10,13 @@ import {
   channel,
   closed,
   ME,
+  membership,
   mine,
   none,
   observe,
   probe,
   running,
   SET,
-  seat,
   table,
   view,
   writable,
@@ -25,21 +25,21 @@ import {
 const ROLES: readonly AgentRole[] = ['stopped', 'recovering', 'replica', 'promoting', 'master', 'demoting', 'failed'];
 
 table('removed from the cluster', [
-  ['replica', observe({ view: view(seat({ kind: 'removed' })) }), 'retire', /removed from the cluster/],
-  ['failed', observe({ role: 'failed', failure: 'x', view: view(seat({ kind: 'removed' })) }), 'retire', null],
+  ['replica', observe({ view: view(membership({ kind: 'removed' })) }), 'retire', /removed from the cluster/],
+  ['failed', observe({ role: 'failed', failure: 'x', view: view(membership({ kind: 'removed' })) }), 'retire', null],
   [
     'an adopted mysqld',
-    observe({ role: 'stopped', view: view(seat({ kind: 'removed' })) }),
+    observe({ role: 'stopped', view: view(membership({ kind: 'removed' })) }),
     'retire',
     /removed from the cluster/,
   ],
   [
     'mysqld ended',
-    observe({ role: 'stopped', mysqld: none, view: view(seat({ kind: 'removed' })) }),
+    observe({ role: 'stopped', mysqld: none, view: view(membership({ kind: 'removed' })) }),
     'wait',
     /^removed from the cluster$/,
   ],
-  ['a master leaves its role first', asMaster({ view: closed(seat({ kind: 'removed' })) }), 'demote', null],
+  ['a master leaves its role first', asMaster({ view: closed(membership({ kind: 'removed' })) }), 'demote', null],
 ]);
 
 table('replica', [
@@ -48,7 +48,7 @@ table('replica', [
   ['mysqld silent for a moment', observe({ mysqld: running({ silentMs: 3_000 }) }), 'wait', /follows node 2/],
   ['mysqld silent for long', observe({ mysqld: running({ silentMs: 11_000 }) }), 'recover', /11.0 s/],
   ['binlogsvr away', observe({ view: null }), 'wait', /binlogsvr does not answer/],
-  ['another master', observe(), 'wait', /follows node 2, master of epoch 5/],
+  ['another master', observe(), 'wait', /follows node 2, the master/],
   ['its lease is over', observe({ view: view({ takeoverDue: true }) }), 'fence', /lease of node 2 is over/],
   [
     'over, but this store does not vote',
@@ -63,7 +63,7 @@ table('replica', [
     'wait',
     /2.0 s/,
   ],
-  ['no master, all executed', observe({ view: closed() }), 'stand', null],
+  ['no master, all executed', observe({ view: closed() }), 'campaign', null],
   [
     'no master, behind (16: catch up, then stand)',
     observe({ view: closed(), mysqld: running({ relation: 'behind' }) }),
@@ -86,36 +86,36 @@ table('replica', [
     'wait',
     null,
   ],
-  ['no master, and may stand', observe({ view: closed(seat({})) }), 'stand', null],
+  ['no master, and may stand', observe({ view: closed(membership({})) }), 'campaign', null],
   [
     'no master, never elected by its rule',
-    observe({ view: closed(seat({ standRefusal: 'by its election rule this node is never master' })) }),
+    observe({ view: closed(membership({ standRefusal: 'by its election rule this node is never master' })) }),
     'wait',
     /election rule/,
   ],
   [
     'no master, and another is preferred',
-    observe({ view: closed(seat({ standInMs: 700 })) }),
+    observe({ view: closed(membership({ standInMs: 700 })) }),
     'wait',
     /another 0.7 s for a preferred node/,
   ],
   [
     'its lease is over, and another is preferred',
-    observe({ view: view({ takeoverDue: true, ...seat({ standInMs: 700 }) }) }),
+    observe({ view: view({ takeoverDue: true, ...membership({ standInMs: 700 }) }) }),
     'wait',
     /preferred/,
   ],
-  ['elected', observe({ view: mine({ epoch: 6 }), stoodUpon: 5 }), 'promote', null],
+  ['elected', observe({ view: mine({ epoch: 6 }), campaignedIn: 5 }), 'promote', null],
   [
     'elected, but by a stand of another mysqld (29)',
-    observe({ view: mine({ epoch: 6 }), stoodUpon: -1 }),
+    observe({ view: mine({ epoch: 6 }), campaignedIn: -1 }),
     'release',
     /was not a candidate/,
   ],
-  ['elected upon an older stand (29)', observe({ view: mine({ epoch: 7 }), stoodUpon: 5 }), 'release', null],
-  ['elected and suspended', observe({ view: mine({ epoch: 6 }), stoodUpon: 5, suspended: true }), 'release', null],
+  ['elected upon an older stand (29)', observe({ view: mine({ epoch: 7 }), campaignedIn: 5 }), 'release', null],
+  ['elected and suspended', observe({ view: mine({ epoch: 6 }), campaignedIn: 5, suspended: true }), 'release', null],
   ['own epoch of before a restart (7d: mysqld is read-only)', observe({ view: mine() }), 'release', null],
-  ['own epoch, closed by now', observe({ view: closed({ master: ME }) }), 'stand', null],
+  ['own epoch, closed by now', observe({ view: closed({ master: ME }) }), 'campaign', null],
   [
     'somebody switched super_read_only off',
     observe({ mysqld: running({ probe: probe({ superReadOnly: false }) }) }),
@@ -224,17 +224,17 @@ table('empty log', [
 ]);
 
 table('master', [
-  ['all well', asMaster(), 'wait', /master of epoch 5$/],
-  ['to switch over', asMaster({ view: mine(seat({ handOverTo: 3, handOverId: 7 })) }), 'switchOver', null],
+  ['all well', asMaster(), 'wait', /^master$/],
+  ['to switch over', asMaster({ view: mine(membership({ handOverTo: 3, handOverId: 7 })) }), 'switchOver', null],
   [
     'to switch over, which was undone',
-    asMaster({ view: mine(seat({ handOverTo: 3, handOverId: 7 })), lastSwitchoverId: 7 }),
+    asMaster({ view: mine(membership({ handOverTo: 3, handOverId: 7 })), lastSwitchoverId: 7 }),
     'wait',
-    /master of epoch 5$/,
+    /^master$/,
   ],
   ['mysqld ended (17: released in recover)', asMaster({ mysqld: none }), 'recover', /has exited/],
-  ['fenced', asMaster({ view: closed({ master: ME }) }), 'demote', /closed/],
-  ['another won', asMaster({ view: view({ epoch: 6 }) }), 'demote', /epoch 6 of node 2/],
+  ['fenced', asMaster({ view: closed({ master: ME }) }), 'demote', /no longer the master/],
+  ['another won', asMaster({ view: view({ epoch: 6 }) }), 'demote', /node 2 is the master/],
   ['an own later epoch it was not promoted in', asMaster({ view: mine({ epoch: 6 }) }), 'demote', null],
   ['binlogsvr away', asMaster({ view: null }), 'wait', /does not answer/],
   ['no majority: nobody could do better', asMaster({ view: mine({ quorum: false }) }), 'wait', null],
@@ -304,7 +304,7 @@ table('agent just started', [
     'lets nobody in, and its epoch is over',
     started({ view: closed({ master: ME }), mysqld: running({ probe: null, openedFor: 5 }) }),
     'recover',
-    /opened for epoch 5/,
+    /in a term that has ended/,
   ],
   [
     'lets nobody in, its epoch is open',
@@ -325,7 +325,7 @@ table('agent just started', [
     'opened in an earlier epoch',
     started({ view: mine({ epoch: 6 }), mysqld: writable() }),
     'recover',
-    /opened|open for writes of epoch 5/,
+    /a term that has ended|may not go on as master/,
   ],
   ['open, and fenced', started({ view: closed({ master: ME }), mysqld: writable() }), 'recover', null],
   ['open, another is master', started({ mysqld: writable() }), 'recover', null],
@@ -368,21 +368,21 @@ table('recovering, broken off, failed', [
   ],
 ]);
 
-describe('role table', () => {
-  test('the legal moves, all of them', () => {
+describe('the table of roles', () => {
+  test('allows exactly the listed changes of role', () => {
     const legal = ROLES.flatMap((from) => ROLES.filter((to) => mayMove(from, to)).map((to) => `${from}>${to}`));
     expect(legal).toHaveLength(25);
     for (const to of ['replica', 'promoting', 'demoting'] as const) expect(mayMove('stopped', to)).toBe(false);
     expect(ROLES.filter((from) => mayMove(from, 'master'))).toEqual(['stopped', 'promoting', 'demoting']);
     expect(ROLES.filter((from) => from !== 'failed' && !mayMove(from, 'failed'))).toEqual([]);
   });
-  test('any other is a bug', () => {
+  test('treats any other change as a bug', () => {
     expect(() => move('replica', 'master')).toThrow(InvariantError);
     expect(move('replica', 'replica')).toBe('replica');
   });
 });
 
-test('relations of GTID sets', () => {
+test('a GTID set is equal to the log, behind it, or has extra transactions', () => {
   expect(relate(SET, SET)).toEqual({ relation: 'equal', extra: '' });
   expect(relate('', SET).relation).toBe('behind');
   expect(relate(SET.replace('1-9', '1-10'), SET)).toEqual({ relation: 'extra', extra: SET.replace('1-9', '10') });

@@ -3,23 +3,23 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { DiskProbe } from '../../../agent/disk-probe.ts';
-import { type Health, objection } from '../../../agent/health.ts';
+import { DiskProbe } from '../../../agent/health/disk-probe.ts';
+import { type Health, objection } from '../../../agent/health/health.ts';
+import { SuspendDetector } from '../../../agent/health/suspend-detector.ts';
 import { writtenIn } from '../../../agent/host/disk-writes.ts';
 import { IpcMysqldHost } from '../../../agent/host/ipc-host.ts';
-import { findMysqlds, lockHolders, parseLocks, runsWith, startTicks } from '../../../agent/host/mysqld-process.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from '../../../agent/host/opened-mark.ts';
-import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../agent/mysqld/accounts.ts';
-import { sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
 import { attachStatements } from '../../../agent/mysqld/replica-channel.ts';
-import { sqlText } from '../../../agent/mysqld/sql-text.ts';
 import { LeaseKeeper } from '../../../agent/roles/lease-keeper.ts';
-import { SuspendDetector } from '../../../agent/suspend-detector.ts';
-import { ViewKeeper } from '../../../agent/view-keeper.ts';
+import { ViewKeeper } from '../../../agent/shared/view-keeper.ts';
 import { internalPassword } from '../../../base/accounts.ts';
 import type { FromAgent, ToAgent } from '../../../base/ipc.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysqld/accounts/accounts.ts';
+import { findMysqlds, lockHolders, parseLocks, runsWith, startTicks } from '../../../mysqld/host/mysqld-process.ts';
+import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
 import type { AgentReport, Outcome, View } from '../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
 
@@ -34,7 +34,7 @@ const well: Health = {
 };
 
 describe('disk probe', () => {
-  test('a disk that takes no block of ours, and what else it writes', async () => {
+  test('notices a disk that does not finish its write, and whether that disk writes anything else', async () => {
     const clock = new HandClock();
     let written: number | null = 100;
     const probe = new DiskProbe(
@@ -119,7 +119,7 @@ describe('lease keeper', () => {
     expect(renewed).toHaveLength(4);
   });
 
-  test('an epoch the log has ended is lost; not for want of a majority, nor by a log that is not that far yet', async () => {
+  test('loses the lease when the log has ended its epoch, but not when a majority is missing or the log lags', async () => {
     const clock = new HandClock();
     const lost: string[] = [];
     let refusal = { code: 'NO_QUORUM', epoch: 5 };
@@ -151,23 +151,23 @@ describe('lease keeper', () => {
 });
 
 describe('suspend', () => {
-  test('the wall clock runs ahead of the monotonic one', async () => {
+  test('is noticed when the wall clock runs ahead of the monotonic clock', async () => {
     const clock = new HandClock();
     const detector = new SuspendDetector(clock);
     await clock.pass(100);
-    expect(detector.look()).toBe(false);
+    expect(detector.update()).toBe(false);
     clock.wallMs += 5_000;
-    expect(detector.look()).toBe(true);
+    expect(detector.update()).toBe(true);
     await clock.pass(500);
-    expect(detector.look(), 'for a while').toBe(true);
+    expect(detector.update(), 'for a while').toBe(true);
     await clock.pass(1_000);
-    expect(detector.look()).toBe(false);
+    expect(detector.update()).toBe(false);
     clock.wallMs -= 3_600_000;
-    expect(detector.look(), 'set back').toBe(false);
+    expect(detector.update(), 'set back').toBe(false);
     clock.wallMs += 5_000;
-    detector.look();
+    detector.update();
     detector.forget();
-    expect(detector.look()).toBe(false);
+    expect(detector.update()).toBe(false);
   });
 });
 
@@ -201,7 +201,7 @@ describe('views', () => {
   };
   const draft = { role: 'replica' } as AgentReport;
 
-  test('the newest wins, an older one is dropped, and after a silence there is none', async () => {
+  test('the newest view counts, an older one is dropped, and after a silence there is none', async () => {
     const clock = new HandClock();
     const { keeper, turns } = make(
       clock,
@@ -250,7 +250,7 @@ describe('views', () => {
     keeper.close();
   });
 
-  test('until', async () => {
+  test('a caller can wait for a view that meets a condition', async () => {
     const clock = new HandClock();
     const { keeper } = make(
       clock,
@@ -290,7 +290,7 @@ describe('mysqld of the supervisor', () => {
   const command = { file: 'mysqld', args: [], cwd: '/', logFile: '/dev/null' };
   const quiet = { pid: null, startedAt: null, exit: null };
 
-  test('adopts what runs, hears of its end, starts another', async () => {
+  test('adopts a running mysqld, learns of its exit, and starts another', async () => {
     const { connecting, say, sent } = await make();
     say({ pid: 7, startedAt: 5, exit: null });
     const host = await connecting;
@@ -309,7 +309,7 @@ describe('mysqld of the supervisor', () => {
     expect(sent.at(-1)).toEqual({ kind: 'signalMysqld', pid: 8, signal: 'SIGTERM' });
   });
 
-  test('a start that fails at once, one that is not answered, a supervisor that is silent', async () => {
+  test('handles a start that fails at once, a start that is not answered, and a silent supervisor', async () => {
     const first = await make();
     first.say(quiet);
     const host = await first.connecting;
@@ -334,7 +334,7 @@ describe('processes and locks', () => {
   });
   afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-  test('lines of /proc/locks', () => {
+  test('the holders of a lock are read from /proc/locks', () => {
     const text =
       '1: FLOCK  ADVISORY  WRITE 11 fe:00:77 0 EOF\n2: POSIX  ADVISORY  READ 12 00:2a:78 0 EOF\n2: -> POSIX x\n\n';
     expect(parseLocks(text)).toEqual([
@@ -343,7 +343,7 @@ describe('processes and locks', () => {
     ]);
   });
 
-  test('nobody locks a file that is not there, or one that is only open', async () => {
+  test('a file that is missing or merely open has no lock holder', async () => {
     const path = join(dir, 'ibdata1');
     expect(await lockHolders(path)).toEqual([]);
     writeFileSync(path, '');
@@ -386,7 +386,7 @@ describe('processes and locks', () => {
 });
 
 describe('statements', () => {
-  test('texts are quoted, passwords fit a channel', () => {
+  test('strings are quoted, and passwords are short enough for a replication channel', () => {
     expect(sqlText(`it's \\ x`)).toBe(`'it''s \\\\ x'`);
     const statements = attachStatements({ host: '127.0.0.1', port: 6000 }, { clusterSecret: 's', tls: null }).join(';');
     expect(statements).toContain('SOURCE_PORT = 6000');
@@ -405,13 +405,13 @@ describe('statements', () => {
     expect(statements.join().includes('REQUIRE_ROW_FORMAT')).toBe(rowsOnly);
   });
 
-  test('errors of the server and of the connection', () => {
+  test('errors of the server are told apart from errors of the connection', () => {
     expect(sqlErrno(Object.assign(new Error('x'), { errno: 1193, sqlState: 'HY000' }))).toBe(1193);
     expect(sqlErrno(Object.assign(new Error('x'), { errno: -111, code: 'ECONNREFUSED' }))).toBeNull();
     expect(sqlErrno(null)).toBeNull();
   });
 
-  test("the clients' root has nothing that goes around the log", () => {
+  test('root has no privilege that bypasses the log', () => {
     const given = [...ROOT_PRIVILEGES, ...ROOT_DYNAMIC_PRIVILEGES];
     expect(new Set(given).size).toBe(given.length);
     for (const never of [

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { DEFAULT_RECLONE_POLICY } from '../../../agent/recovery/reclone-plan.ts';
 import { RepairOrders } from '../../../agent/repair-orders.ts';
+import { DEFAULT_RECLONE_POLICY } from '../../../mysqld/clone/reclone-plan.ts';
 import { agentOf } from '../../script/scripted-agent.ts';
 import { ScriptedCloneHost } from '../../script/scripted-clone.ts';
 import { T } from '../../script/scripted-mysqld.ts';
@@ -28,7 +28,7 @@ test('an ordinary re-clone prefers the master to a replica that differs, but tak
     [false, 2],
   ] as const) {
     const { world, context, host, repairs } = await scene([[1, 3], [2]]);
-    if (!hasMaster) host.looks.shift();
+    if (!hasMaster) host.polled.shift();
     await world.done(repairs.recloner.run(context, 'diverged', 'a reason'));
     expect(repairs.report.donor).toBe(donor);
   }
@@ -39,7 +39,7 @@ test('a repair clones the chosen node, even one that differs from the master, an
   await order(2, false);
   expect(repairs.report).toMatchObject({ orderId: 5, refusal: '', donor: 2 });
   const without = await scene([[1, 3], [2]]);
-  without.host.looks.pop();
+  without.host.polled.pop();
   await without.order(2, false);
   expect(without.repairs.report.refusal).toContain('it has no donor');
   expect(without.host.done).toEqual([]);

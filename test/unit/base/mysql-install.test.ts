@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { sameSeries } from '../../../agent/recovery/clone-donor.ts';
 import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { compareSeries, seriesOf } from '../../../binlogsvr/election/mysql-series.ts';
 import { judgeMysqlSeries } from '../../../cli/doctor/mysql-series.ts';
+import { sameSeries } from '../../../mysqld/clone/clone-donor.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 
 const OLDEST_FIRST = ['8.0.36', '8.4.2', '9.7.4', '26.7.0', '26.10.0', '27.1.0', '28.4.1'];

@@ -451,8 +451,8 @@ export class World {
       if (!outcome.accepted) throw new Error(`baseline: ${outcome.reason}`);
     }
     const { gtidSet, epoch } = this.at(node).state;
-    const outcome = await this.done(lease.stand(gtidSet.toString(), epoch, 5000));
-    if (!outcome.accepted) throw new Error(`stand: ${outcome.code} ${outcome.reason}`);
+    const outcome = await this.done(lease.campaign(gtidSet.toString(), epoch, 5000));
+    if (!outcome.accepted) throw new Error(`campaign: ${outcome.code} ${outcome.reason}`);
     return outcome.epoch;
   }
 

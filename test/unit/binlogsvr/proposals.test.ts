@@ -23,7 +23,7 @@ function book(window: number) {
 
 const value = (n: number): Uint8Array => Buffer.from([n]);
 
-test('resolves when its slot is applied with its bytes, NOT_LEADER with other bytes', async () => {
+test('a proposal resolves when its instance is applied with its value, and fails with NOT_LEADER for another value', async () => {
   const { proposals } = book(2);
   const first = proposals.submit(value(1), 'data', 1000);
   const second = proposals.submit(value(2), 'data', 1000);
@@ -33,7 +33,7 @@ test('resolves when its slot is applied with its bytes, NOT_LEADER with other by
   await expect(second).rejects.toMatchObject({ code: 'NOT_LEADER' });
 });
 
-test('waits in order for a slot; nobody overtakes within a lane', async () => {
+test('proposals get their instances in order within a lane', async () => {
   const { core, proposals } = book(1);
   const all = [1, 2, 3].map((n) => proposals.submit(value(n), 'data', 1000));
   core.free = 1;
@@ -45,7 +45,7 @@ test('waits in order for a slot; nobody overtakes within a lane', async () => {
   expect((await Promise.all([...all, late])).map((a) => a.instance)).toEqual([1, 2, 3, 4]);
 });
 
-test('refused for good where nothing was proposed, unknown where it was', async () => {
+test('a failure is final if nothing was proposed, and has an unknown outcome otherwise', async () => {
   const { core, proposals } = book(1);
   const placed = proposals.submit(value(1), 'data', 500);
   const queued = proposals.submit(value(2), 'data', 500);
@@ -59,7 +59,7 @@ test('refused for good where nothing was proposed, unknown where it was', async 
   await expect(proposals.submit(value(4), 'data', 1000)).rejects.toMatchObject({ code: 'NOT_LEADER' });
 });
 
-test('bounded', async () => {
+test('the queue of proposals is bounded', async () => {
   const { proposals } = book(0);
   const all = Array.from({ length: PROPOSE_WAITERS_MAX }, () => proposals.submit(value(1), 'data', 1000));
   await expect(proposals.submit(value(2), 'data', 1000)).rejects.toMatchObject({ code: 'BUSY' });
@@ -67,7 +67,7 @@ test('bounded', async () => {
   await Promise.allSettled(all);
 });
 
-test('held, nothing is proposed; released, everything goes on', async () => {
+test('nothing is proposed while proposals are held, and all go on after the release', async () => {
   const { proposals } = book(9);
   proposals.hold(true);
   const waiting = proposals.submit(value(1), 'lease', 1000);
@@ -78,7 +78,7 @@ test('held, nothing is proposed; released, everything goes on', async () => {
   await waiting;
 });
 
-test('what a snapshot took the place of is unknown at once; what lies behind it goes on', async () => {
+test('a proposal that a snapshot covers has an unknown outcome at once, and later ones go on', async () => {
   const { proposals } = book(2);
   const first = proposals.submit(value(1), 'data', 1000);
   const second = proposals.submit(value(2), 'data', 1000);

@@ -5,7 +5,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { crcOf, UUID, World } from './log-world.ts';
 
 describe('three replicas', () => {
-  test('elect, append, apply everywhere in one order', async () => {
+  test('elect a master, and apply its appends in the same order', async () => {
     const world = await World.start();
     expect(await world.elect(1)).toBe(1);
     expect(world.at(1).leading).toBe(true);
@@ -42,7 +42,7 @@ describe('three replicas', () => {
     expect(applied.every((a) => a.accepted)).toBe(true);
   });
 
-  test('the master dies: refused while its lease runs, then taken over with nothing lost', async () => {
+  test('replace a dead master only after its lease has ended, and lose nothing', async () => {
     const world = await World.start();
     await world.elect(1);
     const renewed = await world.done(world.lease(1).renew(1, 1000));
@@ -103,7 +103,7 @@ describe('three replicas', () => {
     expect(await world.elect(2)).toBe(2);
   });
 
-  test('the lease is only the holder’s to state, counts from before the proposal and runs out', async () => {
+  test('only the holder reports a lease, which counts from before its proposal and runs out', async () => {
     const world = await World.start();
     await world.elect(1);
     expect(world.at(1).leaseRemainingMs).toBeGreaterThan(2800);
@@ -169,7 +169,7 @@ describe('three replicas', () => {
     await world.until('all', () => world.allApplied(world.at(2).state.appliedIndex));
   });
 
-  test('a half-partitioned stranger does not depose a healthy master', async () => {
+  test('a partly partitioned node does not depose a healthy master', async () => {
     const world = await World.start();
     await world.elect(1);
     world.network.cut(nodeId(1), nodeId(3));
@@ -188,7 +188,7 @@ describe('three replicas', () => {
   });
 });
 
-describe('stores that forgot', () => {
+describe('stores that have lost records', () => {
   test('a wiped store learns, does not vote until the log names it, then does', async () => {
     const world = await World.start();
     await world.elect(1);
@@ -213,7 +213,7 @@ describe('stores that forgot', () => {
     expect(world.at(3).state.gtidSet.equals(world.at(1).state.gtidSet)).toBe(true);
   });
 
-  test('an amnesiac store begun anew is replaced the same way', async () => {
+  test('a store that was set aside for lost records is replaced in the same way', async () => {
     const world = await World.start();
     await world.elect(2);
     await world.append(2);
@@ -269,7 +269,7 @@ describe('reading the log', () => {
     expect(entries).toEqual(await world.done(readAll(world, 1)));
   });
 
-  test('a local binlog’s tail: held, held with another checksum, not held', async () => {
+  test("a local binlog's tail is found in the log, found with another checksum, or not found", async () => {
     const world = await World.start();
     await world.elect(1);
     for (let i = 0; i < 10; i += 1) await world.append(1);

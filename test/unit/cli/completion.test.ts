@@ -15,20 +15,20 @@ function offered(...words: string[]): readonly string[] {
 }
 
 describe('completion in bash', () => {
-  it('offers commands, and those that begin with what is there', () => {
+  it('offers the commands that begin with the typed text', () => {
     expect(offered('')).toEqual(expect.arrayContaining(['status', 'member', 'verify', 'cluster']));
     expect(offered('')).not.toContain('internal');
     expect(offered('sw')).toEqual(['switchover']);
   });
 
-  it('goes down the tree, past options and arguments', () => {
+  it('offers subcommands after options and arguments', () => {
     expect(offered('member', '')).toEqual(expect.arrayContaining(['add', 'remove', 'replace', 'set', 'list']));
     expect(offered('member', 'add', '--e')).toEqual(['--election']);
     expect(offered('log', 'level', 'debug', '--no')).toEqual(['--node']);
     expect(offered('completion', '')).toEqual(expect.arrayContaining(['bash', 'zsh', 'fish']));
   });
 
-  it('offers files where one is wanted', () => {
+  it('offers file names where an argument is a file', () => {
     expect(offered('status', '--config', '/etc/host')).toContain('/etc/hosts');
   });
 });

@@ -33,7 +33,7 @@ const down = (): ClusterStatus =>
     new Map(),
   );
 
-it('redraws in place on a terminal, never more than it can show', () => {
+it('redraws in place on a terminal, and never prints more than fits', () => {
   const { out, taken } = stream({ columns: 40, rows: 6 });
   const view = new LiveView(out);
   view.show(down());
@@ -45,7 +45,7 @@ it('redraws in place on a terminal, never more than it can show', () => {
   expect(taken().startsWith('\x1b[5A\x1b[0J')).toBe(true);
 });
 
-it('says a line per change to a file or a pipe, without colours', () => {
+it('prints one line for each change to a file or a pipe, without colours', () => {
   const { out, taken } = stream(null);
   const view = new LiveView(out);
   view.show(down());

@@ -48,7 +48,7 @@ const runWith = (node: string, bin: string, ...args: string[]): SpawnSyncReturns
 const phxsql = (...args: string[]) => runWith(process.execPath, BIN, ...args);
 
 describe('phxsql', () => {
-  it('tells its version and how it is used', () => {
+  it('prints its version and its usage', () => {
     expect(phxsql('--version')).toMatchObject({ status: 0, stdout: `${version()}\n` });
     expect(version()).toMatch(/^\d+\.\d+\.\d+/);
     const help = phxsql('--help');
@@ -69,7 +69,7 @@ describe('phxsql', () => {
     expect(without.map((command) => command.name())).toEqual([]);
   });
 
-  it('keeps compiled code where nobody else can put any', () => {
+  it('keeps its compile cache in a directory that no other user can write', () => {
     const from = (home: string) =>
       spawnSync(process.execPath, [BIN, '--version'], { env: { HOME: home }, timeout: 30_000 });
     expect(from(arena.dir).status).toBe(0);
@@ -127,7 +127,7 @@ describe('phxsql', () => {
     },
   );
 
-  it('writes what nobody else can read', async () => {
+  it('creates files that no other user can read', async () => {
     const node = fork(ENTRY, ['internal', 'monitor'], { stdio: 'ignore' });
     try {
       const umaskOf = () => /^Umask:\t(\d+)/m.exec(readFileSync(`/proc/${node.pid}/status`, 'utf8'))?.[1];
@@ -197,7 +197,7 @@ describe('phxsql', () => {
     );
   });
 
-  it('refuses to destroy what it was not asked twice, or what is not a cluster', () => {
+  it('destroys a cluster only with --yes, and never a directory that holds no cluster', () => {
     expect(phxsql('cluster', 'destroy', '--yes', '--dir', arena.dir).stderr).toContain('there is none');
     writeFileSync(join(arena.dir, 'x'), '');
     expect(phxsql('cluster', 'destroy', '--yes', '--dir', arena.dir)).toMatchObject({ status: 1 });
@@ -205,7 +205,7 @@ describe('phxsql', () => {
   });
 
   // Tried again, and starting a process does not count: a machine busy with other tests may need seconds for that alone.
-  it('asks for less than 2 s and exits with 1 when nothing answers', { retry: 3 }, async () => {
+  it('status ends within 2 s and exits with 1 when no node answers', { retry: 3 }, async () => {
     const startMs = timeOf(() => phxsql('status', '--dir', join(arena.dir, 'none')));
     // Takes connections and never says a word: worse than a refused one.
     const silent = createServer(() => {}).listen(0, '127.0.0.1');
@@ -250,7 +250,7 @@ describe.runIf(OLD_NODE !== undefined)('under an older Node', () => {
     });
   });
 
-  it('says what is missing', () => {
+  it('says which version of Node it needs', () => {
     const installed = install();
     const env = { PHXSQL_CACHE: arena.dir }; // this user's own cache may hold a newer Node.js
     const { status, stderr } = spawnSync(old, [join(installed, 'bin', 'phxsql.js')], { encoding: 'utf8', env });
@@ -258,7 +258,7 @@ describe.runIf(OLD_NODE !== undefined)('under an older Node', () => {
     expect(stderr).toMatch(/Node\.js 24 or newer is required, but this is /);
   });
 
-  it('passes signals and the way it ended on', async () => {
+  it('passes signals on to the newer Node, and exits as that process did', async () => {
     const installed = install(
       "process.on('SIGTERM', () => process.exit(9)); console.log('up'); setInterval(() => {}, 1e6);",
     );

@@ -11,7 +11,7 @@ import { shownSettings, strayVariables } from '../../../node/config/config-shown
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 const files = { secret: () => 's'.repeat(40), readFile: () => '' };
 
-describe('what is made of the schemas is current (npm run manual)', () => {
+describe('the generated files are current (npm run manual)', () => {
   it('docs/CONFIG.md', () => expect(read('docs/CONFIG.md')).toBe(configManual()));
   it('docs/CLI.md', () => expect(read('docs/CLI.md')).toBe(cliManual()));
   it('deploy/node.toml', () => expect(read('deploy/node.toml')).toBe(exampleConfig()));
@@ -22,7 +22,8 @@ describe('what is made of the schemas is current (npm run manual)', () => {
       expect.arrayContaining(['', 'nodes', 'lease', 'proxy', 'http', 'mysqld']),
     );
     expect(all.filter(({ name, text }) => name !== '' && text === '').map(({ name }) => name)).toEqual([]);
-    const silent = all.flatMap(({ settings }) => settings.filter(({ text }) => text.length < 15));
+    const settings = all.flatMap((table) => table.settings).flatMap((setting) => [setting, ...setting.keys]);
+    const silent = settings.filter(({ text }) => text.length < 15);
     expect(silent.map(({ table, key }) => `${table}.${key}`)).toEqual([]);
   });
 
@@ -74,13 +75,13 @@ function commandFault(shown: string): string | null {
 
 describe('commands that documents show', () => {
   const named = ['README.md', 'docs/OPERATIONS.md', 'docs/COMPARISON.md', 'docs/INSTALL.md', 'docs/RECOVERY.md'];
-  it.each(named)('of %s are commands there are, with options there are', (file) => {
+  it.each(named)('of %s exist, and so do their options', (file) => {
     const shown = shownCommands(read(file));
     expect(shown.length).toBeGreaterThan(2);
     expect(shown.map(commandFault).filter((fault) => fault !== null)).toEqual([]);
   });
 
-  it('would be noticed if they were not', () => {
+  it('are reported if they do not exist', () => {
     expect(commandFault('phxsql member destroy 3')).not.toBeNull();
     expect(commandFault('phxsql status --frobnicate')).not.toBeNull();
     expect(commandFault('phxsql node stop 3')).toBeNull();
@@ -88,11 +89,20 @@ describe('commands that documents show', () => {
 });
 
 describe('the example', () => {
-  it('is a configuration as it is', () => {
+  it('is a valid configuration', () => {
     expect(parseNodeConfig(exampleConfig(), '/etc/phxsql/node.toml', files).cluster).toBe('prod');
   });
 
-  it('with each commented setting given is one, too, and means the same', () => {
+  it('stays valid with the examples of [[split.access]] and [[split.limits]] from CONFIG.md', () => {
+    const entries = [...configManual().matchAll(/```toml\n([^`]+)```/g)].map(([, entry]) => entry);
+    expect(entries).toHaveLength(2);
+    const text = [exampleConfig(), ...entries].join('\n');
+    expect(JSON.stringify(parseNodeConfig(text, '/etc/phxsql/node.toml', files))).toMatch(
+      /10\.20\.9\.0.*"shop"|"shop".*10\.20\.9\.0/,
+    );
+  });
+
+  it('stays valid and keeps its lease when any commented setting is turned on', () => {
     const without = parseNodeConfig(exampleConfig(), '/etc/phxsql/node.toml', files);
     const lines = exampleConfig().split('\n');
     let tried = 0;
@@ -116,7 +126,7 @@ describe('the environment', () => {
   const config = 'cluster = "c"\nnode = 1\ndata_dir = "d"\nsecret_file = "s"\n[[nodes]]\nid = 1\nhost = "127.0.0.1"\n';
   const parse = (env: NodeJS.ProcessEnv) => parseNodeConfig(config, '/n.toml', { ...files, env });
 
-  it('is put over the file', () => {
+  it('overrides the file', () => {
     const { proxy, http, dataDir } = parse({
       PHXSQL_PROXY_WORKERS: '3',
       PHXSQL_HTTP_ENABLED: 'false',
@@ -127,13 +137,13 @@ describe('the environment', () => {
     expect(parse({ PHXSQL_CLUSTER: 'true' }) === null).toBe(false);
   });
 
-  it('is named in what is wrong with it', () => {
+  it('is named in the error if its value is invalid', () => {
     expect(() => parse({ PHXSQL_LEASE_LEASE_MS: 'long' })).toThrow(
       /lease\.lease_ms \(of PHXSQL_LEASE_LEASE_MS in the environment\): must be a whole number of milliseconds/,
     );
   });
 
-  it('names that mean something else already are no settings', () => {
+  it('has no variable for a setting if that name already means something else', () => {
     expect(environmentName('log', 'level')).toBeNull();
     expect(environmentName('nodes', 'rw')).toBeNull();
     expect(withEnvironment({}, { PHXSQL_LISTEN: '0.0.0.0', PHXSQL_MYSQLD: '/x' }).from.size).toBe(0);
@@ -142,7 +152,7 @@ describe('the environment', () => {
     ).toEqual(['PHXSQL_PROXY_WORKER']);
   });
 
-  it('config show says where each came from', () => {
+  it('config show says where each value came from', () => {
     const raw = {
       cluster: 'c',
       node: 1,

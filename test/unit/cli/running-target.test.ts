@@ -44,7 +44,7 @@ class TwoNodes extends RunningTarget {
   }
 }
 
-it('what one fault stopped goes on when that ends, unless another one stopped it as well', async () => {
+it('a process that two faults have frozen resumes only when both have ended', async () => {
   await using target = new TwoNodes();
   const { signal, freeze, thaw } = target.means;
   await signal?.(1, 'mysqld', 'SIGSTOP');

@@ -8,6 +8,7 @@ import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
 import { Service } from 'kubernetes-models/v1';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
+import { NODE_STOP_MS } from '../../../cli/local/manager.ts';
 import { DEFAULT_PORTS } from '../../../node/config/config-schema.ts';
 import { strayVariables } from '../../../node/config/config-shown.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
@@ -60,7 +61,10 @@ describe('the Kubernetes manifest', () => {
     };
     const policy = one('NetworkPolicy', 'phxsql').spec as { ingress: { from?: object; ports: { port: string }[] }[] };
     const open = policy.ingress.flatMap(({ from, ports }) => ports.map(({ port }) => [port, from === undefined]));
-    const named = set.template.spec.containers[0].ports.map(({ name }) => [name, !['rpc', 'mysqld'].includes(name)]);
+    const named = set.template.spec.containers[0].ports.map(({ name }) => [
+      name,
+      !['rpc', 'mysqld', 'mysqld-admin'].includes(name),
+    ]);
     expect(open.sort()).toEqual(named.sort());
     const headless = one('Service', set.serviceName).spec;
     expect(headless).toMatchObject({ clusterIP: 'None', publishNotReadyAddresses: true });
@@ -69,7 +73,7 @@ describe('the Kubernetes manifest', () => {
     const [node] = set.template.spec.containers;
     const ports = Object.fromEntries(node.ports.map(({ name, containerPort }) => [name, containerPort]));
     const { mysql: mysqld, ...others } = DEFAULT_PORTS;
-    expect(ports).toEqual({ ...others, mysqld });
+    expect(ports).toEqual({ ...others, mysqld, 'mysqld-admin': mysqld + 77 });
     for (const { kind, spec } of manifests) {
       if (kind !== 'Service') continue;
       expect(spec['selector']).toEqual(labels);
@@ -80,11 +84,11 @@ describe('the Kubernetes manifest', () => {
     // A pod is ready when it serves in its role, and only a minority may be evicted at once.
     expect(node.readinessProbe.httpGet).toEqual({ path: '/ready', port: 'http' });
     const budget = one('PodDisruptionBudget', 'phxsql').spec as {
-      maxUnavailable: number;
+      minAvailable: number;
       selector: { matchLabels: object };
     };
     expect(budget.selector.matchLabels).toEqual(labels);
-    expect(set.replicas - budget.maxUnavailable).toBeGreaterThan(set.replicas / 2);
+    expect(budget.minAvailable).toBeGreaterThan(set.replicas / 2);
     const volumes = new Set(
       [...set.template.spec.volumes, ...set.volumeClaimTemplates.map(({ metadata }) => metadata)].map(
         ({ name }) => name,
@@ -166,6 +170,6 @@ describe('the systemd unit', () => {
     const unit = read('phxsql@.service');
     expect(unit).toMatch(/^KillMode=mixed$/m);
     const seconds = Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]);
-    expect(seconds * 1000).toBeGreaterThan(35_000); // cli/local/manager.ts, NODE_STOP_MS
+    expect(seconds * 1000).toBeGreaterThan(NODE_STOP_MS);
   });
 });

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { GENERATED_FILE, generateProtoTypes } from '../../../deploy/proto-types.ts';
+import { generatedFile, generateProtoTypes, PACKAGES } from '../../../deploy/proto-types.ts';
 
-test('the generated types match binlogsvr.proto (npm run proto updates them)', () => {
-  expect(readFileSync(GENERATED_FILE, 'utf8')).toBe(generateProtoTypes());
+const NAMES = Object.keys(PACKAGES) as (keyof typeof PACKAGES)[];
+
+test.each(NAMES)('the generated types match %s.proto (npm run proto updates them)', (name) => {
+  expect(readFileSync(generatedFile(name), 'utf8')).toBe(generateProtoTypes(name));
 });

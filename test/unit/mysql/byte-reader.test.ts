@@ -1,3 +1,5 @@
+// Tests mysql/byte-reader.ts.
+
 import { describe, expect, it } from 'vitest';
 import { ByteReader } from '../../../mysql/byte-reader.ts';
 import { encodeLenenc } from '../../../mysql/lenenc.ts';

@@ -1,3 +1,5 @@
+// Loads the recordings in mysql/testdata/.
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';

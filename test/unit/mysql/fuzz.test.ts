@@ -1,3 +1,5 @@
+// Tests the parsers of mysql/ with damaged input.
+
 import { expect, it } from 'vitest';
 import { encodeBinlogDump } from '../../../mysql/protocol/command.ts';
 import { mysqlTargets } from '../../fuzz/mysql-targets.ts';
@@ -24,7 +26,7 @@ it.each(targets)(`$name takes damaged input (seed ${SEED})`, { timeout: 3_600_00
   expect(tally.refused, 'nothing was refused: the mutations do not reach it').toBeGreaterThan(0);
 });
 
-it('rings the alarm: a parser that breaks is found', () => {
+it('the fuzzer finds a parser that throws an unexpected error', () => {
   const broken = {
     name: 'broken',
     samples: [Buffer.from('abcd')],

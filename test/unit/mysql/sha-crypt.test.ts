@@ -1,6 +1,8 @@
+// Tests mysql/sha-crypt.ts.
+
 import { expect, it } from 'vitest';
 import { shaCrypt } from '../../../mysql/sha-crypt.ts';
-import { matchesHash } from '../../../proxy/split/login/password-hash.ts';
+import { matchesHash } from '../../../proxy/split/accounts/saved-logins.ts';
 
 it('gives the digest that MySQL 9.7.4 stored for a password', async () => {
   const salt = Buffer.from('314d3f441136255e122e504c0810227835060c5b', 'hex');

@@ -6,7 +6,7 @@ import { askForLevel, heedLevel, isLevelMessage, isMeant, startLevel } from '../
 import { createLogger } from '../../../node/logger.ts';
 
 describe('log level', () => {
-  it('changes what a running logger writes, of the process that is meant', () => {
+  it('changes what the running logger of the named process writes', () => {
     using dir = mkdtempDisposableSync(join(tmpdir(), 'phxsql-level-'));
     const file = join(dir.path, 'log');
     const log = createLogger('agent', 1, openSync(file, 'w'));
@@ -23,7 +23,7 @@ describe('log level', () => {
     expect(words()).toEqual(['said', 'loud']);
   });
 
-  it('is meant for one process, all of a kind, or all', () => {
+  it('can be set for one process, for all of a kind, or for all', () => {
     expect(isMeant('', 'agent')).toBe(true);
     expect(isMeant('proxy', 'proxy-2')).toBe(true);
     expect(isMeant('proxy-1', 'proxy-2')).toBe(false);

@@ -38,7 +38,7 @@ it('merges the files by time, and keeps the newest lines of the wanted process',
   expect(await texts({ process: '../log/mysqld' })).toEqual([]);
 });
 
-it('dates the last words of a process by its file', async () => {
+it('dates the last output of a process by the time of its file', async () => {
   appendFileSync(pathOf('agent.log'), `${ours(1, 'old')}phxsql: cannot start\n`);
   utimesSync(pathOf('agent.log'), 2e9, 2e9);
   expect((await read()).lines.at(-1)).toEqual({ at: 2e12, process: 'agent', text: 'phxsql: cannot start' });

@@ -23,7 +23,7 @@ import { findProgram } from '../../../node/process/launcher.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
 import { until } from './process/fake/events.ts';
 
-it('a full disk costs log lines, never the process that writes them', () => {
+it('a full disk loses log lines, but never ends the process that writes them', () => {
   const full = openSync('/dev/full', 'w');
   try {
     const log = createLogger('test', 1, full);
@@ -38,12 +38,12 @@ it('a full disk costs log lines, never the process that writes them', () => {
 const logs = `import { createLogger } from ${JSON.stringify(new URL('../../../node/logger.ts', import.meta.url).href)};
 createLogger('test', 1).warn('a word', { epoch: 7 });`;
 
-it('is JSON for whoever reads it from a file', () => {
+it('the log is JSON when it goes to a file', () => {
   const text = execFileSync(process.execPath, ['--input-type=module', '-e', logs], { encoding: 'utf8' });
   expect(JSON.parse(text)).toMatchObject({ level: 'warn', node: 1, component: 'test', msg: 'a word', epoch: 7 });
 });
 
-it.skipIf(findProgram('script') === null)('is for people on a terminal', () => {
+it.skipIf(findProgram('script') === null)('the log is formatted for people when it goes to a terminal', () => {
   const file = join(mkdtempSync(join(tmpdir(), 'phx-tty-')), 'log.mjs');
   writeFileSync(file, logs);
   const terminal = ['-qec', `'${process.execPath}' '${file}'`, '/dev/null'];
@@ -53,7 +53,7 @@ it.skipIf(findProgram('script') === null)('is for people on a terminal', () => {
   expect(text).not.toContain('"level"');
 });
 
-it('a log that has grown is begun anew under whoever writes it, and no line is lost', async () => {
+it('a large log file is rotated while a process writes it, and no line is lost', async () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-log-'));
   const path = join(dir.path, 'agent.log');
   const written = openLog(path);
@@ -73,7 +73,7 @@ it('a log that has grown is begun anew under whoever writes it, and no line is l
   expect(all).toBe(Array.from({ length: 1200 }, (_, i) => `line ${i}\n`).join(''));
 });
 
-it('what LevelDB says of itself is emptied while it writes, and again only when there is as much of it again', async () => {
+it("LevelDB's own log file is emptied while LevelDB writes it, and again only when it has grown as much", async () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-log-'));
   const clock = new HandClock();
   const much = Buffer.alloc(LOG_BYTES_MAX + 1, 'x');

@@ -27,7 +27,7 @@ const answer = (question: Question | undefined, more: Partial<Answer>): Answer =
   ...more,
 });
 
-test('answers find their questions in any order, refusals too', async () => {
+test('answers and refusals reach their requests in any order', async () => {
   const { talk, streams } = server();
   const asked = [talk.ask('lease', {}, 1000), talk.ask('lease', {}, 1000), talk.ask('renew', { epoch: 3 }, 1000)];
   const settled = Promise.allSettled(asked);
@@ -44,7 +44,7 @@ test('answers find their questions in any order, refusals too', async () => {
   ]);
 });
 
-test("a question nobody answers ends by itself, and its late answer is nobody else's", async () => {
+test('an unanswered request times out, and its late answer is given to no other request', async () => {
   const { talk, streams } = server();
   await expect(talk.ask('lease', {}, 10)).rejects.toMatchObject({ code: 'TIMEOUT' });
   const next = talk.ask('lease', {}, 1000);
@@ -54,7 +54,7 @@ test("a question nobody answers ends by itself, and its late answer is nobody el
   expect(await next).toMatchObject({ remainingMs: 2 });
 });
 
-test('a stream that breaks fails what waits, and the next question opens another one', async () => {
+test('a broken stream fails the waiting requests, and the next request opens a new stream', async () => {
   const { talk, streams } = server();
   const lost = talk.ask('lease', {}, 1000);
   streams[0]?.emit('error', Object.assign(new Error('gone'), { code: status.UNAVAILABLE }));

@@ -1,10 +1,13 @@
+// Tests which clients a port admits, and its limits on connections and logins.
+
 import { connect } from 'node:net';
+import { createConnection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
-import { DEFAULT_PROXY_LIMITS } from '../../../proxy/limits.ts';
-import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/proxy-header.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../../proxy/net/limits.ts';
+import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/net/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
 import { Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from './fakes.ts';
@@ -18,7 +21,7 @@ const from = (port: number, localAddress: string): Client =>
   new Client(port, connect({ port, host: '127.0.0.1', localAddress, noDelay: true, allowHalfOpen: true }));
 
 describe('connections of one address', () => {
-  it('are bounded, others are served', async () => {
+  it('are limited, while other addresses are still served', async () => {
     await using backend = await FakeBackend.start();
     await using proxy = await TestWorker.start({ addressConnectionsMax: 2 });
     proxy.master(1, backend.port, 1);
@@ -58,7 +61,7 @@ describe('connections of one address', () => {
     for (const client of crowd) client[Symbol.dispose]();
   });
 
-  it('take only so many of the server before they log in; the next one waits for its turn, others do not', async () => {
+  it('may have only so many logins in progress, and the next one waits without delaying other addresses', async () => {
     await using backend = await FakeBackend.start((socket) => socket.on('data', () => socket.write(OK)));
     await using proxy = await TestWorker.start({ addressLoginsMax: 2, writeWaitMs: 60_000 });
     proxy.master(1, backend.port, 1);
@@ -97,7 +100,44 @@ describe('connections of one address', () => {
     });
   });
 
-  it('within TLS they count until they were answered more often than before a login', async () => {
+  it.each(['rw', 'split'] as const)('%s: a client waits for as long as logins ahead of it succeed', async (port) => {
+    await using mysqld = await FakeMysqld.start('first');
+    const writeWaitMs = 2500;
+    const times = { writeWaitMs, handshakeMs: writeWaitMs };
+    const split = { limits: { ...DEFAULT_SPLIT_LIMITS, ...times }, settings: DEFAULT_SPLIT_SETTINGS };
+    await using proxy = await TestWorker.start({ addressLoginsMax: 1, ...times }, { split });
+    proxy.master(1, mysqld.port, 1);
+    // Each client is slow to answer its greeting, so the last one waits twice as long as the limits.
+    const slowly = () => {
+      const socket = connect(proxy.worker.ports[port], '127.0.0.1');
+      const write = socket.write.bind(socket);
+      socket.write = (bytes) => Boolean(setTimeout(() => write(bytes), writeWaitMs / 10));
+      return createConnection({ stream: socket, user: 'app', password: 'secret', connectTimeout: 50_000 });
+    };
+    const connections = await Promise.all(Array.from({ length: 20 }, slowly));
+    expect(proxy.worker.stats[port]?.connections).toBe(20);
+    for (const connection of connections) connection.destroy();
+  });
+
+  it('keep their places in the queue when the view changes', async () => {
+    await using mysqld = await FakeMysqld.start('first');
+    const patient = { writeWaitMs: 60_000, handshakeMs: 60_000 };
+    const split = { limits: { ...DEFAULT_SPLIT_LIMITS, ...patient }, settings: DEFAULT_SPLIT_SETTINGS };
+    await using proxy = await TestWorker.start({ addressLoginsMax: 1, ...patient }, { split });
+    proxy.master(1, mysqld.port, 1);
+    using holder = proxy.rw();
+    await holder.read(5);
+    using first = proxy.rw();
+    await until(() => proxy.worker.stats.rw.waiting === 1, 'the first to wait');
+    using second = new Client(proxy.worker.ports.split);
+    await until(() => proxy.worker.stats.split?.connections === 1, 'the second to wait');
+    proxy.master(1, mysqld.port, 1);
+    holder.socket.end();
+    await first.read(5);
+    expect(second.received.length).toBe(0);
+  });
+
+  it('count as logins in progress within TLS until the server has answered more often than a login needs', async () => {
     const request = Buffer.from(LOGIN);
     request.writeUInt32LE((request.readUInt32LE(4) | CAPABILITY.SSL) >>> 0, 4);
     await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)));
@@ -114,7 +154,7 @@ describe('connections of one address', () => {
     await next.read(GREETING.length);
   });
 
-  it('within TLS a client that says nothing more is taken for logged in after a while: a pool that idles', async () => {
+  it('count as logged in within TLS after a silence, as in an idle pool', async () => {
     const request = Buffer.from(LOGIN);
     request.writeUInt32LE((request.readUInt32LE(4) | CAPABILITY.SSL) >>> 0, 4);
     await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)));
@@ -128,7 +168,7 @@ describe('connections of one address', () => {
     for (const client of pool) client[Symbol.dispose]();
   });
 
-  it('who asks for TLS and then says nothing has not logged in, and is sent away when handshake_ms is over', async () => {
+  it('are closed after handshake_ms if they ask for TLS and then send nothing', async () => {
     const request = Buffer.from(LOGIN);
     request.writeUInt32LE((request.readUInt32LE(4) | CAPABILITY.SSL) >>> 0, 4);
     // As mysqld: the first answer is to the client's hello, which does not come.
@@ -147,7 +187,7 @@ describe('connections of one address', () => {
     expect(backend.sockets.size).toBe(1);
   });
 
-  it('behind a load balancer it is the client that counts', async () => {
+  it("are counted by the client's address behind a load balancer", async () => {
     await using backend = await FakeBackend.start();
     await using proxy = await TestWorker.start({ addressConnectionsMax: 1 }, FROM_HERE);
     proxy.master(1, backend.port, 1);
@@ -209,7 +249,7 @@ describe.each(['rw', 'ro', 'split'] as const)('allow_from on port %s', (port) =>
 });
 
 describe('PROXY header', () => {
-  it('is taken off, however it is cut, and what follows goes to the server', async () => {
+  it('is removed, however it is split into chunks, and what follows goes to the server', async () => {
     const seen: Buffer[] = [];
     await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
     await using proxy = await TestWorker.start({}, FROM_HERE);
@@ -224,7 +264,7 @@ describe('PROXY header', () => {
     await until(() => Buffer.concat(seen).equals(LOGIN), 'the login');
   });
 
-  it('a client that is not listed may not send one', async () => {
+  it('is not accepted from an address that is not listed', async () => {
     const seen: Buffer[] = [];
     await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
     await using proxy = await TestWorker.start({}, { headersFrom: ['192.0.2.0/24'] });
@@ -255,7 +295,7 @@ describe('PROXY header', () => {
     expect(backend.sockets.size).toBe(0);
   });
 
-  it('a listed address that closes before its header leaves nothing', async () => {
+  it('is not awaited any longer once a listed address has closed its connection', async () => {
     await using proxy = await TestWorker.start({}, FROM_HERE);
     for (const close of [
       (client: Client) => client.socket.end(),
@@ -269,7 +309,7 @@ describe('PROXY header', () => {
     }
   });
 
-  it('a server that takes it is told the client before the first byte of the client', async () => {
+  it("is sent to a server that takes it before the client's first byte", async () => {
     const seen: Buffer[] = [];
     await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
     await using proxy = await TestWorker.start({}, { ...FROM_HERE, sendsHeader: true });
@@ -330,6 +370,22 @@ describe.each(['rw', 'split'] as const)('a client that hangs up on port %s', (po
   });
 });
 
+describe.each(['rw', 'ro', 'split'] as const)('port %s of a removed node', (port) => {
+  it('refuses its waiting and its new clients at once', async () => {
+    const patient = { writeWaitMs: 3_600_000, readWaitMs: 3_600_000, handshakeMs: 3_600_000 };
+    const split = { limits: { ...DEFAULT_SPLIT_LIMITS, ...patient }, settings: DEFAULT_SPLIT_SETTINGS };
+    await using proxy = await TestWorker.start(patient, { split });
+    using waiting = new Client(proxy.worker.ports[port]);
+    await until(() => proxy.worker.stats[port]?.connections === 1, 'the first client');
+    proxy.set({ closed: 'this node was removed from the cluster' });
+    using later = new Client(proxy.worker.ports[port]);
+    for (const client of [waiting, later]) {
+      await client.end();
+      expect(client.error).toMatchObject({ errno: 1053, text: 'phxsql: this node was removed from the cluster' });
+    }
+  });
+});
+
 describe('the login', () => {
   it.each([
     ['nothing', []],
@@ -359,7 +415,7 @@ describe('the login', () => {
     await until(() => backend.sockets.size === 0 && proxy.worker.stats.rw.connections === 0, 'both sides to be gone');
   });
 
-  it('refused, a client that goes on sending while its time runs out harms nobody else', async () => {
+  it('times out without harming other clients, even if a refused client goes on sending', async () => {
     await using backend = await FakeBackend.start((socket) => socket.on('data', () => socket.end(OK)));
     await using proxy = await TestWorker.start({ handshakeMs: 100 });
     proxy.master(1, backend.port, 1);
@@ -376,7 +432,7 @@ describe('the login', () => {
     await other.read(GREETING.length);
   });
 
-  it('once it is through, time is the client’s', async () => {
+  it('has no timeout any more once it has succeeded', async () => {
     await using backend = await FakeBackend.start((socket) => {
       socket.on('data', (chunk) => socket.write(chunk.equals(LOGIN) ? OK : encodePacket(Buffer.from('answer'), 1)));
     });

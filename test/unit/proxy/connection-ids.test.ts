@@ -1,7 +1,9 @@
+// Tests the step between the connection ids of one node.
+
 import { expect, it } from 'vitest';
 import { connectionIdInGreeting } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
-import { idStepOf } from '../../../proxy/connection-ids.ts';
+import { idStepOf } from '../../../proxy/net/connection-ids.ts';
 
 it.each([
   [[7], 1],

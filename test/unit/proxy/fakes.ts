@@ -1,3 +1,5 @@
+// Provides fake servers, clients and views for the tests of the proxy.
+
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { nodeId } from '../../../base/brands.ts';
@@ -6,9 +8,8 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import type { AgentReport, View } from '../../../proto/binlogsvr-types.ts';
-import { encodeSessionOver } from '../../../proxy/client-error.ts';
-import { DEFAULT_PROXY_LIMITS, type ProxyLimits } from '../../../proxy/limits.ts';
-import { fastClock } from '../../../proxy/relay/fast-clock.ts';
+import { encodeSessionOver } from '../../../proxy/net/client-error.ts';
+import { DEFAULT_PROXY_LIMITS, type ProxyLimits } from '../../../proxy/net/limits.ts';
 import type { PacketTracker } from '../../../proxy/relay/packet-tracker.ts';
 import { NO_VIEW, type ProxyView } from '../../../proxy/routing/view.ts';
 import { type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../../proxy/worker.ts';
@@ -172,7 +173,7 @@ export class TestWorker {
         self: nodes(1)[0]!,
         listen: { host: '127.0.0.1', rw: 0, ro: 0 },
         limits: { ...DEFAULT_PROXY_LIMITS, ...limits },
-        clock: fastClock,
+        clock: systemClock,
         log: silentLogger,
         ...more,
       }),

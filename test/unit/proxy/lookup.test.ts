@@ -1,8 +1,10 @@
+// Tests the cache of host names.
+
 import type { LookupAddress } from 'node:dns';
 import { expect, it } from 'vitest';
-import { remembering } from '../../../proxy/lookup.ts';
+import { remembering } from '../../../proxy/net/lookup.ts';
 
-it('a resolver that is gone keeps nobody from a host that was found before; one that moved is found the next time', async () => {
+it('a known host is still reached while the resolver is down, and a moved host is found at the next attempt', async () => {
   const questions: ((error: Error | null, found: readonly LookupAddress[]) => void)[] = [];
   const lookup = remembering((_, done) => questions.push(done));
   const ask = () =>
@@ -24,7 +26,7 @@ it('a resolver that is gone keeps nobody from a host that was found before; one 
   expect(all).toEqual(found('10.0.0.2'));
 });
 
-it('a host that was never found is not there', async () => {
+it('a host that was never resolved gives an error', async () => {
   const lookup = remembering((_, done) => done(new Error('ENOTFOUND'), []));
   expect(await new Promise((told) => lookup('nowhere', {}, (error) => told(error?.message)))).toBe('ENOTFOUND');
 });

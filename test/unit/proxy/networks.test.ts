@@ -1,6 +1,8 @@
+// Tests lists of networks, and the count of connections by address.
+
 import { describe, expect, it } from 'vitest';
-import { AddressCount } from '../../../proxy/address-count.ts';
-import { Networks, networkFault } from '../../../proxy/networks.ts';
+import { AddressCount } from '../../../proxy/net/address-count.ts';
+import { Networks, networkFault } from '../../../proxy/net/networks.ts';
 
 describe('networks', () => {
   it.each([
@@ -17,7 +19,7 @@ describe('networks', () => {
     expect(new Networks([network]).has(address)).toBe(has);
   });
 
-  it('several, and none', () => {
+  it('matches any of several networks, and nothing if the list is empty', () => {
     expect(new Networks(['192.0.2.0/24', '::1/128']).has('::1')).toBe(true);
     expect(new Networks([]).has('::1')).toBe(false);
     expect(new Networks([]).empty).toBe(true);

@@ -1,6 +1,8 @@
+// Tests both versions of the PROXY header.
+
 import { describe, expect, it } from 'vitest';
 import { PhxError } from '../../../base/errors.ts';
-import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/proxy-header.ts';
+import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/net/proxy-header.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';
 
 const V2 = '0d0a0d0a000d0a515549540a';
@@ -62,7 +64,7 @@ describe('PROXY header', () => {
     expect(parseProxyHeader(encodeProxyHeader(source, { address: to, port: 3306 }))).toMatchObject({ source });
   });
 
-  it('says nothing of addresses of two families', () => {
+  it('carries no addresses if they are of different families', () => {
     const bytes = encodeProxyHeader({ address: '192.0.2.7', port: 1 }, { address: '::1', port: 2 });
     expect(parseProxyHeader(bytes)).toMatchObject({ kind: 'header', length: bytes.length, source: null });
   });

@@ -1,6 +1,8 @@
+// Runs a proxy worker as a child process.
+
 import { silentLogger } from '../../../base/ports.ts';
-import { DEFAULT_PROXY_LIMITS } from '../../../proxy/limits.ts';
-import { fastClock } from '../../../proxy/relay/fast-clock.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../../proxy/net/limits.ts';
 import type { ToProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
@@ -8,7 +10,7 @@ import { startProxyWorker } from '../../../proxy/worker.ts';
 import { nodes } from './fakes.ts';
 
 /**
- * Runs a proxy worker in its own process and feeds it views over IPC. Its argument says where to listen. It reports its
+ * The worker gets its views over IPC. Its argument says where to listen. It reports its
  * ports, and ends with its parent.
  */
 const worker = await startProxyWorker({
@@ -16,7 +18,7 @@ const worker = await startProxyWorker({
   listen: { host: process.argv[2] ?? '127.0.0.1', rw: 0, ro: 0 },
   limits: { ...DEFAULT_PROXY_LIMITS, distinctIds: true, handshakeMs: 600_000 }, // what passes here begins with no login
   split: { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS },
-  clock: fastClock,
+  clock: systemClock,
   log: silentLogger,
 });
 process.on('message', (message: Extract<ToProxy, { kind: 'view' }>) => worker.setView(message.view));

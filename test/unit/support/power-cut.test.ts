@@ -188,8 +188,8 @@ describe.skipIf(powerCutUnavailable !== null)(`a disk that loses its power ${pow
     const module = (path: string): string =>
       JSON.stringify(fileURLToPath(new URL(`../../../${path}`, import.meta.url)));
     await run(`
-      const { writeAtomically } = await import(${module('node/files.ts')});
-      const { writeDurably, removeDurably } = await import(${module('agent/host/datadir/durable-file.ts')});
+      const { writeAtomically } = await import(${module('base/system/durable-file.ts')});
+      const { writeDurably, removeDurably } = await import(${module('base/system/durable-file.ts')});
       writeAtomically(at('atomic'), 'whole', 'durable');
       await writeDurably(at('agent'), 'whole'); await removeDurably(at('gone'));
     `);

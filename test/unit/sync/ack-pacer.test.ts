@@ -29,7 +29,7 @@ describe('acks under flow control', () => {
     expect(sent.map(([, position]) => position)).toEqual([1, 2, 3]);
   });
 
-  test('leave with the delay between them, the newest for all before', async () => {
+  test('are spaced by the delay, and the newest one covers all earlier ones', async () => {
     const { clock, pacer, sent, lag } = world();
     lag.ms = 9_000;
     pacer.ack(at(1));
@@ -43,7 +43,7 @@ describe('acks under flow control', () => {
     ]);
   });
 
-  test('one that comes later than the delay does not wait', async () => {
+  test('do not wait if the last one left longer ago than the delay', async () => {
     const { clock, pacer, sent, lag } = world();
     lag.ms = 9_000;
     pacer.ack(at(1));
@@ -77,7 +77,7 @@ describe('acks under flow control', () => {
     expect(Math.max(...told)).toBe(200);
   });
 
-  test('what waits when the stream ends is not sent on it', async () => {
+  test('are not sent once their stream has ended', async () => {
     const { clock, pacer, sent, told, lag } = world();
     lag.ms = 9_000;
     pacer.ack(at(1));

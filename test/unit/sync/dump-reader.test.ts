@@ -29,7 +29,7 @@ test('a heartbeat of a drained stream is acked once per position (docs/SCHEDULES
   expect(reader.packet(later)).toEqual({ file: 'binlog.000007', position: 950 });
 });
 
-test('a heartbeat that still speaks of the file before is not acked under the name of the new one', () => {
+test('a heartbeat for the previous binlog file is not acked under the name of the new one', () => {
   const reader = new DumpReader('');
   const rotate = (file: string): Buffer => packet(encodeRotate({ file, position: 4, serverId: 1, crc: true }));
   reader.packet(rotate('binlog.000007'));
@@ -67,7 +67,7 @@ test('a transaction that ends beyond 4 GiB of its file is acked where it ends, n
   expect(reader.applied(reader.take())).toEqual({ file, position: end });
 });
 
-test('the oldest commit that waits has its age, in flight too, until it is applied', () => {
+test('the age of the oldest waiting commit is known until its append is applied', () => {
   let now = 1000;
   const reader = new DumpReader('', () => now);
   const meters = new SyncMeters();

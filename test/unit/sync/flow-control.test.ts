@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { PROGRESS_MS_MAX } from '../../../agent/health.ts';
+import { PROGRESS_MS_MAX } from '../../../agent/health/health.ts';
 import type { FlowPolicy } from '../../../base/flow-policy.ts';
 import { DELAY_MS_MAX } from '../../../base/flow-policy.ts';
 import { FlowControl, STEP_MS, STEPS } from '../../../sync/flow-control.ts';
@@ -16,7 +16,7 @@ describe('flow control', () => {
     expect(delays([0, 500, 1000])).toEqual([0, 0, 0]);
   });
 
-  test('goes step by step to what belongs to the lag, and back', () => {
+  test('moves the delay step by step to the value for the lag, and back', () => {
     expect(delays([2000, 2000, 2000])).toEqual([50, 100, 150]);
     expect(delays([1250, 1250, 1250])).toEqual([50, 100, 100]);
     expect(delays([1250, 1250, 1000, 500, 0])).toEqual([50, 100, 50, 0, 0]);
@@ -28,14 +28,14 @@ describe('flow control', () => {
     expect(all[STEPS - 1]).toBe(policy.maxDelayMs);
   });
 
-  test('ends where nobody could take over', () => {
+  test('stops delaying when no replica could take over', () => {
     const control = new FlowControl(policy, 0);
     expect(control.step(5000, 0)).toBe(50);
     expect(control.step(null, STEP_MS)).toBe(0);
     expect(delays([null, null])).toEqual([0, 0]);
   });
 
-  test('moves once a step however often it is asked, and all the way after a long rest', () => {
+  test('changes the delay once per step however often it is asked, and fully after a long idle time', () => {
     const control = new FlowControl(policy, 0);
     expect([0, 1, 2, STEP_MS - 1].map((now) => control.step(9999, now))).toEqual([50, 50, 50, 50]);
     for (let i = 1; i < STEPS; i += 1) control.step(9999, i * STEP_MS);
@@ -59,7 +59,7 @@ describe('flow control', () => {
     expect(Math.min(...seen)).toBeGreaterThan(policy.maxCandidateLagMs);
   });
 
-  test('the longest delay there can be leaves the check that commits progress alone', () => {
+  test('never delays commits for so long that the master looks stuck', () => {
     expect(2 * DELAY_MS_MAX).toBeLessThan(PROGRESS_MS_MAX);
   });
 });

@@ -30,7 +30,7 @@ describe('a replica', () => {
   };
   const follow = (bench: Bench) => bench.done(bench.server.admin.work(ATTACH_REPLICA, 5_000));
 
-  it('applies the log from where it is, without a binlog of its own, and nothing twice (9.18, 2)', async () => {
+  it('applies the log from its own position, without writing a binlog, and applies nothing twice (9.18, 2)', async () => {
     const bench = new Bench();
     await filled(bench, 5);
     await bench.up();
@@ -45,7 +45,7 @@ describe('a replica', () => {
     expect(channel).toEqual({ receiver: 'ON', applier: true, error: '', batched: false });
   });
 
-  it('goes on when its source comes back, and applies what is its own (2)', async () => {
+  it('continues when its source comes back, and applies transactions with its own server id (2)', async () => {
     const bench = new Bench();
     await bench.up();
     bench.source = null;
@@ -78,7 +78,7 @@ describe('a replica', () => {
     expect(back).toBeGreaterThan(0);
   });
 
-  it('kill -9 takes nothing back', async () => {
+  it('loses no transaction at kill -9', async () => {
     const bench = new Bench();
     await filled(bench, 4);
     await bench.up();
@@ -90,7 +90,7 @@ describe('a replica', () => {
     expect(bench.mysqld.executed.count()).toBe(4);
   });
 
-  it('a user statement that gets past super_read_only waits, appliers and STOP REPLICA hang (14); killed and cut it is gone', async () => {
+  it('hangs behind a user statement that gets past super_read_only, which a kill and a truncation remove (14)', async () => {
     const bench = new Bench(1, { apply: () => 200 });
     await filled(bench, 3);
     const mysqld = await bench.up();
@@ -111,7 +111,7 @@ describe('a replica', () => {
     expect(bench.mysqld.executed.count(), 'without a cut it is errant').toBe(1);
   });
 
-  it('promoted, its dump begins at its own first transaction', async () => {
+  it('begins its binlog dump with its own first transaction after a promotion', async () => {
     const bench = new Bench();
     await filled(bench, 3);
     await bench.up();
@@ -158,7 +158,7 @@ describe('a replica', () => {
     }
   });
 
-  it('frozen while somebody attaches to it as a source, and further on by then, it refuses; that stream alone ends', async () => {
+  it('ends only that dump if it has executed more while it was frozen during the attach', async () => {
     const bench = new Bench();
     await filled(bench, 3);
     await bench.up();

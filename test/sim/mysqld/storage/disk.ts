@@ -1,8 +1,8 @@
 // The simulated disk of a mysqld and its agent.
 
-import type { CutPlan } from '../../../../agent/recovery/binlog-truncation.ts';
 import type { Random } from '../../../../base/ports.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import type { TruncationPlan } from '../../../../mysqld/datadir/binlog-truncation.ts';
 import { Engine } from './engine.ts';
 
 /** One binlog file: its bytes, and how many of them an fsync has covered. */
@@ -68,7 +68,7 @@ export class MysqldDisk {
   engine = new Engine();
   /** The names of the settings in mysqld-auto.cnf. */
   persisted: string[] = [];
-  cutPlan: CutPlan | null = null;
+  truncationPlan: TruncationPlan | null = null;
   removedByCuts = GtidSet.EMPTY;
   /** True if the marker file of an unsynced master exists. */
   unsynced = false;
@@ -99,7 +99,7 @@ export class MysqldDisk {
     const nothing = { serverUuid: null, index: [], persisted: [], removedByCuts: GtidSet.EMPTY, unsynced: false };
     this.restore({ ...nothing, files: new Map(), engine: new Engine() });
     this.present = false;
-    this.cutPlan = null;
+    this.truncationPlan = null;
     this.openedMark = null;
   }
 

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { HEALTH_AGE_MS_MAX } from '../../../../agent/health.ts';
-import type { MysqldAdmin } from '../../../../agent/mysqld/mysqld-admin.ts';
+import { HEALTH_AGE_MS_MAX } from '../../../../agent/health/health.ts';
 import { BUSY_MS_MAX, CHANNEL_EVERY_MS, MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
-import { watchMode } from '../../../../agent/mysqld/watch-mode.ts';
+import { watchMode } from '../../../../agent/watch-mode.ts';
 import { silentLogger } from '../../../../base/ports.ts';
+import type { MysqldAdmin } from '../../../../mysqld/mysqld-admin.ts';
 import type { AgentRole } from '../../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { probe, view } from '../decide-cases.ts';
@@ -105,7 +105,7 @@ test('a master that answers nothing is silent from its last answer on', async ()
   expect(await silence(3000)).toBeGreaterThanOrEqual(3000);
 });
 
-test('pings count for a master only: nobody stands for election on an old probe', async () => {
+test('only a master is kept alive by pings, so no replica campaigns on an old probe', async () => {
   const { mysqld, watch, silence } = await watching('master');
   mysqld.probes = false;
   await silence(2000);
@@ -113,7 +113,7 @@ test('pings count for a master only: nobody stands for election on an old probe'
   expect(watch.silentMs).toBeGreaterThanOrEqual(2000);
 });
 
-test('a probe of a mysqld that is open for writes says nothing of XA transactions: none counts as gone', async () => {
+test('a writable mysqld is not judged by its prepared XA transactions', async () => {
   const { mysqld, watch, silence } = await watching('master');
   const { gtidExecuted } = mysqld.answer;
   const gtid = `${gtidExecuted.split(':')[0]}:1`;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { persistedNames } from '../../../../agent/mysqld/persisted-settings.ts';
 
-test('names of persisted settings, in both versions of the file', () => {
+test('the names of persisted settings are read from both versions of the file', () => {
   const setting = { Value: 'OFF', Metadata: { Host: '', User: '', Timestamp: 1 } };
   const v1 = { Version: 1, mysql_server: { sync_binlog: setting, mysql_server_static_options: { x: setting } } };
   const v2 = { Version: 2, mysql_dynamic_variables: { sync_binlog: setting }, mysql_static_variables: { a: setting } };
@@ -9,6 +9,6 @@ test('names of persisted settings, in both versions of the file', () => {
   expect(persistedNames(JSON.stringify(v2))).toEqual(['a', 'sync_binlog']);
 });
 
-test('a damaged file names nothing and throws nothing', () => {
+test('a damaged mysqld-auto.cnf gives no names and no error', () => {
   for (const text of ['', '{', 'null', '[]', '{"Version":2}']) expect(persistedNames(text)).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { MysqldProcesses } from '../../../../agent/mysqld/mysqld-server.ts';
 import { killAndReap } from '../../../../agent/recovery/kill-and-reap.ts';
 import { silentLogger } from '../../../../base/ports.ts';
+import type { MysqldProcesses } from '../../../../mysqld/mysqld-server.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 /** `ours`: found by its command line, and does not end. `holder`: has the lock of the data directory. */
@@ -34,7 +34,7 @@ test('12: a mysqld that somebody else started on the data directory is named and
   expect(killed).toEqual([]);
 });
 
-test('a mysqld that was killed and does not end hangs on its disk', async () => {
+test('a mysqld that does not exit after SIGKILL is reported as hanging on its disk', async () => {
   const { said, killed } = await giveUp([78], 78);
   expect(said).toBe('mysqld 78 was killed and does not end: it hangs on its disk');
   expect(killed).toEqual([78]);

@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Recloner } from '../../../../agent/recovery/reclone.ts';
-import { DEFAULT_RECLONE_POLICY, type RecloneKind } from '../../../../agent/recovery/reclone-plan.ts';
 import { EndedAtStart, recover, settle } from '../../../../agent/recovery/recovery.ts';
 import { switchOff } from '../../../../base/rules.ts';
+import { DEFAULT_RECLONE_POLICY, type RecloneKind } from '../../../../mysqld/clone/reclone-plan.ts';
 import { agentOf, type ScriptedAgent } from '../../../script/scripted-agent.ts';
 import { ScriptedCloneHost } from '../../../script/scripted-clone.ts';
 import { logged, T } from '../../../script/scripted-mysqld.ts';
@@ -48,12 +48,12 @@ class Scene {
 
   /** Returns whether a node that began empty, and then had these roles, still considers cloning instead of replaying. */
   async weighsCloningAfter(roles: readonly string[]): Promise<boolean> {
-    const look = vi.spyOn(this.host, 'look');
+    const polledNode = vi.spyOn(this.host, 'poll');
     const context = (role: string) =>
       ({ ...this.agent.context, role: () => role, watch: { beganEmpty: true, probe: null } }) as never;
     await this.#life.settled(context('replica'));
     for (const role of roles) this.#life.watchReplay(context(role));
-    return look.mock.calls.length > 0;
+    return polledNode.mock.calls.length > 0;
   }
 
   get base(): string {
@@ -97,7 +97,7 @@ class Scene {
 }
 
 describe('a node that diverged', () => {
-  test('is set aside, copied, and follows the log again', async () => {
+  test('has its data set aside, is re-cloned, and follows the log again', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, [T(1)]);
     expect(await scene.run()).toBe('copied');
@@ -112,14 +112,14 @@ describe('a node that diverged', () => {
     expect(scene.base).toBe('');
   });
 
-  test('is what somebody made of it who asked for new data: it replicates no more', async () => {
+  test('includes one for which an operator has asked for new data, and that one stops replicating', async () => {
     const scene = await Scene.begin();
     const { context } = scene.agent;
     let unwanted = true;
     Object.assign(context.server, { unwanted: async () => unwanted });
     const attached = (): Promise<unknown> =>
       scene.world.done(settle(context, 'compares').catch((error: unknown) => error));
-    expect(await attached()).toMatchObject({ cure: 'reprovision', message: expect.stringMatching(/--new-data/) });
+    expect(await attached()).toMatchObject({ remedy: 'reclone', message: expect.stringMatching(/--new-data/) });
     // With the data goes what was asked of it.
     scene.host.offer(2, LOGGED);
     expect(await scene.run()).toBe('copied');
@@ -128,7 +128,7 @@ describe('a node that diverged', () => {
     expect(context.role()).toBe('replica');
   });
 
-  test('ends well wherever the agent died, with its old data set aside once', async () => {
+  test('is re-cloned at whichever step the agent dies, and its old data is set aside once', async () => {
     const whole = await Scene.begin();
     whole.host.offer(2, LOGGED);
     await whole.run();
@@ -152,7 +152,7 @@ describe('a node that diverged', () => {
     }
   });
 
-  test('its donor dies: said, and after a pause another one is asked', async () => {
+  test('reports a donor that dies, and asks another after a pause', async () => {
     const scene = await Scene.begin();
     scene.host.offer(1, [T(1)], { role: 'master', servingReads: false, servingWrites: true });
     scene.host.offer(2, LOGGED);
@@ -173,7 +173,7 @@ describe('a node that diverged', () => {
     expect([...scene.agent.mysqld.committed]).toEqual([T(1).gtid]);
   });
 
-  test('its donor is started again in the middle: the copy is begun again', async () => {
+  test('begins the clone again if the donor restarts meanwhile', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     scene.host.copies.set(102, () => new Promise(() => {}));
@@ -184,7 +184,7 @@ describe('a node that diverged', () => {
     expect(await scene.run()).toBe('copied');
   });
 
-  test('a copy from a master that hangs is given up', async () => {
+  test('gives up a clone from a master that hangs', async () => {
     const scene = await Scene.begin();
     scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
     scene.host.copies.set(101, () => new Promise(() => {}));
@@ -195,7 +195,7 @@ describe('a node that diverged', () => {
     expect(scene.agent.mysqld.child).toBeNull();
   });
 
-  test('MySQL refuses the copy: in its words', async () => {
+  test("reports MySQL's own message if MySQL refuses the clone", async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     scene.host.copies.set(102, () => Promise.reject(new Error('Clone Donor Error: 3873')));
@@ -205,7 +205,7 @@ describe('a node that diverged', () => {
     expect(scene.facts).toMatchObject({ retryInMs: 5000, said: expect.stringMatching(/^copy 2 failed/) });
   });
 
-  test('another node is being copied and one alone has the data: it waits, and goes on once there are two', async () => {
+  test('waits while another node is being cloned and only one has the data, and goes on once two have it', async () => {
     const scene = await Scene.begin();
     scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
     scene.host.offer(2, LOGGED, { role: 'recovering', servingReads: false, gtidExecuted: '', cloneBase: T(1).gtid });
@@ -216,7 +216,7 @@ describe('a node that diverged', () => {
     expect(await scene.run()).toBe('copied');
   });
 
-  test('two that begin at once see each other, and withdraw with their data as it was', async () => {
+  test('keeps its data and withdraws if another node begins a re-clone at the same moment', async () => {
     const scene = await Scene.begin();
     scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
     const write = scene.host.writeJournal.bind(scene.host);
@@ -238,7 +238,7 @@ describe('a node that diverged', () => {
     expect(await scene.run()).toBe('copied');
   });
 
-  test('power was cut before its data was erased, and nobody else has it any more: it is kept', async () => {
+  test('keeps its data after a power cut before the erasure, if no other node has the data any more', async () => {
     const scene = await Scene.begin();
     const journal = { version: 1, step: 'aside', reason: 'T9 is in no log', aside: null, donor: 0, base: T(1).gtid };
     scene.host.journal = JSON.stringify({ ...journal, attempts: 0 });
@@ -252,7 +252,7 @@ describe('a node that diverged', () => {
     expect(await scene.run()).toBe('copied');
   });
 
-  test('the only other copy is lost just before its data is erased: it is kept', async () => {
+  test('keeps its data if the only other copy is lost just before the erasure', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
@@ -265,7 +265,7 @@ describe('a node that diverged', () => {
     expect(scene.host.done).toEqual(['journal aside', 'journal gone']);
   });
 
-  test('half of its data is erased when power is cut: the rest is never started', async () => {
+  test('never starts mysqld on data that was half erased at a power cut', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
@@ -279,7 +279,7 @@ describe('a node that diverged', () => {
     expect(scene.facts.underWay).toBe(true);
   });
 
-  test('no room for both: nothing is touched', async () => {
+  test('changes nothing if the disk cannot hold both the old data and the clone', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
@@ -288,7 +288,7 @@ describe('a node that diverged', () => {
     expect(scene.agent.mysqld.child).not.toBeNull();
   });
 
-  test('no majority: nothing is touched', async () => {
+  test('changes nothing without a majority', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     scene.world.kill(1);
@@ -297,7 +297,7 @@ describe('a node that diverged', () => {
     expect(scene.host.done).toEqual([]);
   });
 
-  test('mysqld does not start with the copy: after three times it is made again', async () => {
+  test('clones again after mysqld has failed to start with the clone three times', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     expect(await scene.run()).toBe('copied');
@@ -310,7 +310,7 @@ describe('a node that diverged', () => {
     expect(scene.host.journal).toBeNull();
   });
 
-  test('mysqld does not start with what the node had, but with an empty data directory: after three times it is taken anew', async () => {
+  test('is re-cloned after three failed starts, if mysqld does start with an empty data directory', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     for (const underWay of [false, false, true]) {
@@ -326,7 +326,7 @@ describe('a node that diverged', () => {
     expect(scene.host.journal).toBeNull();
   });
 
-  test('it does not start with an empty one either, or nobody else has the data: kept, tried again, and said', async () => {
+  test('keeps its data, retries and says why, if an empty data directory fails too or no other node has the data', async () => {
     const scene = await Scene.begin();
     const thrice = async (): Promise<string> => {
       for (let n = 1; n < 3; n += 1) await scene.startFailed();
@@ -344,7 +344,7 @@ describe('a node that diverged', () => {
     expect([scene.facts.underWay, scene.host.done]).toEqual([false, []]);
   });
 
-  test('the copy itself turns out to be unfit: another one', async () => {
+  test('clones again if the clone turns out to be unfit', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     scene.host.copies.set(102, async () => [T(1)]);
@@ -357,7 +357,7 @@ describe('a node that diverged', () => {
     expect(scene.host.aside.size).toBe(1);
   });
 
-  test('copies of a replica turn out to be unfit again and again: from the master instead', async () => {
+  test('clones the master if clones of a replica are unfit again and again', async () => {
     const scene = await Scene.begin();
     const donors: number[] = [];
     const copy = async (): Promise<void> => {
@@ -386,7 +386,7 @@ describe('a node that diverged', () => {
   });
 });
 
-describe('a node that a copy does not cure', () => {
+describe('a node that a re-clone does not help', () => {
   const failsToStart = async (scene: Scene, complaint: string, times = 3): Promise<string> => {
     for (let n = 1; n < times; n += 1) await scene.startFailed(null, complaint);
     return await scene.startFailed(null, complaint);

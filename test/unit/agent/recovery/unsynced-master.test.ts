@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { TaskContext } from '../../../../agent/context.ts';
 import { ReportedGtids } from '../../../../agent/recovery/reported-gtids.ts';
 import { mayRunUnsynced } from '../../../../agent/recovery/unsynced-master.ts';
 import { UnsyncedUpkeep } from '../../../../agent/recovery/unsynced-upkeep.ts';
+import type { TaskContext } from '../../../../agent/shared/context.ts';
 import { Housekeeping } from '../../../../agent/tasks/housekeeping.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';

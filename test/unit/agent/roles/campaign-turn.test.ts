@@ -3,7 +3,7 @@ import { CAMPAIGN_TURN_MS, campaignDelayMs } from '../../../../agent/roles/campa
 import { nodeId } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
 
-test('candidates stand one after the other, the former master is left out', () => {
+test('candidates campaign one after the other, and the former master is left out of the order', () => {
   const random = new Prng(1);
   const nodes = [1, 2, 3].map((id) => ({ id: nodeId(id) }));
   const turnOf = (self: number, master: number) =>

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { AgentContext } from '../../../../agent/context.ts';
+import type { AgentContext } from '../../../../agent/shared/context.ts';
 import { SourceFollower } from '../../../../agent/standby/follower.ts';
-import { encodeSource } from '../../../../agent/standby/source.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
+import { encodeSource } from '../../../../mysqld/standby-source.ts';
 import { probe } from '../decide-cases.ts';
 import { SOURCE } from './source-case.ts';
 

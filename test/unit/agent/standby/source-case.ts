@@ -1,5 +1,5 @@
 /** A source for the tests of a standby cluster. */
-import type { Source } from '../../../../agent/standby/source.ts';
+import type { Source } from '../../../../mysqld/standby-source.ts';
 
 export const SOURCE: Source = {
   kind: 'mysql',

@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { readAdopted } from '../../../../agent/host/datadir/adopted-file.ts';
-import { sealPassword, unsealPassword } from '../../../../agent/host/standby/sealed-password.ts';
-import { sourceIn } from '../../../../agent/standby/source.ts';
+import { readAdopted } from '../../../../mysqld/host/adopted-file.ts';
+import { sealPassword, unsealPassword } from '../../../../mysqld/host/sealed-password.ts';
+import { sourceIn } from '../../../../mysqld/standby-source.ts';
 import { SOURCE } from './source-case.ts';
 
 const FIXTURE = fileURLToPath(new URL('../../../fixtures/standby-format-2', import.meta.url));

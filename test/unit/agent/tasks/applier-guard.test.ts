@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ApplierGuard, type Blocker, blockersIn } from '../../../../agent/tasks/applier-guard.ts';
-import { slowTablesIn } from '../../../../agent/tasks/keyless-tables.ts';
 import { excludes } from '../../../../agent/tasks/lock-conflicts.ts';
+import { slowTablesIn } from '../../../../mysqld/objects/keyless-tables.ts';
 
 const row = (type: string, wanted: string, held: string, id: number, object = 'd.t') => ({
   type,
@@ -25,13 +25,13 @@ describe('metadata locks', () => {
     ['COMMIT', 'INTENTION_EXCLUSIVE', 'SHARED', true],
     ['GLOBAL', 'INTENTION_EXCLUSIVE', 'INTENTION_EXCLUSIVE', false], // everybody who writes
     ['SCHEMA', 'EXCLUSIVE', 'INTENTION_EXCLUSIVE', true],
-  ])('%s: who wants %s waits for %s: %s', (type, wanted, held, waits) => {
+  ])('on a %s lock, a request for %s waits for %s: %s', (type, wanted, held, waits) => {
     expect(excludes(type, wanted, held)).toBe(waits);
   });
 });
 
-describe('what keeps an applier waiting', () => {
-  test('is who holds a lock that excludes the one it wants, once each', () => {
+describe('a session that blocks the applier', () => {
+  test('is one that holds a conflicting lock, and is listed once', () => {
     const results = [
       [
         row('TABLE', 'SHARED_WRITE', 'SHARED_READ', 7),
@@ -51,7 +51,7 @@ describe('what keeps an applier waiting', () => {
   test('is killed once it has been in the way for the whole time', () => {
     const guard = new ApplierGuard(1000);
     const blocker = (id: number): Blocker => ({ id, user: 'app', host: 'h', statement: '', object: 'd.t' });
-    const killed = (ids: number[], now: number) => guard.look(ids.map(blocker), now).map(({ id }) => id);
+    const killed = (ids: number[], now: number) => guard.update(ids.map(blocker), now).map(({ id }) => id);
     expect(killed([1], 0)).toEqual([]);
     expect(killed([1, 2], 600)).toEqual([]);
     expect(killed([1, 2], 1000)).toEqual([1]);
@@ -64,7 +64,7 @@ describe('what keeps an applier waiting', () => {
 });
 
 describe('tables without a primary key', () => {
-  test('are named, the rest counted', () => {
+  test('are named up to a limit, and the rest are counted', () => {
     expect(slowTablesIn([])).toBe('');
     const names = (n: number) => Array.from({ length: n }, (_, i) => ({ name: `d.t${i}` }));
     expect(slowTablesIn(names(2))).toContain('d.t0, d.t1;');
@@ -81,8 +81,8 @@ describe('tables without a primary key', () => {
 test('A session that is rolling back after a KILL is not killed again.', () => {
   const guard = new ApplierGuard(1000);
   const blocker = { id: 7, user: 'app', host: 'h', statement: '', object: 'rows' };
-  guard.look([blocker], 0);
-  expect(guard.look([blocker], 1000)).toEqual([blocker]);
+  guard.update([blocker], 0);
+  expect(guard.update([blocker], 1000)).toEqual([blocker]);
   guard.killed(blocker);
-  expect(guard.look([blocker], 2000)).toEqual([]);
+  expect(guard.update([blocker], 2000)).toEqual([]);
 });

@@ -4,23 +4,23 @@ import { Connections } from '../../../../agent/tasks/connections.ts';
 describe('clients that mysqld refuses', () => {
   const row = (refused: number) => [{ most: '500', open: '501', refused: String(refused) }];
 
-  test('what was refused before the first look is no news', () => {
-    expect(new Connections().look(row(7))).toBe('');
+  test('are not reported if that happened before the first poll', () => {
+    expect(new Connections().update(row(7))).toBe('');
   });
 
-  test('is said with the numbers and what to do, and no more once nobody is refused', () => {
+  test('are reported with the numbers and a remedy, until no more are refused', () => {
     const connections = new Connections();
-    connections.look(row(7));
-    expect(connections.look(row(19))).toMatch(
+    connections.update(row(7));
+    expect(connections.update(row(19))).toMatch(
       /refused 12 connections: clients have 501 of 500 .*max_connections.*raise it/,
     );
-    expect(connections.look(row(19))).toBe('');
+    expect(connections.update(row(19))).toBe('');
   });
 
-  test('a mysqld that was started again counts anew', () => {
+  test('are counted from zero after mysqld has restarted', () => {
     const connections = new Connections();
-    connections.look(row(7));
-    expect(connections.look(row(0))).toBe('');
-    expect(connections.look(row(1))).toMatch(/refused 1 /);
+    connections.update(row(7));
+    expect(connections.update(row(0))).toBe('');
+    expect(connections.update(row(1))).toMatch(/refused 1 /);
   });
 });

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { TaskContext } from '../../../../agent/context.ts';
-import type { Row } from '../../../../agent/mysqld/mysqld-admin.ts';
+import type { TaskContext } from '../../../../agent/shared/context.ts';
 import { TaskRunner } from '../../../../agent/tasks/task-runner.ts';
 import { silentLogger } from '../../../../base/ports.ts';
+import type { Row } from '../../../../mysqld/mysqld-admin.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const STRANGER = { id: 77, user: 'repl', host: '10.0.0.9:1234' };
@@ -51,12 +51,12 @@ beforeEach(() => {
 /** One probe, and what follows of it. */
 async function look(): Promise<readonly string[]> {
   said = [];
-  aside.look();
+  aside.update();
   await clock.pass(200);
   return said;
 }
 
-test('what the guarantees need is done before any chore, and as soon as it is seen', async () => {
+test('safety checks run before any housekeeping, and as soon as they are due', async () => {
   probe.flushes = false;
   expect(await look()).toContain('SET GLOBAL innodb_flush_log_at_trx_commit = 1');
   probe.flushes = true;
@@ -68,7 +68,7 @@ test('what the guarantees need is done before any chore, and as soon as it is se
   expect((await look()).join()).toMatch(/event/i);
 });
 
-test('replicas at mysqld itself are looked for every 10 s, and every 500 ms while more than sync ack', async () => {
+test('mysqld is checked for directly attached replicas every 10 s, and every 500 ms while it has an extra semi-sync client', async () => {
   const looks = async (ms: number): Promise<number> => {
     let count = 0;
     for (let passed = 0; passed < ms; passed += 200) if ((await look()).join().includes('Binlog Dump')) count += 1;
@@ -79,7 +79,7 @@ test('replicas at mysqld itself are looked for every 10 s, and every 500 ms whil
   expect(await looks(6_000)).toBe(10);
 });
 
-test('a guard that fails is a warning, once until one succeeds; a chore that fails is not', async () => {
+test('a failing safety check is warned about once until it succeeds, and failing housekeeping is not', async () => {
   probe.flushes = false;
   failure = 'mysqld hangs';
   for (let i = 0; i < 3; i += 1) await look();

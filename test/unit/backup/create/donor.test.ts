@@ -1,32 +1,32 @@
 import { expect, it } from 'vitest';
-import type { NodeAnswer, NodeLook } from '../../../../agent/recovery/clone-donor.ts';
 import { chooseBackupDonor, chooseBackupNode } from '../../../../backup/create/donor.ts';
+import type { NodeAnswer, PolledNode } from '../../../../mysqld/clone/clone-donor.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
 
-function look(node: number, role: string, more: Partial<NodeAnswer> = {}, mysqlVersion = '8.4.6'): NodeLook {
+function polledNode(node: number, role: string, more: Partial<NodeAnswer> = {}, mysqlVersion = '8.4.6'): PolledNode {
   const agent = { role, servingReads: true, servingWrites: true, mysqldPid: 7, gtidExecuted: '', mysqlVersion };
   const answer = { agent: agent as AgentReport, logSet: '', executedIndex: 10, ...more };
   return { node, host: 'db', port: 1, answer, error: '' };
 }
 
-const MASTER = look(1, 'master', { executedIndex: 12 });
+const MASTER = polledNode(1, 'master', { executedIndex: 12 });
 
 it('copies the replica that it runs on, or from the master the freshest replica', () => {
-  const looks = [MASTER, look(2, 'replica'), look(3, 'replica', { executedIndex: 11 })];
-  expect([1, 2, 3].map((self) => chooseBackupDonor(looks, self).node)).toEqual([3, 2, 3]);
-  expect(chooseBackupNode(looks)).toBe(3);
+  const polled = [MASTER, polledNode(2, 'replica'), polledNode(3, 'replica', { executedIndex: 11 })];
+  expect([1, 2, 3].map((self) => chooseBackupDonor(polled, self).node)).toEqual([3, 2, 3]);
+  expect(chooseBackupNode(polled)).toBe(3);
 });
 
 it('copies the master only if no replica is fit', () => {
-  const unfit = [look(2, 'recovering'), look(3, 'replica', { maintenance: true })];
-  expect(chooseBackupDonor([MASTER, ...unfit, look(4, 'replica', {}, '8.4.7')], 1).node).toBe(1);
+  const unfit = [polledNode(2, 'recovering'), polledNode(3, 'replica', { maintenance: true })];
+  expect(chooseBackupDonor([MASTER, ...unfit, polledNode(4, 'replica', {}, '8.4.7')], 1).node).toBe(1);
   expect(chooseBackupNode([MASTER, ...unfit])).toBe(1);
   expect(() => chooseBackupDonor([MASTER, ...unfit], 3)).toThrow('node 3 is in maintenance');
   expect(() => chooseBackupNode(unfit)).toThrow('node 2 is not healthy (recovering); node 3 is in maintenance');
 });
 
 it('does not copy a replica that differs from the master while there is another node', () => {
-  const wrong = { ...look(2, 'replica', { executedIndex: 11 }), differs: true };
-  expect(chooseBackupNode([MASTER, wrong, look(3, 'replica')])).toBe(3);
+  const wrong = { ...polledNode(2, 'replica', { executedIndex: 11 }), differs: true };
+  expect(chooseBackupNode([MASTER, wrong, polledNode(3, 'replica')])).toBe(3);
   expect([1, 2].map((self) => chooseBackupDonor([MASTER, wrong], self).node)).toEqual([1, 1]);
 });

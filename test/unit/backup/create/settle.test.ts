@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { type LogReader, positionOf } from '../../../../backup/create/settle.ts';
+import { type LogReader, positionOf } from '../../../../backup/create/create.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { batchHoles } from '../../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';

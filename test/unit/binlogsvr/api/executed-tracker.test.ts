@@ -40,20 +40,20 @@ class Log {
   }
 }
 
-describe('what the local mysqld has executed', () => {
-  test('an empty log is executed', () => {
+describe('tracking what the local mysqld has executed', () => {
+  test('an empty log counts as executed', () => {
     const { tracker } = new Log(0);
     expect([tracker.executedIndex, tracker.lagMs(monoMs(100))]).toEqual([0, 0]);
   });
 
-  test('what was there before the start counts until reported', () => {
+  test('the log from before the start counts as not executed until the agent reports', () => {
     const { tracker } = new Log(10);
     expect([tracker.executedIndex, tracker.lagMs(monoMs(100))]).toEqual([0, 100]);
     tracker.executed(set(10), monoMs(100));
     expect([tracker.executedIndex, tracker.lagMs(monoMs(200))]).toEqual([10, 0]);
   });
 
-  test('after a start no index is told before the log was looked at', () => {
+  test('after a start no position is reported until it has been looked up in the log', () => {
     const { tracker } = new Log(10);
     tracker.executed(set(7), monoMs(10));
     expect([tracker.isPlaced, tracker.lastingIndex]).toEqual([false, null]);
@@ -86,7 +86,7 @@ describe('what the local mysqld has executed', () => {
     expect([tracker.executedIndex, tracker.lastingIndex]).toEqual([5, 5]);
   });
 
-  test('of a log that was lost and is learned again it is not known how much of it has been executed', () => {
+  test('the position is unknown while a lost log is being fetched again', () => {
     const log = new Log(0);
     const { tracker } = log;
     tracker.executed(set(5), monoMs(10));
@@ -99,7 +99,7 @@ describe('what the local mysqld has executed', () => {
     expect([tracker.executedIndex, tracker.lastingIndex]).toEqual([5, 5]);
   });
 
-  test('the index is below the first transaction that is missing, the lag its age', () => {
+  test('the position lies before the first missing transaction, and the lag is the age of that transaction', () => {
     const log = new Log(0);
     for (let i = 1; i <= 10; i += 1) log.append(i * 10);
     log.append(110, 0); // a renewal
@@ -116,7 +116,7 @@ describe('what the local mysqld has executed', () => {
     expect(log.tracker.executedIndex).toBe(2);
   });
 
-  test('a server that came back with less is followed back', () => {
+  test('the position goes back if mysqld restarts with fewer transactions', () => {
     const log = new Log(0);
     for (let i = 1; i <= 5; i += 1) log.append(i);
     log.tracker.executed(set(5), monoMs(9));
@@ -125,7 +125,7 @@ describe('what the local mysqld has executed', () => {
     expect(log.tracker.lagMs(monoMs(30))).toBe(10);
   });
 
-  test('bounded: beyond the bound it is coarser, never too optimistic', () => {
+  test('beyond its memory limit the position is coarser, but never too high', () => {
     const log = new Log(0);
     for (let i = 1; i <= TRACKED_MAX + 100; i += 1) log.append(i);
     for (const executed of [1, 2, 3, 77, TRACKED_MAX]) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { needsClone, sureToHave } from '../../../../binlogsvr/api/needs-clone.ts';
+import { needsClone, sureToHave } from '../../../../binlogsvr/api/mysqld-progress.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
 import { replicaReport } from '../../../support/fakes/agent-report.ts';
@@ -11,17 +11,17 @@ const sure = (report: Partial<AgentReport>): string | undefined => {
   return sureToHave(full, set(full.gtidExecuted))?.toString();
 };
 
-test('of a MySQL that is being started nothing is known, least of all that it holds nothing', () => {
+test('a mysqld that is still starting is not taken for an empty one', () => {
   expect(sure({ role: 'recovering', gtidExecuted: '' })).toBeUndefined();
   expect(sure({ role: 'recovering', gtidExecuted: `${UUID}:1-9` })).toBe(`${UUID}:1-9`);
   expect(sure({ role: 'replica', gtidExecuted: '' })).toBe('');
 });
 
-test('of a copy that is under way what it began with', () => {
+test('a clone in progress counts with the GTIDs that it began with', () => {
   expect(sure({ role: 'recovering', gtidExecuted: '', cloneBase: `${UUID}:1-5` })).toBe(`${UUID}:1-5`);
 });
 
-test('who lacks what is purged has to be cloned, once somebody has looked', () => {
+test('a mysqld that lacks purged transactions needs a re-clone, once the agent has checked it', () => {
   const needs = (report: AgentReport | null, executed = ''): string =>
     needsClone(report, set(executed), set(`${UUID}:1-4`));
   expect(needs(null)).toBe('');

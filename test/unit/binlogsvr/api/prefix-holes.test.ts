@@ -70,13 +70,13 @@ describe('what a MySQL has forgotten of the XA transactions of the log', () => {
     expect(await found(log, `${UUID}:1:3-5`)).toBe(`${UUID}:2`);
   });
 
-  test('an xid that was used again is each time another transaction', async () => {
+  test('counts a reused XID as a different transaction each time', async () => {
     const log = CountingLog.with([prepare('a'), commit('a'), prepare('a'), rollback('a'), prepare('a'), commit('a')]);
     expect(await found(log, `${UUID}:2:4`)).toBe(`${UUID}:1:3`);
     expect(await found(log, `${UUID}:1-2:4:6`)).toBe(`${UUID}:3:5`);
   });
 
-  test('where nobody uses XA nothing is read, and where it is long ago only what lies around it', async () => {
+  test('is found without reading the log if XA is unused, and otherwise by reading only around it', async () => {
     const none = CountingLog.with(Array.from({ length: 300 }, () => null));
     expect(await found(none, `${UUID}:1-10`)).toBe('');
     const quiet = Array.from<XaStep | null>({ length: 400 }).fill(null);
@@ -93,7 +93,7 @@ describe('what a MySQL has forgotten of the XA transactions of the log', () => {
     expect(log.reads).toBe(1);
   });
 
-  test('a log that begins behind what it lacks cannot say', async () => {
+  test('cannot be found if that part of the log is purged', async () => {
     const log = CountingLog.with([prepare('a'), commit('a')]);
     log.sampleFor = () => Promise.reject(new PhxError('PURGED', 'gone'));
     await expect(found(log, `${UUID}:2`)).rejects.toMatchObject({ code: 'PURGED' });
@@ -105,7 +105,7 @@ describe('what a MySQL has forgotten of the XA transactions of the log', () => {
     await expect(found(log, `${UUID}:2`)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   });
 
-  test('for any log and any place in it: as a MySQL that executes it one by one and dies there', async () => {
+  test('is what a model of MySQL forgets, for any log and any crash point', async () => {
     for (let seed = 1; seed <= 300; seed += 1) {
       const random = new Prng(seed);
       const open: string[] = [];
@@ -215,7 +215,7 @@ function setOf(numbers: ReadonlySet<number>): string {
   return GtidSet.of(...[...numbers].map(gtid)).toString();
 }
 
-test('an empty log has nothing to say', async () => {
+test('do not exist in an empty log', async () => {
   const log = new MemoryLog();
   expect(log.state).toEqual(initialState());
   expect((await prefixHoles(log, GtidSet.EMPTY)).isEmpty).toBe(true);

@@ -50,14 +50,14 @@ class Bench {
   }
 
   async looked(reads: number): Promise<void> {
-    this.watch.look();
+    this.watch.poll();
     await eventually('it has looked', 1000, () => this.reads === reads);
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
 describe('XA transactions that have been prepared for long', () => {
-  test('are told of with their age by the time they were prepared, oldest first, until they are ended', async () => {
+  test('are listed with their age, oldest first, until they are resolved', async () => {
     const bench = new Bench();
     const now = Math.floor(bench.clock.wall() / 1000);
     bench.transaction(now - 7200, { kind: 'prepare', xid: 'old' });
@@ -78,11 +78,11 @@ describe('XA transactions that have been prepared for long', () => {
     const bench = new Bench();
     bench.transaction(1, { kind: 'prepare', xid: 'a' });
     await bench.looked(1);
-    for (let i = 0; i < 10; i += 1) bench.watch.look();
+    for (let i = 0; i < 10; i += 1) bench.watch.poll();
     expect(bench.reads).toBe(1);
   });
 
-  test('so many are named, the others counted', async () => {
+  test('are named up to a limit, and the others are counted', async () => {
     const bench = new Bench();
     for (let i = 0; i < XA_NAMED_MAX + 3; i += 1) bench.transaction(1, { kind: 'prepare', xid: `x${i}` });
     await bench.looked(XA_NAMED_MAX);

@@ -47,7 +47,7 @@ const FACTS: ViewFacts = {
   nowMs: 1500,
 };
 
-test('a view of the facts', () => {
+test('the view shows the state of the log, the lease and the agent', () => {
   const view = buildView(FACTS);
   expect(view).toMatchObject({
     node: 1,
@@ -65,7 +65,7 @@ test('a view of the facts', () => {
   expect(closed).toMatchObject({ open: false, takeoverDue: false });
 });
 
-test('progress of the log is not urgent, everything else is', () => {
+test('every change of the view is urgent, except progress of the log', () => {
   const urgently = (facts: Partial<ViewFacts>): boolean =>
     differsUrgently(buildView({ ...FACTS, ...facts }), buildView(FACTS));
   const further = { ...open, appendSeq: 9, gtidSet: GtidSet.parse(`${UUID}:1-9`) };
@@ -86,7 +86,7 @@ test('progress of the log is not urgent, everything else is', () => {
   expect(differsUrgently({ ...waiting, sync: { ...SYNC, spareReady: false } }, waiting)).toBe(true);
 });
 
-test('subscribers get it at once, what is urgent in the same turn, and slow ones only the newest', async () => {
+test('a subscriber gets the view at once and urgent changes without delay, and a slow one gets only the newest', async () => {
   let now = 0;
   const timers: { at: number; fire: () => void }[] = [];
   const clock: Clock = {

@@ -20,7 +20,7 @@ async function read(stream: DumpStream): Promise<{ heartbeat: number; sent: numb
   return { heartbeat: stream.at.position, sent };
 }
 
-test('with nothing written since a file began, a heartbeat is not behind what was sent: a replica would stop', async () => {
+test('a heartbeat in an empty binlog file is not behind the events that were sent, which would stop a replica', async () => {
   const log = MemoryLog.elected();
   const all = { kind: 'gtid', has: GtidSet.EMPTY } as const;
   const early = await DumpStream.open(log, all, { serverId: 9, crc: true });
@@ -57,7 +57,7 @@ test('a heartbeat names the end of a transaction that took its file beyond 4 GiB
   expect(stream.at).toEqual({ file: '1-binlog.000001', position: ends.at(-1) });
 });
 
-test('who asks for no checksums, as mysqlbinlog, gets the first event without: it knows better from the next one on', async () => {
+test('a client that asks for no checksums, like mysqlbinlog, gets only the first event without one', async () => {
   const log = MemoryLog.elected();
   const stream = await DumpStream.open(log, { kind: 'file', name: '', position: 4 }, { serverId: 9, crc: false });
   for (const [follows, name] of ['binlog.000001', 'binlog.000002'].entries()) {

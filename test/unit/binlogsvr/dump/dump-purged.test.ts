@@ -86,14 +86,14 @@ test('a position in a file whose last transactions are purged gets an error, and
   expect(await transactions(file('1-binlog.000002', 4), 5)).toBe(5);
 });
 
-test('one that begins where the log says it is now gets what comes next, though the file began before the log does', async () => {
+test('a client that starts at the current position gets the next transaction, even if the start of the file is purged', async () => {
   const log = PurgedLog.make();
   const { position } = await new LogFiles(log).positionOf(log.state);
   expect(position).toBe(700);
   expect(await transactions(file('1-binlog.000002', position))).toBe(0);
 });
 
-test('one that asks by GTID hears what it lacks', async () => {
+test('a client that asks by GTID is told which purged transactions it lacks', async () => {
   const has = GtidSet.parse(`${UUID}:1-6`);
   await expect(transactions({ kind: 'gtid', has })).rejects.toMatchObject({
     message: expect.stringContaining(`is '${UUID}:1-6', and the missing transactions are '${UUID}:7'`),
@@ -114,7 +114,7 @@ test('in a file that has just begun a heartbeat names the end of its format desc
   expect(stream.at).toEqual({ file: '1-binlog.000001', position: 4 + formatDescription.length });
 });
 
-test('a log that goes on with nothing to send says so, that a heartbeat may be', async () => {
+test('the stream reports progress of the log without transactions, so that a heartbeat can be sent', async () => {
   const log = MemoryLog.elected();
   const stream = await DumpStream.open(log, { kind: 'gtid', has: GtidSet.EMPTY }, { serverId: 9, crc: true });
   const pieces: number[] = [];

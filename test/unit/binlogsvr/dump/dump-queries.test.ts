@@ -18,7 +18,7 @@ function rows(sql: string, variables = new Map<string, string>()): unknown {
   return answer.kind === 'rows' ? answer.rows : answer;
 }
 
-test('what a 9.7 replica asks its source (docs/SCHEDULES.md 9.12)', () => {
+test('the queries of a 9.7 replica are answered (docs/SCHEDULES.md 9.12)', () => {
   const variables = new Map<string, string>();
   expect(rows('SELECT UNIX_TIMESTAMP()')).toEqual([['1700000000']]);
   expect(rows('SELECT @@GLOBAL.SERVER_ID')).toEqual([['7']]);
@@ -34,7 +34,7 @@ test('what a 9.7 replica asks its source (docs/SCHEDULES.md 9.12)', () => {
   expect(variables.get('replica_uuid')).toBe('abc');
 });
 
-test('what CDC clients ask', () => {
+test('the queries of CDC clients are answered', () => {
   expect(rows("SHOW GLOBAL VARIABLES LIKE 'binlog_format'")).toEqual([['binlog_format', 'ROW']]);
   expect(rows('show variables where variable_name = "gtid_mode";')).toEqual([['gtid_mode', 'ON']]);
   expect(rows("SHOW VARIABLES LIKE 'log_bin'")).toEqual([['log_bin', 'ON']]);
@@ -56,7 +56,7 @@ test('a client that names itself with UUID() gets a new UUID, and not that text'
   expect(variables.get('slave_uuid')).toBe('new');
 });
 
-test('anything else is refused, by name', () => {
+test('any other query is refused with an error that names it', () => {
   expect(answerQuery('DROP TABLE t', new Map(), facts)).toMatchObject({ kind: 'error', errno: 1235 });
   expect(answerQuery('SELECT @@nonsense', new Map(), facts)).toMatchObject({ kind: 'error', errno: 1193 });
 });

@@ -72,12 +72,12 @@ describe('the dump port', () => {
     return isErr(answer) ? parseErr(answer).errno : 0;
   };
 
-  test("lets the node's own mysqld in past connections that never say who they are", async () => {
+  test("admits the node's own mysqld although other connections never log in", async () => {
     await say(DUMP_CLIENTS_MAX);
     expect(await dump(await logIn(), OWN)).toBe(0);
   });
 
-  test('who comes in crowds pushes out its own', async () => {
+  test('makes an address with too many connections lose its own', async () => {
     await say(1);
     await say(DUMP_CLIENTS_MAX * 2, '127.0.0.2');
     const closed = (): number => silent.filter((socket) => socket.closed).length;
@@ -85,23 +85,23 @@ describe('the dump port', () => {
     expect(silent[0]?.closed).toBe(false);
   });
 
-  test('has a place for it beside as many clients as it serves, and none for one more of those', async () => {
+  test("keeps a slot for the node's own mysqld when it is full, and refuses one more client", async () => {
     for (let i = 0; i < DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 5000 + i)).toBe(0);
     expect(await dump(await logIn(), 6000)).toBe(1040);
     expect(await dump(await logIn(), OWN)).toBe(0);
   });
 
-  test('a follower that comes again takes the place it had: nobody may have noticed that its link is dead', async () => {
+  test('gives a reconnecting replica its old slot, because the dead connection may not have been noticed', async () => {
     for (let i = 0; i <= DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 5000)).toBe(0);
     for (let i = 0; i <= DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 5000 + i, 'its uuid')).toBe(0);
   });
 
-  test('who dumps without a name is no one that came again', async () => {
+  test('does not take a client without a UUID for one that has reconnected', async () => {
     for (let i = 0; i < DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 0)).toBe(0);
     expect(await dump(await logIn(), 0)).toBe(1040);
   });
 
-  test('ends without an error, after which no follower comes again, when what failed will pass', async () => {
+  test('closes without an error after a temporary failure, because an error would stop a replica for good', async () => {
     vi.spyOn(log, 'readLog').mockRejectedValue(new PhxError('STORE_CORRUPT', 'its record is damaged'));
     await expect(dump(await logIn(), 5000)).rejects.toThrow('closed the connection');
     vi.spyOn(log, 'readLog').mockRejectedValue(new PhxError('PURGED', 'it is gone'));
@@ -116,7 +116,7 @@ describe('the dump port', () => {
     return socket;
   };
 
-  test('closes on who was refused and goes on sending', async () => {
+  test('disconnects a refused client that goes on sending', async () => {
     const socket = await stubborn();
     socket.write(encodePacket(Buffer.alloc(100), 1)); // This is not a valid login.
     await once(socket, 'end');
@@ -128,13 +128,13 @@ describe('the dump port', () => {
     await vi.waitUntil(() => socket.closed, 10_000);
   });
 
-  test('closes on who announces a long login and sends it', async () => {
+  test('disconnects a client that sends an oversized login packet', async () => {
     const socket = await stubborn();
     socket.write(encodePacket(Buffer.alloc(4_000_000), 1).subarray(0, 3_999_999));
     await vi.waitUntil(() => socket.closed, 5000);
   });
 
-  test('nor do clients keep it out that are logged in and ask for nothing', async () => {
+  test("admits the node's own mysqld although idle clients are logged in", async () => {
     for (let i = 0; i < DUMP_CLIENTS_MAX; i += 1) await logIn();
     expect(await dump(await logIn(), OWN)).toBe(0);
   });

@@ -35,7 +35,7 @@ function framed(events: readonly Buffer[]): Buffer {
 }
 
 describe('what a replica is sent', () => {
-  test('small events leave in one piece, and not before they are told to', async () => {
+  test('small events are written together, and only when they are flushed', async () => {
     const socket = new FakeSocket();
     const writer = writerOn(socket);
     const events = [event(80, 1), event(60, 2), event(300, 3), event(31, 4)];
@@ -50,7 +50,7 @@ describe('what a replica is sent', () => {
     expect(writer.sequence).toBe((250 + 8) & 0xff);
   });
 
-  test('large events are not copied, the order stays', async () => {
+  test('large events are not copied, and keep their order', async () => {
     const socket = new FakeSocket();
     const events = [event(80, 1), event(GATHER_BYTES, 2), event(31, 3)];
     const writer = writerOn(socket);
@@ -60,7 +60,7 @@ describe('what a replica is sent', () => {
     expect(socket.written.some((piece) => piece.buffer === events[1]?.buffer)).toBe(true);
   });
 
-  test('much is not held back', async () => {
+  test('a large amount is written without waiting for a flush', async () => {
     const socket = new FakeSocket();
     const writer = writerOn(socket);
     for (let i = 0; i < 100; i += 1) await writer.push([event(1024, i)]);

@@ -36,8 +36,8 @@ const facts = (change: Partial<CandidacyFacts> = {}): CandidacyFacts => ({
   ...change,
 });
 
-describe('standing for election', () => {
-  test('others leave a preferred node the stated time, counted from when a master is wanted', () => {
+describe('campaigning', () => {
+  test('other nodes give a preferred node a head start, counted from when a master is needed', () => {
     now = 5000;
     const standing = new Candidacy(clock);
     expect(standing.view(facts()).standInMs).toBe(PREFER_MS);
@@ -108,7 +108,7 @@ describe('standing for election', () => {
     else expect(standRefusal).toContain(refusal);
   });
 
-  test('a master that hands over is told so while it is master, and does not stand again at once', () => {
+  test('a master sees its switchover order while it is master, and does not campaign again at once', () => {
     const standing = new Candidacy(clock);
     standing.orderSwitchover(nodeId(2), 3, 7);
     expect(standing.view(facts())).toMatchObject({ handOverTo: 2, handOverId: 7 });

@@ -1,8 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, type MonoMs, monoMs, nodeId } from '../../../../base/brands.ts';
 import { AppendTimes, MARKS_MAX } from '../../../../binlogsvr/election/append-times.ts';
-import { Candidates, candidacy, PROGRESS_MS_MAX } from '../../../../binlogsvr/election/candidates.ts';
-import { flowStatus, PROMOTION_MS } from '../../../../binlogsvr/election/flow-status.ts';
+import {
+  Candidates,
+  candidacy,
+  flowStatus,
+  PROGRESS_MS_MAX,
+  PROMOTION_MS,
+} from '../../../../binlogsvr/election/candidates.ts';
 import type { Progress } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
@@ -11,15 +16,15 @@ import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const at = (ms: number): MonoMs => monoMs(ms);
 
-describe('when appends were applied', () => {
-  test('tells how long the oldest one that is not executed has been there', () => {
+describe('the record of when appends were applied', () => {
+  test('gives the age of the oldest append that is not executed', () => {
     const times = new AppendTimes();
     times.applied(instanceId(5), at(1000));
     times.applied(instanceId(8), at(1500));
     expect([4, 5, 7, 8].map((executed) => times.lagMs(instanceId(executed), at(2000)))).toEqual([1000, 500, 500, 0]);
   });
 
-  test('stays bounded; what becomes coarse is called older, never younger', () => {
+  test('stays bounded, and never makes an append seem younger than it is', () => {
     const times = new AppendTimes();
     const exact: number[] = [];
     for (let i = 1; i <= 3 * MARKS_MAX; i += 1) {
@@ -55,7 +60,7 @@ function world(over: Partial<ReplicatedState> = {}) {
     clock,
     state: () => state,
     send: (to, message) => sent.push([to, message]),
-    own: () => ({ executed: instanceId(7), catchUpMs: 20, refusal: '' }),
+    own: () => ({ executed: instanceId(7), refusal: '' }),
   });
   const append = (instance: number): void =>
     candidates.applied({
@@ -69,8 +74,8 @@ function world(over: Partial<ReplicatedState> = {}) {
       value: { kind: 'append', items: [{ kind: 'part', first: false, last: true }] },
       transactions: [{}],
     } as unknown as Applied);
-  const says = (node: number, executed: number, refusal = '', catchUpMs: number | null = null): void =>
-    candidates.heard(nodeId(node), { kind: 'progress', executed: instanceId(executed), catchUpMs, refusal });
+  const says = (node: number, executed: number, refusal = ''): void =>
+    candidates.heard(nodeId(node), { kind: 'progress', executed: instanceId(executed), refusal });
   return { clock, candidates, append, large, says, sent };
 }
 
@@ -83,9 +88,9 @@ describe('the least-lagged candidate', () => {
     await clock.pass(300);
     says(2, 10);
     says(3, 9);
-    expect(candidates.least()).toEqual({ node: 2, lagMs: 300, catchUpMs: null });
+    expect(candidates.least()).toEqual({ node: 2, lagMs: 300, hasLargeTransaction: false });
     says(3, 11);
-    expect(candidates.least()).toEqual({ node: 3, lagMs: 0, catchUpMs: null });
+    expect(candidates.least()).toEqual({ node: 3, lagMs: 0, hasLargeTransaction: false });
   });
 
   test('is one that differs from the master only if there is no other', async () => {
@@ -98,21 +103,31 @@ describe('the least-lagged candidate', () => {
     expect(candidates.least()?.node).toBe(3);
   });
 
-  test('says nothing of a large transaction before its agent has looked at it', async () => {
-    const { clock, candidates, large, says } = world();
-    says(2, 9, '', 0);
+  test('has a large transaction from when the log has one until it has executed it', () => {
+    const { candidates, large, says } = world();
+    says(2, 9);
     large(10);
-    expect(candidates.least()).toMatchObject({ node: 2, catchUpMs: null });
-    says(2, 9, '', 0);
-    expect(candidates.least()).toMatchObject({ catchUpMs: null });
-    await clock.pass(1_500);
-    says(2, 9, '', 7_000);
-    expect(candidates.least()).toMatchObject({ catchUpMs: 7_000 });
-    says(2, 10, '', 0);
-    expect(candidates.least()).toMatchObject({ lagMs: 0, catchUpMs: 0 });
+    expect(candidates.least()).toMatchObject({ node: 2, hasLargeTransaction: true });
+    says(2, 10);
+    expect(candidates.least()).toMatchObject({ lagMs: 0, hasLargeTransaction: false });
   });
 
-  test('is none that may not be elected, cannot be now, or is silent', async () => {
+  test('has a large transaction if it lags and has finished none for a second, but not if it was idle', async () => {
+    const { clock, candidates, append, says } = world();
+    says(2, 9);
+    await clock.pass(5_000);
+    append(10);
+    append(11);
+    says(2, 9);
+    expect(candidates.least()).toMatchObject({ hasLargeTransaction: false });
+    await clock.pass(1_500);
+    says(2, 9);
+    expect(candidates.least()).toMatchObject({ lagMs: 1_500, hasLargeTransaction: true });
+    says(2, 10);
+    expect(candidates.least()).toMatchObject({ lagMs: 1_500, hasLargeTransaction: false });
+  });
+
+  test('is never a node that may not be elected, cannot be elected now, or is silent', async () => {
     const { clock, candidates, says } = world();
     for (const node of [1, 4, 5]) says(node, 100);
     says(2, 100, 'its replication is not running');
@@ -131,17 +146,17 @@ describe('the least-lagged candidate', () => {
     }
   });
 
-  test('everyone tells the master, and nobody else', () => {
+  test('is found from reports that every other node sends to the master alone', () => {
     const own = world();
     own.candidates.reported();
     expect(own.sent).toEqual([]);
     const other = world({ master: nodeId(2) });
     other.candidates.reported();
-    expect(other.sent).toEqual([[2, { kind: 'progress', executed: 7, catchUpMs: 20, refusal: '' }]]);
+    expect(other.sent).toEqual([[2, { kind: 'progress', executed: 7, refusal: '' }]]);
   });
 });
 
-describe('who could be elected', () => {
+describe('the reason why a node could not be elected', () => {
   type Facts = Parameters<typeof candidacy>[0];
   const well = {
     voting: true,
@@ -167,17 +182,16 @@ describe('who could be elected', () => {
 });
 
 describe('the predicted failover', () => {
-  test('takes a takeover, a promotion, and what the candidate still has to execute', () => {
+  test("is the takeover time, the promotion and the candidate's lag, or unknown during a large transaction", () => {
     const node = nodeId(2);
     const least = PROMOTION_MS + 3400;
-    expect(flowStatus({ node, lagMs: 0, catchUpMs: 0 }, 0, 3400).predictedFailoverMs).toBe(least);
-    expect(flowStatus({ node, lagMs: 0, catchUpMs: null }, 0, 3400).predictedFailoverMs).toBe(-1);
-    expect(flowStatus({ node, lagMs: 700, catchUpMs: 200 }, 0, 3400).predictedFailoverMs).toBe(least + 700);
-    expect(flowStatus({ node, lagMs: 700, catchUpMs: 5000 }, 9, 3400)).toEqual({
+    expect(flowStatus({ node, lagMs: 0, hasLargeTransaction: false }, 0, 3400).predictedFailoverMs).toBe(least);
+    expect(flowStatus({ node, lagMs: 0, hasLargeTransaction: true }, 0, 3400).predictedFailoverMs).toBe(-1);
+    expect(flowStatus({ node, lagMs: 700, hasLargeTransaction: false }, 9, 3400)).toEqual({
       delayMs: 9,
       candidate: 2,
       candidateLagMs: 700,
-      predictedFailoverMs: least + 5000,
+      predictedFailoverMs: least + 700,
     });
     expect(flowStatus(null, 0, 3400)).toMatchObject({ candidate: 0, predictedFailoverMs: -1 });
   });

@@ -71,15 +71,18 @@ describe('the holder’s lease', () => {
     expect(transferred.remainingMs(at(200))).toBe(0);
   });
 
-  test.each([true, false])('a machine that was suspended, however short (rule lease-by-both-clocks: %s)', (holds) => {
-    if (!holds) onTestFinished(switchOff('lease-by-both-clocks'));
-    // 2,000 ms of true time by now, of which the machine slept 450: monotonic time stood still.
-    expect(elected().remainingMs(at(1650, 450))).toBe(holds ? 1000 : 1450);
-    // Set back by less than both may differ: monotonic time counts.
-    expect(elected().remainingMs(at(2100, -450))).toBe(1000);
-  });
+  test.each([true, false])(
+    'ends when the machine is suspended, however briefly (rule lease-by-both-clocks: %s)',
+    (holds) => {
+      if (!holds) onTestFinished(switchOff('lease-by-both-clocks'));
+      // 2,000 ms of true time by now, of which the machine slept 450: monotonic time stood still.
+      expect(elected().remainingMs(at(1650, 450))).toBe(holds ? 1000 : 1450);
+      // Set back by less than both may differ: monotonic time counts.
+      expect(elected().remainingMs(at(2100, -450))).toBe(1000);
+    },
+  );
 
-  test('a transferee holds none until its own first renewal', () => {
+  test("does not begin for a switchover's successor before its own first renewal", () => {
     const lease = new HolderLease(SELF, 3000);
     const transfer: LogValue = { kind: 'transfer', epoch: epochOf(1), to: SELF, executedUpTo: instanceId(9) };
     lease.applied(transfer, true, state(2, 0), at(5000));
@@ -89,7 +92,7 @@ describe('the holder’s lease', () => {
     expect(lease.remainingMs(at(10))).toBe(3000);
   });
 
-  test('given up, it does not come back in that epoch', () => {
+  test('does not come back in an epoch in which it was given up', () => {
     const lease = elected();
     lease.proposing(renew(1, 1), at(200));
     lease.end(1);

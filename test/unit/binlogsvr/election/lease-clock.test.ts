@@ -21,7 +21,7 @@ function clockWith(...seen: [epoch: number, renewal: number, at: number, ageMs?:
 }
 
 describe('how long an election waits', () => {
-  test('from the first sighting of the newest renewal', () => {
+  test('the wait counts from when the newest renewal was first seen', () => {
     const clock = clockWith([1, 0, 1000], [1, 1, 1500]);
     expect(clock.takeoverInMs(state(1, 1), now(1500))).toBe(TAKEOVER);
     expect(clock.takeoverInMs(state(1, 1), now(1500 + TAKEOVER - 1))).toBe(1);
@@ -29,7 +29,7 @@ describe('how long an election waits', () => {
     expect(clock.takeoverInMs(state(1, 1), now(999_999))).toBe(0);
   });
 
-  test('seen again, or learned again while catching up, the wait does not begin anew', () => {
+  test('the wait does not begin anew when the same renewal is seen again', () => {
     const clock = clockWith([1, 1, 1500], [1, 1, 3000], [1, 0, 3000], [0, 9, 3000]);
     expect(clock.takeoverInMs(state(1, 1), now(1500 + TAKEOVER))).toBe(0);
   });
@@ -47,13 +47,13 @@ describe('how long an election waits', () => {
     expect(clock.takeoverInMs(state(1, 1), now(2000))).toBe(TAKEOVER);
   });
 
-  test('the whole time if this epoch was never seen; none if no epoch is open', () => {
+  test('it waits the whole time if this epoch was never seen, and not at all if no epoch is open', () => {
     expect(clockWith().takeoverInMs(state(1, 0), now(5))).toBe(TAKEOVER);
     expect(clockWith([1, 7, 0]).takeoverInMs(state(2, 0), now(99_999))).toBe(TAKEOVER);
     expect(clockWith([1, 0, 1000]).takeoverInMs(state(1, 0, false), now(1000))).toBe(0);
   });
 
-  test('the same renewal proposed by two processes: the later one may be chosen, until the log says which', () => {
+  test('if two processes proposed the same renewal, the later one counts until the log has decided', () => {
     const clock = clockWith([1, 0, 1000]);
     clock.observe(key(1, 1, 7), now(2000));
     clock.observe(key(1, 1, 8), now(4000));
@@ -72,7 +72,7 @@ describe('how long an election waits', () => {
   });
 });
 
-test('a stranger is refused while the lease runs, the master itself never', () => {
+test('another node is refused while the lease runs, and the master never is', () => {
   const clock = clockWith([1, 0, 1000]);
   const during = now(1000 + TAKEOVER - 1);
   expect(clock.forbids(nodeId(2), state(1, 0), during)).toBe(true);
@@ -81,7 +81,7 @@ test('a stranger is refused while the lease runs, the master itself never', () =
   expect(clock.forbids(nodeId(2), state(1, 0, false), during)).toBe(false);
 });
 
-test('what peers are told: the newest key and its age by this clock', () => {
+test("peers are told the newest renewal and its age by this node's clock", () => {
   expect(clockWith().newest()).toBeNull();
   const newest = clockWith([1, 0, 1000], [1, 1, 2000, 300]).newest();
   expect(newest).toMatchObject({ epoch: 1, renewal: 1 });

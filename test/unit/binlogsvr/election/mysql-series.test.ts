@@ -24,7 +24,7 @@ const NEW = { build: '0.2.0', mysql: '9.7.4' };
 const OLD = { build: '0.2.0', mysql: '8.4.6' };
 const at = (mysqlSeries = '') => ({ members, mysqlSeries });
 
-test('series of versions, in order', () => {
+test('versions are grouped into series, and series are ordered', () => {
   expect(['9.7.4', '8.4.6', '9.10.0', '8.0', '', 'x'].map(seriesOf)).toEqual(['9.7', '8.4', '9.10', '8.0', '', '']);
   expect(['9.10', '8.4', '9.7', '8.0'].sort(compareSeries)).toEqual(['8.0', '8.4', '9.7', '9.10']);
 });
@@ -54,7 +54,7 @@ describe('who may be master while nodes are upgraded', () => {
   });
 });
 
-test('once nobody has been master for a while, a newer one may be: the older one cannot, though it is alive', () => {
+test('a node with a newer MySQL may be elected once the cluster has had no master for a while', () => {
   const objection = (wantedMs: number) => seriesObjection(NEW, at(), [hello(2, '8.4.6')], wantedMs);
   expect(objection(OLDER_FIRST_MS - 1)).toMatch(/newer than node 2's/);
   expect(objection(OLDER_FIRST_MS)).toBeNull();
@@ -63,7 +63,7 @@ test('once nobody has been master for a while, a newer one may be: the older one
 
 describe('what can be finalized', () => {
   const all = [hello(2, '9.7.4'), hello(3, ''), hello(4, '9.7.5')];
-  test('the series all members have reached', () => {
+  test('is the series that all members have reached', () => {
     expect(seriesToFinalize(1, NEW, at(), all)).toEqual({ series: '9.7' });
     expect(seriesToFinalize(1, NEW, at('8.4'), all)).toEqual({ series: '9.7' });
   });

@@ -121,7 +121,7 @@ beforeEach(() => {
 });
 
 describe('a switchover', () => {
-  test('to a node that has agreed and is close behind', async () => {
+  test('goes to a node that has agreed and is close behind', async () => {
     expect(await trio.of(trio.service.switchover(3, 5000))).toEqual({
       accepted: true,
       code: '',
@@ -144,12 +144,12 @@ describe('a switchover', () => {
     expect(await trio.of(trio.service.switchover(0, 5000))).toMatchObject({ accepted: true, master });
   });
 
-  test('to the freshest, if none is named', async () => {
+  test('goes to the least-lagged node if none is named', async () => {
     trio.executed[2] = 5;
     expect(await trio.of(trio.service.switchover(0, 5000))).toMatchObject({ accepted: true, master: 3 });
   });
 
-  test('to a node that only comes close, and agrees, while it is waited for', async () => {
+  test('waits for a node to catch up and agree', async () => {
     trio.lagMs[2] = 2000;
     trio.agents[2] = {};
     trio.clock.after(800, () => {
@@ -186,7 +186,7 @@ describe('a switchover', () => {
     expect((outcome as { reason: string }).reason).toMatch(reason);
   });
 
-  test('another node says whom to ask', async () => {
+  test('is refused by a node that is not the master, which names the master', async () => {
     trio.transferred(2);
     expect(await trio.of(trio.service.switchover(3, 2000))).toMatchObject({
       accepted: false,
@@ -195,7 +195,7 @@ describe('a switchover', () => {
     });
   });
 
-  test('that was undone says why, and the order is gone', async () => {
+  test('says why it was undone, and its order is withdrawn', async () => {
     trio.onOrder = (_, id) => {
       trio.agents[1] = { undoneId: id, undoneReason: 'a statement holds the lock' };
       trio.succession.reported();
@@ -208,12 +208,12 @@ describe('a switchover', () => {
     expect(trio.standing.view(facts)).toMatchObject({ handOverTo: 0, handOverId: 0 });
   });
 
-  test('whose end nobody hears of is unknown', async () => {
+  test('has an unknown outcome if its end is not seen in time', async () => {
     trio.onOrder = () => {};
     expect(await trio.of(trio.service.switchover(2, 2000))).toBe('TIMEOUT');
   });
 
-  test('one at a time', async () => {
+  test('is refused while another one runs', async () => {
     trio.onOrder = () => {};
     const first = trio.service.switchover(2, 2000);
     first.catch(() => {});
@@ -223,7 +223,7 @@ describe('a switchover', () => {
 });
 
 describe('the successor', () => {
-  test('is asked while somebody wants to know, by the master of the open epoch', async () => {
+  test('is asked only during a switchover, and only by the current master', async () => {
     const work = trio.succession.until([nodeId(2)], 3, () => false, trio.clock.now() + 1000);
     await trio.clock.run(100);
     expect([trio.asked(2), trio.asked(3)]).toEqual([3, 0]);
@@ -232,7 +232,7 @@ describe('the successor', () => {
     expect(trio.asked(2)).toBe(0);
   });
 
-  test('has executed all, or the transfer is refused', async () => {
+  test('must have executed the whole log, or the transfer is refused', async () => {
     trio.executed[2] = 7;
     expect(await trio.of(trio.succession.executedAll(nodeId(2), 3, 500))).toBe('NOT_EXECUTED');
     const work = trio.succession.executedAll(nodeId(2), 3, 500);

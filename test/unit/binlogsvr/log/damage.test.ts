@@ -33,7 +33,7 @@ const repaired = (world: World, at: number): boolean =>
 const crc = (gno: number): number => crcOf(Buffer.alloc(100, gno % 251));
 
 describe('a flipped byte in the store is repaired from a peer, never served', () => {
-  test('to a replica that reads the dump', async () => {
+  test('when a replica reads the dump', async () => {
     const { world, at } = await damaged();
     const stream = await DumpStream.open(world.at(2), { kind: 'gtid', has: GtidSet.EMPTY }, { serverId: 9, crc: true });
     // These appends start no file, so no event is sent. The test checks only that the stream gets past the damage.
@@ -45,7 +45,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     expect(repaired(world, at)).toBe(true);
   });
 
-  test('to a peer that asks for it', async () => {
+  test('when a peer asks for the value', async () => {
     const { world, at } = await damaged();
     const served: number[] = [];
     world.tamper = (from, _to, message) => {
@@ -62,7 +62,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     expect(world.at(3).state.gtidSet.equals(world.at(1).state.gtidSet)).toBe(true);
   });
 
-  test('to an agent that compares its binlog', async () => {
+  test('when an agent compares its binlog', async () => {
     const { world, at } = await damaged();
     const comparison = new TailComparison(world.at(2));
     const compare = async (): Promise<number> => {
@@ -73,7 +73,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     expect(repaired(world, at)).toBe(true);
   });
 
-  test('to a peer of an older version, which knows no recall', async () => {
+  test('when a peer of an older version asks, which cannot help with the repair', async () => {
     const { world, at } = await damaged();
     world.tamper = (_from, _to, message) => (message.kind === 'recall' ? null : message);
     expect(await world.done(world.at(2).readLog(instanceId(at), 100))).toHaveLength(1);
@@ -87,7 +87,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     const read = (): Promise<readonly unknown[]> => world.done(world.at(2).readLog(instanceId(at), 100));
     await expect(read()).rejects.toMatchObject({ code: 'STORE_CORRUPT', hint: expect.stringContaining('by itself') });
     const { repairs } = world.at(2).retention;
-    expect(repairs.status).toContain(`instance ${at} is bad and waits for 2 of the 3 acceptors`);
+    expect(repairs.status).toContain(`log entry ${at} is bad and waits for 2 of the 3 acceptors`);
     await world.boot(3);
     await world.until('asked again', () => repaired(world, at));
     expect(repairs.status).toBe('');
@@ -102,7 +102,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     for (const n of [2, 3]) expect(await world.done(world.at(n).readLog(instanceId(at), 100))).toHaveLength(1);
   });
 
-  test('no more are wanted at once than are bounded', async () => {
+  test('only a limited number of values is repaired at once', async () => {
     const { world } = await damaged();
     world.kill(1);
     world.kill(3);
@@ -114,7 +114,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
   });
 });
 
-test('who decided what is remembered beyond a change of the voters', async () => {
+test('the voters that chose a value are remembered after the voters have changed', async () => {
   const world = await World.start();
   await world.elect(1);
   world.kill(3);

@@ -38,7 +38,7 @@ const where = (log: MemoryLog, epoch = 1) => ({
 });
 
 describe('a held log', () => {
-  it('ends at its place for whoever reads it, until it is told to go on', async () => {
+  it('ends at the held position for its readers until it is released', async () => {
     const { log, hold, renew } = held();
     const stream = await DumpStream.open(hold, { kind: 'gtid', has: GtidSet.EMPTY }, { serverId: 1, crc: true });
     const id = hold.hold(where(log), 1000);
@@ -81,7 +81,7 @@ describe('a held log', () => {
     expect(() => hold.hold(where(log), 1000)).toThrow();
   });
 
-  it('goes on by itself when its time is over, and when its epoch is', async () => {
+  it('is released when its time is over or the master changes', async () => {
     const { log, hold, clock } = held();
     const first = hold.hold(where(log), 500);
     expect(() => hold.hold(where(log), 500)).toThrow(expect.objectContaining({ code: 'BUSY' }));
@@ -94,7 +94,7 @@ describe('a held log', () => {
     expect(() => hold.hold(where(log), 500)).toThrow(expect.objectContaining({ code: 'WRONG_EPOCH' }));
   });
 
-  it('is refused where the log has gone on: what is behind may have been sent', () => {
+  it('cannot be held at a position that the log has passed, because later transactions may have been sent', () => {
     const { log, hold } = held();
     expect(() => hold.hold({ ...where(log), appendSeq: log.state.appendSeq - 1 }, 500)).toThrow(
       expect.objectContaining({ code: 'BUSY' }),
@@ -112,7 +112,7 @@ describe('a held log', () => {
 });
 
 describe('held appends', () => {
-  it('what was under way is through before it says so, what comes then waits', async () => {
+  it('the hold begins when the appends in flight have finished, and later ones wait', async () => {
     const { log, clock } = held();
     const gate = new AppendGate(log, clock);
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -155,7 +155,7 @@ describe('held appends', () => {
     expect({ order, answered }).toEqual({ order: [0, 1, 2], answered: [0, 1, 2] });
   });
 
-  it('nobody waits longer than its time: not clients, not who asked', async () => {
+  it('neither clients nor the caller wait longer than the hold may last', async () => {
     const { log, clock } = held();
     const gate = new AppendGate(log, clock);
     log.gate = new Promise(() => {});

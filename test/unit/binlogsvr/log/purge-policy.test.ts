@@ -85,7 +85,7 @@ const need = (node: number, executed: number, votes = true): Need => ({
 });
 const none = instanceId(0);
 
-test('a copy at a learner is none that counts', () => {
+test("a learner's copy does not count towards a majority of copies", () => {
   const needs = [need(1, 900), need(2, 300), need(3, 300), need(4, 900, false), need(5, 900, false)];
   const facts = { purged: none, aged: none, sized: none, capped: instanceId(500), needs, holds: [] };
   expect(decidePurge(facts)).toMatchObject({ upTo: 300, leftBehind: [] });

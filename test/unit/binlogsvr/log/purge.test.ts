@@ -65,7 +65,7 @@ async function readAll(world: World, node: number): Promise<readonly { instance:
 }
 
 describe('purge', () => {
-  test('by size, on every node, when all have executed it', async () => {
+  test('removes the log beyond its size limit on every node, once all have executed it', async () => {
     const world = await start();
     await append(world, 2000);
     await execute(world);
@@ -104,7 +104,7 @@ describe('purge', () => {
     expect(await compare([1, 0], [appendSeq, 0])).toEqual([true, false]);
   });
 
-  test('by age alone', async () => {
+  test('removes the log beyond its age limit', async () => {
     const world = await start({ keepMs: 60_000, keepBytes: 1e9, capBytes: 2e9 });
     await append(world, 1000);
     await execute(world);
@@ -116,7 +116,7 @@ describe('purge', () => {
     expect(begins(world, 1)).toBeLessThan(1010);
   });
 
-  test('never past what a live laggard still needs', async () => {
+  test('keeps what a running replica still needs', async () => {
     const world = await start();
     await append(world, 2000);
     await execute(world, { 3: 700 });
@@ -129,7 +129,7 @@ describe('purge', () => {
     expect(begins(world, 1)).toBeGreaterThan(1000);
   });
 
-  test('what a node has said counts until it says something newer, or its next process says anything', async () => {
+  test("a node's reported position counts until it reports a newer one or restarts", async () => {
     const world = await start();
     const { purger } = world.at(1).retention;
     const hears = (executed: number, incarnation: number, serial: number): number | undefined => {
@@ -156,7 +156,7 @@ describe('purge', () => {
     expect(world.at(1).retention.purger.status().needs[2]).toEqual({ node: 3, executed: 500 });
   });
 
-  test('what a clone began with is kept on its own node, beyond the cap, until it reports none any more', async () => {
+  test('a node that is being re-cloned keeps its log from the start of the clone, even beyond the cap', async () => {
     const world = await start({ ...SMALL, capBytes: 400_000 });
     await append(world, 500);
     await execute(world);
@@ -217,7 +217,7 @@ describe('purge', () => {
     expect(world.at(1).retention.purger.status().bytes).toBeLessThan(100_000);
   });
 
-  test('a hold keeps it, until it is released or runs out', async () => {
+  test('a hold keeps the log until it is released or expires', async () => {
     const world = await start();
     await append(world, 800);
     const hold = world.at(1).retention.purger.hold('clone of node 3', instanceId(300));
@@ -260,7 +260,7 @@ describe('purge', () => {
     return { world, from, step };
   }
 
-  test('never past what is prepared and unresolved, beyond the cap', async () => {
+  test('keeps unresolved XA transactions, even beyond the cap', async () => {
     const { world, from, step } = await prepared();
     for (const node of [1, 2, 3]) {
       expect(begins(world, node)).toBeLessThanOrEqual(from);
@@ -427,7 +427,7 @@ describe('a node that asks for what is purged', () => {
 });
 
 describe('a replica that needs what is purged', () => {
-  test('hears MySQL’s own words', async () => {
+  test('gets the same error as from MySQL', async () => {
     const world = await start();
     await append(world, 1500);
     await execute(world);

@@ -87,7 +87,7 @@ describe('a snapshot transfer', () => {
     expect(Math.max(...sizes)).toBe(SNAPSHOT_PIECE_BYTES);
   });
 
-  test('goes on where it was, with the next peer that has the same', () => {
+  test('continues where it was with another peer that has the same snapshot', () => {
     const { link, base } = begun();
     link.bases.set(NODE2, base);
     let handed = 0;
@@ -134,7 +134,7 @@ describe('a snapshot transfer', () => {
     expect(again.link.run()).toEqual(again.base);
   });
 
-  test('the sender purged further: the newer one is taken from its beginning', () => {
+  test('starts again with the newer snapshot if the sender has purged further', () => {
     const { link } = begun();
     let handed = 0;
     link.run((piece) => (++handed <= 2 ? piece : null));

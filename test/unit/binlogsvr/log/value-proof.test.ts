@@ -34,24 +34,26 @@ const told = (proof: Proof): string =>
 const prove = (...given: Parameters<typeof facts>): string => told(proveValue(facts(...given)));
 
 describe('which value was chosen', () => {
-  it('a peer knows it', () => {
+  it('a peer that knows the chosen value proves it', () => {
     expect(prove({ 2: chosen('v') })).toBe('v');
     expect(prove({ 4: chosen('v') }), 'whoever that is').toBe('v');
     expect(prove({ 2: chosen('v') }, { voters: null })).toBe('v');
   });
 
-  it('a peer accepted it at the ballot of the own record', () => {
+  it('a peer that accepted a value at the ballot of the damaged record proves it', () => {
     expect(prove({ 2: accepted(5, 'v') }, { own: own(5, 'v') })).toBe('v');
     expect(prove({ 4: accepted(5, 'v') }, { own: own(5, 'v'), voters: null }), 'whoever that is').toBe('v');
-    expect(prove({ 2: accepted(6, 'v') }, { own: own(5, 'v'), voters: null })).toContain(`at ballot ${ballot(5)}`);
+    expect(prove({ 2: accepted(6, 'v') }, { own: own(5, 'v'), voters: null })).toContain(
+      `in voting round ${ballot(5)}`,
+    );
   });
 
-  it('an own ballot that does not fit is not believed: it may be what went bad', () => {
+  it("the damaged record's ballot is not trusted if the value does not fit, because the ballot may be what is damaged", () => {
     expect(prove({ 2: accepted(5, 'w') }, { own: own(5, 'v') })).toContain('waits for 2 of the 3');
     expect(prove({ 2: accepted(7, 'w') }, { own: own(5, 'v') })).toContain('waits for 2 of the 3');
   });
 
-  it('a majority of others said what it accepted', () => {
+  it('a majority of other nodes that report what they accepted proves it', () => {
     expect(prove({ 2: accepted(5, 'v'), 3: accepted(5, 'v') })).toBe('v');
     expect(prove({ 2: accepted(4, 'w'), 3: accepted(5, 'v') }), 'the highest ballot counts').toBe('v');
     expect(prove({ 2: nothing, 3: accepted(5, 'v') })).toBe('v');
@@ -65,14 +67,14 @@ describe('which value was chosen', () => {
     expect(prove({ 2: accepted(6, 'v') }, { own: learned }), 'learned, not accepted').toContain('waits');
   });
 
-  it('less than a majority does not do', () => {
+  it('less than a majority proves nothing', () => {
     expect(prove({ 2: accepted(5, 'v') })).toBe(
       'waits for 2 of the 3 acceptors that decided it to say what they accepted, 1 did; not yet: 3',
     );
     expect(prove({})).toContain('0 did; not yet: 2, 3');
   });
 
-  it('who cannot tell, forgot or had no vote then does not count', () => {
+  it('a node does not count if it cannot tell, has lost its store or had no vote then', () => {
     expect(prove({ 2: accepted(5, 'v'), 3: unknown })).toContain('waits');
     expect(prove({ 2: accepted(5, 'v'), 4: accepted(5, 'v') })).toContain('waits');
     const forgot: Heard = { ...member(3, 'fresh'), holding: nothing };
@@ -91,7 +93,7 @@ describe('which value was chosen', () => {
     expect(prove({ 2: accepted(1, 'w') })).toBe('w');
   });
 
-  it('never another value, whatever Paxos left behind and whoever answers', () => {
+  it('no other value is ever proved, whatever Paxos left behind and whichever nodes answer', () => {
     expect(outcomes()).toMatchObject({ other: 0, right: expect.toSatisfy((n: number) => n > 3000) });
     onTestFinished(switchOff('bad-value-needs-majority'));
     expect(outcomes().other, 'without the rule').toBeGreaterThan(10);

@@ -139,7 +139,7 @@ describe('joining', () => {
     await world.done(world.lease(1).fence(1, true, 1000));
     for (const node of [4, 5]) {
       await world.until('heard', () => !world.at(node).state.open);
-      const outcome = await world.done(world.lease(node).stand('', 1, 2000));
+      const outcome = await world.done(world.lease(node).campaign('', 1, 2000));
       expect(outcome).toMatchObject({ accepted: false, code: 'MEMBER_REFUSED' });
     }
     // Node 4's vote counts: nodes 1, 2 and 4 are a majority of four.

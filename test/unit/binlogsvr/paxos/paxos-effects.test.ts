@@ -75,7 +75,7 @@ describe('merging the effects of several steps', () => {
     expect(effects.serveLearn.map((asked) => asked.from)).toEqual([1, 2]);
   });
 
-  test('the later word on leadership and the proposal stands', () => {
+  test('the later report on leadership and on the proposal counts', () => {
     const won = (): Effects => ({ ...noEffects(), leadership: 'won', proposed: at(7) });
     expect(mergeEffects(won(), { ...noEffects(), leadership: 'lost' })).toMatchObject({
       leadership: 'lost',

@@ -429,7 +429,7 @@ describe('2.4 progress: one distinguished proposer', () => {
     expect(node.step({ kind: 'tick', now: 2050 }).leadership).toBe('lost');
   });
 
-  test('won means: everything found in phase 1 is emitted here', () => {
+  test('a campaign is won only when everything found in phase 1 is emitted here', () => {
     const script = new Script([1, 2, 3]);
     script.elect(1);
     script.propose(1, 'a');

@@ -31,7 +31,7 @@ describe('messages between peers', () => {
 
   it('what a newer peer says beyond this version is passed over', () => {
     expect(fromWire({})).toBeNull();
-    expect(fromWire({ body: 'later', later: { instance: 1 } })).toBeNull();
+    expect(fromWire({ body: 'later', later: { instance: 1 } } as never)).toBeNull();
   });
 
   it('no flipped bit makes an acceptor say that it holds something else, or nothing', () => {

@@ -4,7 +4,7 @@ import type { PeerMessage } from '../../../../binlogsvr/peers/peer-transport.ts'
 import { serviceClass } from '../../../../proto/loader.ts';
 import { accepted, B1, B2 } from '../store/log-store-values.ts';
 
-const { Exchange: exchange } = serviceClass('paxos.proto', 'Peer').service;
+const { Exchange: exchange } = serviceClass('Peer').service;
 
 /** Encodes a message in a frame, as gRPC sends it. */
 export function encodeMessage(message: PeerMessage): Buffer {
@@ -58,9 +58,9 @@ export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'needs', executed: instance, incarnation: 7, serial: 3 },
   { kind: 'successorAsk', epoch: 2 },
   { kind: 'successorSays', epoch: 2, executed: instance, lagMs: 4, refusal: 'no' },
-  { kind: 'progress', executed: instance, catchUpMs: 5, refusal: 'no' },
-  { kind: 'progress', executed: instance, catchUpMs: null, refusal: '' },
-  { kind: 'progress', executed: instance, catchUpMs: null, refusal: '', readersWait: true, heldUp: true, slow: true },
+  { kind: 'progress', executed: instance, refusal: 'no' },
+  { kind: 'progress', executed: instance, refusal: '' },
+  { kind: 'progress', executed: instance, refusal: '', readersWait: true, heldUp: true, slow: true },
   { kind: 'recall', instance },
   { kind: 'recalled', instance, holding: { kind: 'chosen', value } },
   { kind: 'recalled', instance, holding: { kind: 'accepted', ballot: B2, value } },

@@ -19,12 +19,12 @@ const fence = (release: boolean): LogValue => ({
 });
 
 it.each<[string, LogValue, string]>([
-  ['given back', fence(true), 'epoch 5 of node 2 was given back by its master'],
-  ['closed', fence(false), 'epoch 5 of node 2 was closed by node 3: its lease was over'],
+  ['given back', fence(true), 'node 2 stepped down as master'],
+  ['closed', fence(false), 'node 3 removed node 2 as master: its lease was over'],
   [
     'handed over',
     { kind: 'transfer', epoch: epochOf(4), to: nodeId(2), executedUpTo: instanceId(1) },
-    'epoch 4 was handed over to node 2: epoch 5',
+    'node 2 became master by switchover',
   ],
   ['removed', { kind: 'removeMember', node: nodeId(3), configVersion: 2 }, 'node 3 was removed'],
   [

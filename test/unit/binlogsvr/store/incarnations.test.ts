@@ -70,7 +70,7 @@ test('incarnations that wrote nothing, and the oldest beyond the bound, are forg
   expect(stillHas(incarnations, store.durableSeq, { seq: 1, incarnation: 10 })).toBe(true); // The writer is unknown.
 });
 
-test('seeded histories: exactly what is not in the store any more is missed', async () => {
+test('in random histories, exactly the records that the store has lost are found missing', async () => {
   for (let seed = 1; seed <= 300; seed += 1) {
     const random = new Prng(seed);
     const store = new TinyStore();

@@ -21,7 +21,7 @@ function underBulk(bound: InflightLimit, bytesPerMs: number, batches: number, sy
   return now;
 }
 
-describe('bytes under way', () => {
+describe('the bytes in flight', () => {
   it('take about a tenth of a second on any disk between the bounds', () => {
     for (const perSecond of [4, 10, 30, 60]) {
       const bytesPerMs = (perSecond * MiB) / 1000;
@@ -48,7 +48,7 @@ describe('bytes under way', () => {
     expect(afterBatch(MIDDLE, { bytes: MiB, ms: 0 }).bytesMax).toBe(2 * MiB);
   });
 
-  it('are not told by small batches, nor moved by small differences', () => {
+  it('are not changed by small batches or small differences', () => {
     expect(afterBatch(MIDDLE, { bytes: 1000, ms: 400 })).toEqual(MIDDLE);
     expect(afterBatch(MIDDLE, { bytes: 100_000, ms: 10 }), 'most of it is the fsync').toEqual(MIDDLE);
     const steady = MiB / QUEUE_MS;

@@ -175,7 +175,7 @@ export function logStoreContract(name: string, makeHarness: () => Promise<StoreH
       await opened.store.close();
       await harness.damage(instanceId(6));
       opened = await harness.open();
-      expect(opened.report.amnesia).toMatch(/instance 6\b.* is damaged/);
+      expect(opened.report.amnesia).toMatch(/log entry 6\b.* is damaged/);
     });
 
     it('an acceptor that forgot answers nothing until it is replaced by a new one', async () => {

@@ -62,7 +62,7 @@ describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses it
       await store.close();
       if (next === 'another without the rule') {
         // The checkpoint of the second process names the record that the power cut took.
-        expect(report.amnesia).toBe(`the acceptor record of instance ${told} is damaged`);
+        expect(report.amnesia).toBe(`the acceptor record of log entry ${told} is damaged`);
       } else {
         expect(report.amnesia).toBeNull();
         expect(kept).toHaveLength(report.durableSeq);
@@ -73,7 +73,7 @@ describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses it
     }
   };
 
-  test.each(DEATHS)('the power goes at sync %i: what was confirmed is there', async (n) => {
+  test.each(DEATHS)('keeps every confirmed record if the power fails at sync %i', async (n) => {
     for (const mercy of ['none', 'some'] as const) {
       const { told, kept } = await lose(n, 'nobody', mercy);
       expect(kept, mercy).toBeGreaterThanOrEqual(told);
@@ -82,13 +82,10 @@ describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses it
     }
   });
 
-  test.each(DEATHS)(
-    'a process dies at sync %i, the next one says what it found, then the power goes: that is there',
-    async (n) => {
-      const { told, kept } = await lose(n, 'another', 'none');
-      expect(kept).toBeGreaterThanOrEqual(told);
-    },
-  );
+  test.each(DEATHS)('keeps what it reported after a crash at sync %i, even if the power then fails', async (n) => {
+    const { told, kept } = await lose(n, 'another', 'none');
+    expect(kept).toBeGreaterThanOrEqual(told);
+  });
 
   test.skipIf(!FULL).each(range(580, 600).concat(range(900, 1500, 75)))(
     'the power goes at sync %i while the log is purged: what was confirmed is there or purged',
@@ -113,7 +110,7 @@ describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses it
     },
   );
 
-  test('without that rule the next one speaks of what the power cut takes', async () => {
+  test('without that rule it reports records that the power cut then takes', async () => {
     const { told, kept } = await lose(SYNCS_OF_A_NEW_STORE + 5, 'another without the rule', 'none');
     expect(kept).toBeLessThan(told);
   });

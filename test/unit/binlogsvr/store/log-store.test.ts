@@ -78,7 +78,7 @@ describe('SegmentLogStore', () => {
   /** Without the state database the store has no hint of how far it had come, as after a power cut. */
   const loseHint = (): Promise<void> => rm(statePath(temp.path), { recursive: true });
 
-  it('is for its own user only, also where it was for all', async () => {
+  it('is readable only by its own user, even if it was readable by all before', async () => {
     await chmod(temp.path, 0o755);
     await make(async () => {});
     expect((await stat(temp.path)).mode & 0o777).toBe(0o700);
@@ -126,7 +126,7 @@ describe('SegmentLogStore', () => {
     await loseHint();
     await damageEntry(temp.path, instanceId(2));
     const { store, report } = await open();
-    expect(report.amnesia).toBe('acceptor record 2 (instance 2) is damaged');
+    expect(report.amnesia).toBe('acceptor record 2 (log entry 2) is damaged');
     await store.close();
   });
 
@@ -136,7 +136,7 @@ describe('SegmentLogStore', () => {
     await loseHint();
     await loseRecord(temp.path, 3);
     const { store, report } = await open();
-    expect(report.amnesia).toBe('the acceptor record of instance 3 is damaged');
+    expect(report.amnesia).toBe('the acceptor record of log entry 3 is damaged');
     await store.close();
   });
 
@@ -283,7 +283,7 @@ describe('SegmentLogStore', () => {
     await store.close();
     await damageEntry(temp.path, instanceId(66));
     const second = await open();
-    expect(second.report.amnesia).toMatch(/instance 66 is damaged/);
+    expect(second.report.amnesia).toMatch(/log entry 66 is damaged/);
     await second.store.close();
   });
 

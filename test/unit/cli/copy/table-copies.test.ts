@@ -23,7 +23,7 @@ it.each([
   expect(() => parseTableChoice(tables, into)).toThrow(message);
 });
 
-it('takes the foreign keys out of a renamed table, and the names off its checks', () => {
+it('removes the foreign keys and the names of check constraints from a renamed table', () => {
   const shown = `CREATE TABLE \`t\` (
   \`a\` int DEFAULT NULL /*!80023 INVISIBLE */,
   CONSTRAINT \`near\` FOREIGN KEY (\`a\`) REFERENCES \`p\` (\`id\`) ON DELETE CASCADE,

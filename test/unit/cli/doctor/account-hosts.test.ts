@@ -25,6 +25,6 @@ it('accepts accounts for the addresses of the nodes once allow_from limits the c
   expect(warnings(['a@10.0.0.%', 'a@10.0.1.3', 'b@10.0.0.0/255.255.0.0'], { allowFrom: ['10.9.0.0/16'] })).toEqual([]);
 });
 
-it('warns of nothing where MySQL is told the address of the client', () => {
+it('gives no warning if mysqld is told the address of the client', () => {
   expect(warnings(['b@192.0.2.%'], { sendsHeader: true })).toEqual([]);
 });

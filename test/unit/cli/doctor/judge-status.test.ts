@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { slowTablesIn } from '../../../../agent/tasks/keyless-tables.ts';
 import { nodeId } from '../../../../base/brands.ts';
 import { findingsText } from '../../../../cli/commands/observe/doctor.ts';
 import { ok, warning } from '../../../../cli/doctor/finding.ts';
@@ -7,6 +6,7 @@ import { judgeStatus } from '../../../../cli/doctor/judge-status.ts';
 import { fatalError, mysqldError } from '../../../../cli/doctor/log-causes.ts';
 import { plain } from '../../../../cli/output.ts';
 import { statusText } from '../../../../cli/status-text.ts';
+import { slowTablesIn } from '../../../../mysqld/objects/keyless-tables.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
 import { DOWN, MASTER, master, merge, retention, up } from '../../../support/fakes/status-replies.ts';
 
@@ -35,11 +35,11 @@ describe('doctor reports what status shows', () => {
     expect(statusText(merge(master(), reply, up(3))).match(/^(warning|error): /gm) ?? []).toHaveLength(bad.length);
   });
 
-  it('no master', () => {
+  it('reports an error if there is no master', () => {
     expect(judge(master({ open: false }), up(2), up(3))[0]).toMatchObject({ level: 'error', check: 'master', node: 0 });
   });
 
-  it('an old prepared XA transaction, and a warning that it has never heard of', () => {
+  it('reports an old prepared XA transaction, and a warning of an unknown kind', () => {
     const preparedXa = [{ xid: "X'61',X'',1", gtid: 'u:5', ms: 3_600_000 }];
     const status = merge(up(1, { leaseRemainingMs: 9 }, MASTER, { preparedXa }), up(2), up(3));
     const findings = judgeStatus({ ...status, warnings: [...status.warnings, 'node 3: is new'] }, new Map(), '');
@@ -52,12 +52,12 @@ describe('doctor reports what status shows', () => {
     expect(text).toMatch(/^The cluster is healthy[\s\S]*\nNode 2.*ALTER TABLE/);
   });
 
-  it('tells no one to number rows by ALTER TABLE: each node would do it in its own order', () => {
+  it('never advises adding an AUTO_INCREMENT column by ALTER TABLE, because each node would number the rows differently', () => {
     const [finding] = judge(master(), up(2, {}, { warnings: [slowTablesIn([{ name: 'd.t' }])] }), up(3));
     expect(finding?.remedy).toMatch(/never ADD … AUTO_INCREMENT.*CREATE TABLE new LIKE t/);
   });
 
-  it('counts in English', () => {
+  it('uses singular and plural correctly', () => {
     const findings = [ok('a', 0, 'x'), ok('b', 0, 'x'), warning('c', 0, 'x', 'y')];
     expect(findingsText(findings, false, plain).split('\n').at(-1)).toBe('2 checks passed, 1 warning');
   });

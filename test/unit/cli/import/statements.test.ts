@@ -40,7 +40,7 @@ const literal = fc
   .map(([text, doubled]) => `'${text.replaceAll('\\', '\\\\').replaceAll("'", doubled ? "''" : "\\'")}'`);
 const name = awkward.map((text) => `\`${text.replaceAll('`', '``')}\``);
 
-describe('cutting a dump into statements', () => {
+describe('splitting a dump into statements', () => {
   it('drops the comments between statements, keeps those inside, and counts lines', async () => {
     const { statements, lines } = await planned(
       "/*M!999999\\- enable the sandbox mode */\n-- it's\n# a; b\nDO 1 /* ; ' */ + 2;;\r\n\nDO 3--1, -- ;\n4;",

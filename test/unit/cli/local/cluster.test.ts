@@ -85,7 +85,7 @@ const codeOf = (work: Promise<unknown>) =>
   );
 
 describe('a new cluster', () => {
-  it('is all there, private, and readable by its nodes', async () => {
+  it('has all its files, which are private and which its nodes can read', async () => {
     const { cluster, founded } = await found();
     expect(founded).toBe(true);
     expect(mode(dir)).toBe(0o700);
@@ -119,6 +119,25 @@ describe('a new cluster', () => {
     }
   });
 
+  it.each([
+    ['a new cluster has no distinct connection ids', false],
+    ['a cluster of an earlier release keeps its distinct connection ids', true],
+  ])('%s, with other settings and on a node that is added', async (_, isOld) => {
+    const nodeFile = (id: number): string => join(dir, `node-${id}`, 'node.toml');
+    await prepare({ portOffset: offset });
+    for (const id of isOld ? [1, 2, 3] : []) {
+      const text = readFileSync(nodeFile(id), 'utf8');
+      writeFileSync(nodeFile(id), text.replace('\n[proxy]\ndistinct_connection_ids = false\n', ''));
+    }
+    const file = join(arena.dir, 'mine.toml');
+    writeFileSync(file, '[proxy]\nworkers = 1\n');
+    const more = withNewNode((await prepare({ settings: file })).cluster, []);
+    ensureNode(dir, more.cluster, more.node.id);
+    for (const id of [1, 4]) {
+      expect(readNodeConfig(nodeFile(id)).proxy).toMatchObject({ workers: 1, limits: { distinctIds: isOld } });
+    }
+  });
+
   it('takes a corrected settings file, unless that would overwrite an edit', async () => {
     const file = join(arena.dir, 'mine.toml');
     const nodeFile = (id: number): string => join(dir, `node-${id}`, 'node.toml');
@@ -139,7 +158,7 @@ describe('a new cluster', () => {
     ['[lease]\nlease_ms = 1000\ntakeover_ms = 1\n', /mine\.toml: lease\.takeover_ms/],
     ['[mysqld]\nsync_binlog = 0\n', /sync_binlog/],
     ['[log', /mine\.toml:1:/],
-  ])('refuses settings of no use before anything is made: %j', async (text, words) => {
+  ])('refuses invalid settings before it creates anything: %j', async (text, words) => {
     const file = join(arena.dir, 'mine.toml');
     writeFileSync(file, text);
     await expect(prepare({ portOffset: offset, settings: file })).rejects.toThrow(words);
@@ -149,7 +168,7 @@ describe('a new cluster', () => {
     expect(existsSync(dir)).toBe(false);
   });
 
-  it('is resumed with what it has, its edited configuration included', async () => {
+  it('is resumed with its existing files, including an edited configuration', async () => {
     await found();
     const secret = readFileSync(join(dir, 'cluster.secret'), 'utf8');
     const edited = `${readFileSync(join(dir, 'node-1', 'node.toml'), 'utf8')}\n[mysqld]\nmax_connections = 7\n`;
@@ -168,7 +187,7 @@ describe('a new cluster', () => {
     await expect(prepare({ portOffset: offset + 1 })).rejects.toThrow(/--port-offset .* contradicts/);
   });
 
-  it('is founded where founding was cut short, but not where nodes lost their cluster.json', async () => {
+  it('is created again after an interrupted creation, but not where existing nodes have lost their cluster.json', async () => {
     await found();
     rmSync(join(dir, 'cluster.json'));
     expect(await codeOf(prepare({ portOffset: offset }))).toBe('DIR_FOREIGN');
@@ -177,7 +196,7 @@ describe('a new cluster', () => {
   });
 });
 
-describe('what is refused before anything is started', () => {
+describe('cluster start refuses', () => {
   it('a foreign directory, left as it is', async () => {
     mkdirSync(dir);
     writeFileSync(join(dir, 'thesis.txt'), 'x');
@@ -205,7 +224,7 @@ describe('what is refused before anything is started', () => {
     expect(await codeOf(prepare())).toBe('done');
   });
 
-  it('a port in use, naming it and its process, leaving nothing behind', async () => {
+  it('a port that is in use, names the port and its process, and leaves nothing behind', async () => {
     const port = 17010 + offset;
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
@@ -224,18 +243,18 @@ describe('what is refused before anything is started', () => {
     }
   });
 
-  it('too little disk, with the numbers', async () => {
+  it('a disk with too little space, and gives the numbers', async () => {
     await expect(checkDisk(arena.dir, 1e9, 0)).rejects.toThrow(/\d+ MiB free, \d+ MiB needed for 1000000000 nodes/);
     await checkDisk(arena.dir, 0, 0);
   });
 
-  it('no suitable MySQL, leaving nothing behind', async () => {
+  it('a machine without a suitable MySQL, and leaves nothing behind', async () => {
     const refuse = () => Promise.reject(new PhxError('MYSQL_UNSUITABLE', 'find MySQL: none'));
     expect(await codeOf(prepareCluster(dir, { portOffset: offset }, () => {}, refuse))).toBe('MYSQL_UNSUITABLE');
     expect(existsSync(dir)).toBe(false);
   });
 
-  it('ports out of range, and numbers of nodes that help nobody', () => {
+  it('ports that are out of range, and unsuitable numbers of nodes', () => {
     expect(() => planCluster(3, 20_000)).toThrow(/outside of 1\.\.65535/);
     expect(() => planCluster(3, -6000)).toThrow(/outside of 1\.\.65535/);
     expect(checkNodeCount(5)).toBe(5);
@@ -257,7 +276,7 @@ describe('a running cluster', () => {
   };
   const stop = () => stopCluster(dir, planCluster(3, offset), systemClock, () => {});
 
-  it('gets a killed node back', async () => {
+  it('restarts a node that was killed', async () => {
     await start();
     const killed = arena.of('node', 'started')[0]?.pid ?? 0;
     process.kill(killed, 'SIGKILL');
@@ -265,7 +284,7 @@ describe('a running cluster', () => {
     expect(processesOf(dir)).toHaveLength(3);
   });
 
-  it('its manager runs the nodes cluster.json names: a new one, and not a removed one', async () => {
+  it('runs the nodes that cluster.json names, so it starts a new one and not a removed one', async () => {
     await start();
     const { cluster } = { cluster: readCluster(dir) as Cluster };
     const more = withNewNode(cluster, []).cluster;
@@ -279,7 +298,7 @@ describe('a running cluster', () => {
     expect(processesOf(dir)).toHaveLength(3);
   });
 
-  it('is stopped by its manager, in order, with nothing left', async () => {
+  it('is stopped in order by its manager, and leaves no process behind', async () => {
     const manager = await start();
     expect(managerOf(dir)?.pid).toBe(manager.pid);
     expect(await stop()).toBe(true);
@@ -290,7 +309,7 @@ describe('a running cluster', () => {
     expect(await stop()).toBe(false);
   });
 
-  it('dies with its manager, and is stopped all the same', async () => {
+  it('ends when its manager dies, and cluster stop still succeeds', async () => {
     const manager = await start();
     const ids = processesOf(dir);
     expect(ids).toHaveLength(3);
@@ -301,19 +320,19 @@ describe('a running cluster', () => {
     await until(() => !ids.some(isAlive));
   });
 
-  it('is refused a second manager', async () => {
+  it('refuses a second manager', async () => {
     await start();
     expect(await codeOf(prepare())).toBe('DIR_IN_USE');
   });
 
-  it('is killed with its manager, nothing left', async () => {
+  it('can be killed together with its manager, and leaves no process behind', async () => {
     await start();
     await killCluster(dir, systemClock);
     expect(managerOf(dir)).toBeNull();
     expect(processesOf(dir)).toEqual([]);
   });
 
-  it('is removed only with its directory known', async () => {
+  it('has no directory left after it is destroyed', async () => {
     await start();
     await stop();
     removeCluster(dir);
@@ -321,7 +340,7 @@ describe('a running cluster', () => {
     expect(existsSync(dir)).toBe(false);
   });
 
-  it('is refused while a node is run by itself, and stopped with it', async () => {
+  it('does not start while one of its nodes runs on its own, and cluster stop ends that node', async () => {
     await found();
     const supervisor = arena.run('supervisor.ts', nodeDirOf(dir, 1), arena.events, '', 'plain');
     await until(() => arena.of('mysqld', 'started').length === 1 && readLivePids(nodeDirOf(dir, 1)).mysqld !== null);
@@ -331,7 +350,7 @@ describe('a running cluster', () => {
     expect(processesOf(dir)).toEqual([]);
   });
 
-  it('is refused with a configuration that was broken since', async () => {
+  it('does not start if a configuration has become invalid', async () => {
     await found();
     writeFileSync(join(dir, 'node-3', 'node.toml'), 'nonsense = 1\n');
     expect(await codeOf(prepare())).toBe('CONFIG_INVALID');

@@ -48,7 +48,7 @@ it('a node that takes its lock just then is waited for, though a second one was 
   expect(check).not.toThrow();
 });
 
-it('a MySQL that takes no PROXY headers is not sent any: the node says so and does not start', async () => {
+it('a node with send_proxy_protocol does not start if its MySQL takes no PROXY headers, and says so', async () => {
   await using arena = new Arena();
   const headers = '[proxy]\nsend_proxy_protocol = true\n[mysqld]\nproxy_protocol_networks = "127.0.0.1"\n';
   const { file, dataDir } = configIn(arena, headers);
@@ -58,7 +58,7 @@ it('a MySQL that takes no PROXY headers is not sent any: the node says so and do
   expect(existsSync(join(dataDir, 'mysql'))).toBe(false);
 });
 
-it('a component whose supervisor is of an older build, and tells it nothing, reads the file itself', async () => {
+it('a component reads the configuration file itself if a supervisor of an older build sends it none', async () => {
   await using arena = new Arena();
   const http = await freePort();
   const { file } = configIn(arena, `http = ${http}\n`);
@@ -77,7 +77,7 @@ it('a component whose supervisor is of an older build, and tells it nothing, rea
   }
 });
 
-it('a node that does not listen for HTTP calls its hooks all the same', async () => {
+it('a node with HTTP turned off still runs its hooks', async () => {
   await using arena = new Arena();
   const called = join(arena.dir, 'called');
   writeFileSync(join(arena.dir, 'hook'), `#!/bin/sh\necho $PHXSQL_HOOK >> ${called}\n`, { mode: 0o755 });

@@ -27,18 +27,18 @@ const replies = (down: readonly number[], mute: readonly number[] = []) =>
   );
 
 describe('a restart', () => {
-  test('needs a majority of the others', () => {
+  test('needs a majority of the voters among the other nodes', () => {
     expect(restartRefusal(2, replies([]))).toBeNull();
     expect(restartRefusal(2, replies([2]))).toBeNull();
     expect(restartRefusal(2, replies([3]))).toMatch(/only 1 of 3 voters .*node 3 does not answer/);
     expect(restartRefusal(2, replies([], [1]))).toMatch(/node 1 does not vote: its store forgot/);
     expect(restartRefusal(2, new Map())).toMatch(/no node answers/);
   });
-  test('of a learner costs no vote', () => {
+  test('of a learner needs no majority', () => {
     expect(restartRefusal(4, replies([3]))).toBeNull();
     expect(restartRefusal(2, replies([4]))).toBeNull();
   });
-  test('with what the running nodes have not agreed on is refused', () => {
+  test('is refused if the [lease] settings differ from those of the running nodes', () => {
     const running = (checksums: readonly string[]) =>
       new Map(
         checksums.map((configChecksum, i): [NodeId, Reply] => [
@@ -53,7 +53,7 @@ describe('a restart', () => {
     expect(agreementRefusal(2, 'b', running(['', 'a', '']))).toBeNull();
     expect(agreementRefusal(2, 'b', new Map([[nodeId(1), { error: 'down' }]]))).toBeNull();
   });
-  test('of the last one with an older MySQL waits for no successor', () => {
+  test('of the last node with an older MySQL series does not wait for a successor', () => {
     const runs = (...versions: readonly string[]) =>
       new Map(
         versions.map((mysqlVersion, i): [NodeId, Reply] => {
@@ -108,7 +108,7 @@ describe('a restarted node is back', () => {
     return notBack({ status: mergeStatus({ cluster: 'c', nodes }, replies, new Map()), replies }, 2);
   };
 
-  test('as a healthy one', () => {
+  test('when it is healthy', () => {
     expect(of({})).toBeNull();
     expect(of({}, { role: 'recovering', servingReads: false, reason: 'starts mysqld' })).toBe(
       'node 2 is recovering: starts mysqld',
@@ -122,7 +122,7 @@ describe('a restarted node is back', () => {
     expect(notBack({ status, replies }, 7)).toBe('node 7 is not in the status');
   });
 
-  test('as the learner, the witness, or the one in maintenance that it is', () => {
+  test('when it is a learner, a witness or in maintenance again, as it was before', () => {
     const learner = { membership: seat('learner'), voting: false, votingReason: 'a learner' };
     expect(of(learner)).toBeNull();
     expect(of(learner, { servingReads: false })).toMatch(/does not serve reads yet/);

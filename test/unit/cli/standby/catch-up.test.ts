@@ -36,7 +36,7 @@ function site(endMs: number, lagMs: number, isFinal: boolean, change: Partial<Fo
   return { waits: new CatchUp({ look, clock, timeoutMs: 10_000, say: () => {} }), source, now: () => now };
 }
 
-test('a read-only source is waited for only until the log has its transactions', async () => {
+test('promote waits for a read-only source only until the log has its transactions', async () => {
   const { waits, source, now } = site(2_000, 200, true);
   await waits.untilComplete(source);
   expect(now()).toBeGreaterThanOrEqual(2_200);
@@ -57,7 +57,7 @@ test('nothing is promoted while the source writes, or while the standby lags', a
   await expect(slow.waits.untilClose(slow.source)).rejects.toThrow(/Nothing was promoted: the standby/);
 });
 
-test('a forced promotion waits for what is being applied, but not for what cannot come', async () => {
+test('a forced promotion waits for transactions that are being applied, but not for those that it cannot receive', async () => {
   const applying = site(3_000, 0, false, { state: 'connecting' });
   await applying.waits.asFarAsPossible(null);
   expect(applying.now()).toBeGreaterThan(3_000);

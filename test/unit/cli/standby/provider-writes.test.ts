@@ -15,7 +15,7 @@ it.each([
   ],
   ['an account statement', [['Query', 'DROP USER a'], XID], false],
   ['a transaction whose end was not read', [BEAT], false],
-])('judges %s', (_, body, isIgnored) => {
+])("the check for a hosted service's own writes judges %s", (_, body, isIgnored) => {
   const events = [['Gtid', `SET @@SESSION.GTID_NEXT= '${UUID}:5'`], ['Query', 'BEGIN'], ...body];
   const found = writesOnlyTo(
     ['heartbeat'],

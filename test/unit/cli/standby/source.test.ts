@@ -87,7 +87,7 @@ describe('the faults of a source', () => {
     ['8.0.33', '8.0.40', /cannot clone it/],
     ['5.7.44', '8.0.40', /cannot clone it/],
     ['10.11.6-MariaDB', '8.4.2', /MariaDB/],
-  ])('MySQL %s for a standby with %s', (version, ours, fault) => {
+  ])('a source with MySQL %s is checked against a standby with %s', (version, ours, fault) => {
     expect(whats(copyFaults(facts({ version }), ours))).toMatch(fault);
   });
 
@@ -98,7 +98,7 @@ describe('the faults of a source', () => {
     [facts({}, { filtersBinlog: true }), 'short', /leaves databases out/],
     [facts({ log_replica_updates: 'OFF' }, { isReplica: true }), 'short', /is a replica/],
     [facts({}, { grants: ['GRANT ALL PRIVILEGES ON `shop`.* TO `m`@`%`'] }), 'short', /lacks REPLICATION SLAVE/],
-  ])('its binlog, case %#', (given, password, fault) => {
+  ])('the binlog settings of the source are checked, case %#', (given, password, fault) => {
     expect(whats(binlogFaults(given, password))).toMatch(fault);
   });
 

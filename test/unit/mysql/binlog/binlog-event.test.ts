@@ -1,3 +1,5 @@
+// Tests mysql/binlog/binlog-event.ts.
+
 import { zstdDecompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import {
@@ -89,7 +91,7 @@ describe('every recorded event', () => {
 });
 
 describe('decoders', () => {
-  it('format description', () => {
+  it('read the format description event', () => {
     const [first, , last] = BINLOGS.map((name) => parseFormatDescription(eventsOfFile(name)[0]!.event));
     expect(first).toMatchObject({ serverVersion: expected.version, checksum: CHECKSUM_CRC32, inUse: false });
     expect(first!.postHeaderLengths[EVENT_TYPE.GTID - 1]).toBe(42);
@@ -97,12 +99,12 @@ describe('decoders', () => {
     expect(last).toMatchObject({ inUse: true, created: 0 });
   });
 
-  it('rotate: real and artificial', () => {
+  it('read real and artificial rotate events', () => {
     expect(parseRotate(eventsOfFile('binlog.000001').at(-1)!.event)).toEqual({ file: 'mysql-bin.000002', position: 4 });
     expect(parseRotate(eventsOf('dump-position.bin')[0]!)).toEqual({ file: 'mysql-bin.000003', position: 405 });
   });
 
-  it('gtid: the logical clock', () => {
+  it('read the logical clock of a GTID event', () => {
     const first = eventsOfFile('binlog.000001').find(({ event }) => isGtidEvent(event[4]!))!.event;
     expect(parseGtidEvent(first)).toMatchObject({
       gtid: { uuid: expected.serverUuid, tag: '', gno: 1 },
@@ -119,7 +121,7 @@ describe('decoders', () => {
     });
   });
 
-  it('gtid: tags, and a uuid whose bytes need one or two bytes each', () => {
+  it('read a tagged GTID event, whose UUID takes one or two bytes for each of its own', () => {
     const tags = new Set(ofType(EVENT_TYPE.GTID_TAGGED).map((event) => formatGtid(parseGtidEvent(event).gtid!)));
     expect([...tags]).toEqual([
       `${expected.serverUuid}:blue:1`,
@@ -130,7 +132,7 @@ describe('decoders', () => {
     ]);
   });
 
-  it('gtid: a transaction without one, another commit time, a length of three bytes, none at all', () => {
+  it('read an anonymous GTID event, a second commit time, and a long or missing transaction length', () => {
     const body = Buffer.concat([
       Buffer.alloc(25),
       Buffer.from('02', 'hex'),
@@ -153,7 +155,7 @@ describe('decoders', () => {
     expect(phxError(() => parseGtidEvent(event(body.length, EVENT_TYPE.GTID))).message).toContain('number 0');
   });
 
-  it('previous gtids', () => {
+  it('read the previous GTIDs event', () => {
     const sets = BINLOGS.map((name) => parsePreviousGtids(eventsOfFile(name)[1]!.event));
     expect(sets[0]!.isEmpty).toBe(true);
     expect(sets[1]!.isSubsetOf(sets[2]!)).toBe(true);
@@ -161,7 +163,7 @@ describe('decoders', () => {
     expect(sets[2]!.count()).toBe(GtidSet.parse(expected.gtidExecuted).count() - 1);
   });
 
-  it('query and xid', () => {
+  it('read query and XID events', () => {
     const queries = ofType(EVENT_TYPE.QUERY).map((event) => parseQuery(event));
     expect(queries[0]).toMatchObject({ database: 'f', sql: 'CREATE DATABASE f', errorCode: 0 });
     expect(queries.map(({ sql }) => sql)).toContain('BEGIN');
@@ -169,7 +171,7 @@ describe('decoders', () => {
     expect(parseXid(one(EVENT_TYPE.XID))).toBeGreaterThan(0n);
   });
 
-  it('heartbeats of both versions', () => {
+  it('read heartbeats of both versions', () => {
     const end = expected.files['mysql-bin.000003']!.at(-1)!.end;
     const at = { file: 'mysql-bin.000003', position: end };
     expect(parseHeartbeat(one(EVENT_TYPE.HEARTBEAT_V2))).toEqual(at);
@@ -180,7 +182,7 @@ describe('decoders', () => {
     ).toContainEqual(at);
   });
 
-  it('transaction payload: what is inside is events', () => {
+  it('find the events inside a transaction payload', () => {
     const payload = parseTransactionPayload(one(EVENT_TYPE.TRANSACTION_PAYLOAD));
     expect(payload.compression).toBe(0);
     const inside = zstdDecompressSync(payload.payload);
@@ -188,7 +190,7 @@ describe('decoders', () => {
     expect(parseEventHeader(inside).type).toBe(EVENT_TYPE.QUERY);
   });
 
-  it('xa prepare', () => {
+  it('read the XA prepare event', () => {
     const prepared = ofType(EVENT_TYPE.XA_PREPARE)
       .slice(0, 3)
       .map((event) => parseXaPrepare(event));

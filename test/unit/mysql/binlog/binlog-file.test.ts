@@ -1,3 +1,5 @@
+// Tests mysql/binlog/binlog-file.ts.
+
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { EVENT_TYPE, encodeEvent, isGtidEvent } from '../../../../mysql/binlog/binlog-event.ts';
@@ -223,7 +225,7 @@ it('memory does not grow with the transaction', () => {
   expect(found[0]!.endOffset - found[0]!.startOffset).toBe(big.length + event.length);
 });
 
-it('rubbish never gives anything but a result or a PhxError', () => {
+it('random bytes give either a result or a PhxError', () => {
   for (let length = 0; length < 64; length += 1) {
     onlyPhxError(() => scan([Buffer.from('fe62696e', 'hex'), Buffer.alloc(length, length)]), `${length}`);
   }

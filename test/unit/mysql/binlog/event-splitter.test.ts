@@ -1,3 +1,5 @@
+// Tests mysql/binlog/event-splitter.ts.
+
 import { expect, test } from 'vitest';
 import { PhxError } from '../../../../base/errors.ts';
 import { Prng } from '../../../../base/prng.ts';

@@ -1,3 +1,5 @@
+// Tests mysql/binlog/event-statement.ts.
+
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import {

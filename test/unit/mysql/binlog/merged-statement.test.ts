@@ -1,10 +1,11 @@
+// Tests mysql/binlog/merged-statement.ts.
+
 import { expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { checkEventCrc, EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { mergeStatements, STATEMENT_TABLES_MAX } from '../../../../mysql/binlog/merged-statement.ts';
 import type { RowTransaction } from '../../../../mysql/binlog/row-transaction.ts';
 import { fullRowsAt } from '../../../../mysql/binlog/rows-event.ts';
-import { without } from '../../../script/steps.ts';
 
 const TYPES = { '+': EVENT_TYPE.WRITE_ROWS, '~': EVENT_TYPE.UPDATE_ROWS, '-': EVENT_TYPE.DELETE_ROWS } as const;
 const event = (type: number, body: readonly number[]) => encodeEvent({ type, serverId: 1, body: Buffer.from(body) });
@@ -36,23 +37,25 @@ function encodeWord(word: string): Buffer {
 
 const encode = (text: string): Buffer[] => text.split(' ').map(encodeWord);
 
-function member(body: readonly Buffer[], sequence: number, lastCommitted: number): RowTransaction {
+function member(body: readonly Buffer[], sequence: number): RowTransaction {
   const events = [event(EVENT_TYPE.GTID, []), event(EVENT_TYPE.QUERY, []), ...body, event(EVENT_TYPE.XID, [])];
-  return { gno: sequence, clock: { sequence, lastCommitted }, context: { modes: '', timeZone: '' }, bytes: 0, events };
+  return {
+    gno: sequence,
+    clock: { sequence, lastCommitted: 0 },
+    context: { modes: '', timeZone: '' },
+    bytes: 0,
+    events,
+  };
 }
 
-/** `|` separates transactions, which are numbered from 1. One that ends with `@2` depends on the first two. */
-function merge(text: string): Buffer[] {
-  const members = text.split(' | ').map((transaction, i) => {
-    const [body = '', lastCommitted = '0'] = transaction.split(' @');
-    return member(encode(body), i + 1, Number(lastCommitted));
-  });
-  return mergeStatements(members);
-}
+/** `|` separates transactions. */
+const merge = (text: string): Buffer[] =>
+  mergeStatements(text.split(' | ').map((body, i) => member(encode(body), i + 1)));
 
 test.each([
-  ['a +a1. | b +b2. | a +a3. | b +b4.', 'a b +a13 +b24.'],
-  ['a +a1. | a +a2. @1 | a +a3. @2', 'a +a123.'],
+  ['a +a1. | b +b2. | a +a3. | b +b4.', 'a b +a1 +b2 +a3 +b4.'],
+  ['a +a1. | a +a2. | a +a3.', 'a +a123.'],
+  ['a +a1. | a -a1. | a +a1.', 'a +a1 -a1 +a1.'],
   ['a ~a12. b -b1. | a ~a23.', 'a b ~a12 -b1 ~a23.'],
   ['a -a1. | a -a2.', 'a -a1 -a2.'],
   ['a b c +a1 +b1. | c +c1.', 'a b c +a1 +b1 +c1.'],
@@ -61,21 +64,6 @@ test.each([
   ['a +a1p. | a +a2. | a +a3p. | a +a4p.', 'a +a1p +a2 +a34p.'],
 ])('%s becomes the single statement %s', (from, to) => {
   expect(merge(from)).toEqual(encode(to));
-});
-
-test.each([
-  ['a change of its table', 'a +a1. | a -a1. | a +a1.', 'a +a1 -a1 +a1.'],
-  ['its own transaction', 'a +a1. | b +b1. a +a2.', 'a b +a1 +b1 +a2.'],
-  ['a delete, which may cascade to it', 'c +c1. | p -p2. | p +p2. | c +c2.', 'c p +c1 -p2 +p2 +c2.'],
-  ['an update, which may cascade to it', 'c +c1. | p ~p23. | c +c2.', 'c p +c1 ~p23 +c2.'],
-  ['a transaction that it depends on', 'a +a1. | b +b1. | a +a2. @2', 'a b +a1 +b1 +a2.'],
-])('an insert does not pass %s', (_, from, to) => {
-  expect(merge(from)).toEqual(encode(to));
-});
-
-test('without merged-insert-passes-no-dependency a child row could be inserted before its parent', () => {
-  without('merged-insert-passes-no-dependency');
-  expect(merge('c +c1. | p +p2. | c +c2. @2')).toEqual(encode('c p +c12 +p2.'));
 });
 
 test.each([
@@ -113,33 +101,25 @@ test.each([1, 7, 8, 9, 250, 251, 1017])(
   },
 );
 
-test('for any transactions, each row comes once, and after every row that it must follow', () => {
+test('for any transactions, each row comes once and in its original order', () => {
   for (let seed = 1; seed <= 300; seed += 1) {
     const random = new Prng(seed);
-    const rows: { table: string; sequence: number; lastCommitted: number }[] = [];
+    let rows = 0;
     const members = Array.from({ length: 1 + random.below(40) }, (_, i) => {
-      const lastCommitted = random.chance(1, 2) ? 0 : random.below(i + 1);
       const statements = Array.from({ length: 1 + random.below(3) }, () => {
         const table = random.pick([...'abc']);
         const type = random.chance(4, 5) ? EVENT_TYPE.WRITE_ROWS : EVENT_TYPE.DELETE_ROWS;
-        const row = rows.push({ table, sequence: i + 1, lastCommitted }) - 1;
+        const row = rows++;
         const flags = random.chance(1, 20) ? 3 : 1;
         return [encodeWord(table), event(type, [...idOf(table), flags, 0, 2, 0, 1, 1, 0, row])];
       });
-      return member(statements.flat(), i + 1, lastCommitted);
+      return member(statements.flat(), i + 1);
     });
     const order = mergeStatements(members).flatMap((each) => {
       checkEventCrc(each);
       const rowsAt = fullRowsAt(each);
       return rowsAt === null ? [] : [...each.subarray(rowsAt, -4)].filter((_, i) => i % 2 === 1);
     });
-    expect(order.toSorted((a, b) => a - b)).toEqual([...rows.keys()]);
-    const overtaken = rows.flatMap(({ table, sequence, lastCommitted }, row) =>
-      rows
-        .slice(0, row)
-        .filter((_, earlier) => order.indexOf(earlier) > order.indexOf(row))
-        .filter((other) => other.table === table || other.sequence === sequence || other.sequence <= lastCommitted),
-    );
-    expect(overtaken, `seed ${seed}`).toEqual([]);
+    expect(order, `seed ${seed}`).toEqual(Array.from({ length: rows }, (_, row) => row));
   }
 });

@@ -1,3 +1,5 @@
+// Tests mysql/binlog/row-count.ts.
+
 import { describe, expect, test } from 'vitest';
 import { EVENT_TYPE, parseEventHeader } from '../../../../mysql/binlog/binlog-event.ts';
 import { RowCounter } from '../../../../mysql/binlog/row-count.ts';
@@ -31,7 +33,7 @@ describe('rows of a transaction', () => {
     expect(all.filter((rows) => rows !== null && (rows < 1 || rows > 3))).toEqual([]);
   });
 
-  test('of what cannot be read are not known, and it does not throw', () => {
+  test('are unknown if an event cannot be read, without an error', () => {
     const bytes = fixture(BINLOGS[0]);
     for (let at = 4; at < bytes.length; ) {
       const { size } = parseEventHeader(bytes, at);

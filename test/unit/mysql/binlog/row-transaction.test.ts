@@ -1,3 +1,5 @@
+// Tests mysql/binlog/row-transaction.ts.
+
 import { expect, test } from 'vitest';
 import { checkEventCrc, EVENT_TYPE, isGtidEvent, parseGtidEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { asRowTransaction, clockOf, editGtidEvent, typeOfEvent } from '../../../../mysql/binlog/row-transaction.ts';

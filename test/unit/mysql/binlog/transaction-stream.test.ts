@@ -1,3 +1,5 @@
+// Tests mysql/binlog/transaction-stream.ts.
+
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import {
@@ -133,7 +135,7 @@ describe('refused', () => {
     expect(push([...start, event])).toMatchObject({ hint: expect.stringContaining('gtid_mode') });
   });
 
-  it('a stream without checksums', () => {
+  it('a stream without checksums is refused', () => {
     const plain = Buffer.from(file[0]!);
     plain[plain.length - 5] = 0;
     const body = plain.subarray(19, -4);

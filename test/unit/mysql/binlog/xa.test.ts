@@ -1,3 +1,5 @@
+// Tests mysql/binlog/xa.ts.
+
 import { randomBytes } from 'node:crypto';
 import { zstdCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
@@ -55,7 +57,7 @@ describe('steps of XA transactions in a binlog mysqld wrote', () => {
     ]);
   });
 
-  it.each([1, 7, 80, 300])('are told with the last chunk only, of %i bytes', (chunkBytes) => {
+  it.each([1, 7, 80, 300])('are reported only with the last chunk, at %i bytes a chunk', (chunkBytes) => {
     const assembler = new TransactionAssembler({ chunkBytes });
     const parts = eventsOf('dump-plain.bin')
       .flatMap((event) => assembler.push(event))
@@ -64,7 +66,7 @@ describe('steps of XA transactions in a binlog mysqld wrote', () => {
     expect(parts.every(({ xa, last }) => xa === undefined || last)).toBe(true);
   });
 
-  it('no other event is one', () => {
+  it('are not found in other events', () => {
     const others = file.filter((event) => event[4] === EVENT_TYPE.QUERY && !parseQuery(event).sql.startsWith('XA '));
     expect(others.length).toBeGreaterThan(5);
     for (const event of others) expect(xaStepOf(event)).toBeNull();
@@ -118,7 +120,7 @@ describe('an xid', () => {
     {},
     { formatID: 1, gtrid_length: 5, bqual_length: 0, data: '0x63' },
     { formatID: 1, gtrid_length: 1, bqual_length: 0, data: 'zz' },
-  ])('%j is none', (row) => {
+  ])('%j is not a valid xid', (row) => {
     expect(phxError(() => xidOfRow(row)).code).toBe('MYSQL_PROTOCOL');
   });
 });

@@ -1,3 +1,5 @@
+// Tests mysql/gtid/batch-gtids.ts.
+
 import { expect, test } from 'vitest';
 import { batchHoles, markedHoles, markerUuid } from '../../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';

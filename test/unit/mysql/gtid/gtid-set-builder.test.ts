@@ -1,3 +1,5 @@
+// Tests mysql/gtid/gtid-set-builder.ts.
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { GNO_MAX } from '../../../../mysql/gtid/gtid.ts';

@@ -1,3 +1,5 @@
+// Tests mysql/gtid/gtid-set.ts.
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatGtid, GNO_MAX, parseGtid } from '../../../../mysql/gtid/gtid.ts';
@@ -134,7 +136,7 @@ describe('beside a plain set of texts', () => {
     );
   });
 
-  it('combines', () => {
+  it('gives the same results for set operations', () => {
     fc.assert(
       fc.property(gtids, gtids, (left, right) => {
         const [a, b] = [naiveOf(left), naiveOf(right)];

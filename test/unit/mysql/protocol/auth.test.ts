@@ -1,3 +1,5 @@
+// Tests mysql/protocol/auth.ts.
+
 import { describe, expect, it } from 'vitest';
 import {
   clearPassword,

@@ -1,3 +1,5 @@
+// Tests mysql/protocol/command.ts.
+
 import { describe, expect, it } from 'vitest';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import {
@@ -17,14 +19,14 @@ describe('what a real replica sends', () => {
   const register = packets.find((packet) => packet[0] === COMMAND.REGISTER_REPLICA)!;
   const dump = packets.find((packet) => packet[0] === COMMAND.BINLOG_DUMP_GTID)!;
 
-  it('COM_REGISTER_REPLICA', () => {
+  it('COM_REGISTER_REPLICA is parsed', () => {
     const replica = parseRegisterReplica(register);
     expect(replica).toMatchObject({ serverId: 7, host: '', user: '', password: '' });
     expect(encodeRegisterReplica(replica).subarray(0, -8).equals(register.subarray(0, -8))).toBe(true);
     truncate(register, parseRegisterReplica);
   });
 
-  it('COM_BINLOG_DUMP_GTID with its executed set, tags included', () => {
+  it('COM_BINLOG_DUMP_GTID is parsed with its executed set, including tags', () => {
     const parsed = parseBinlogDumpGtid(dump);
     expect(parsed).toMatchObject({ serverId: 7, file: '', position: 4 });
     const set = GtidSet.decode(parsed.gtidSet);

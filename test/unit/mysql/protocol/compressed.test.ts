@@ -1,3 +1,5 @@
+// Tests mysql/protocol/compressed.ts.
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
@@ -65,7 +67,7 @@ it('what a client wants compressed at level 22 costs us no more than level 3', (
   expect(best).toEqual(ours);
 });
 
-it('both sides choose alike', () => {
+it('client and server choose the same algorithm', () => {
   const { COMPRESS, ZSTD_COMPRESSION_ALGORITHM: ZSTD } = CAPABILITY;
   expect(compressionOf(COMPRESS | ZSTD, 3)).toEqual({ algorithm: 'zlib' });
   expect(compressionOf(ZSTD, 3)).toEqual({ algorithm: 'zstd', level: 3 });

@@ -1,3 +1,5 @@
+// Tests mysql/protocol/handshake.ts.
+
 import { describe, expect, it } from 'vitest';
 import {
   CAPABILITY,
@@ -118,7 +120,7 @@ it('a TLS request is recognised, a response is not one', () => {
   expect(isSslRequest(Buffer.alloc(0))).toBe(false);
 });
 
-it('auth switch and auth data', () => {
+it('AuthSwitchRequest and AuthMoreData packets are encoded and parsed', () => {
   const scramble = Buffer.from('0123456789abcdefghij');
   const change = encodeAuthSwitch({ plugin: 'mysql_native_password', scramble });
   expect(isAuthSwitch(change)).toBe(true);

@@ -1,3 +1,5 @@
+// Tests mysql/protocol/packet.ts.
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { encodePacket, encodePackets, PACKET_PAYLOAD_MAX, PacketReader } from '../../../../mysql/protocol/packet.ts';

@@ -1,3 +1,5 @@
+// Tests mysql/protocol/result.ts.
+
 import { describe, expect, it } from 'vitest';
 import {
   encodeEof,
@@ -27,7 +29,7 @@ function collect(payloads: readonly Uint8Array[], deprecateEof = false): QueryRe
 }
 
 describe('what a real server answers', () => {
-  it('OK', () => {
+  it('an OK packet is parsed', () => {
     const [packet] = packetsOf(fixture('ok.server.bin'));
     expect(isOk(packet!)).toBe(true);
     expect(parseOk(packet!)).toEqual({ affectedRows: 0, insertId: 0, status: 2, warnings: 0, info: '' });
@@ -35,7 +37,7 @@ describe('what a real server answers', () => {
     truncate(packet!, parseOk);
   });
 
-  it('ERR', () => {
+  it('an ERR packet is parsed', () => {
     const [packet] = packetsOf(fixture('err.server.bin'));
     expect(isErr(packet!)).toBe(true);
     const err = parseErr(packet!);
@@ -44,7 +46,7 @@ describe('what a real server answers', () => {
     truncate(packet!, parseErr);
   });
 
-  it('rows', () => {
+  it('a result set is parsed', () => {
     const packets = packetsOf(fixture('rows.server.bin'));
     expect(collect(packets)).toEqual({
       kind: 'rows',
@@ -89,7 +91,7 @@ describe('what we answer', () => {
     expect(isResultEnd(encodeOk({}, 0xfe))).toBe(true);
   });
 
-  it('nonsense is refused', () => {
+  it('a malformed packet is refused', () => {
     expect(phxError(() => collect([Buffer.from([0])])).code).toBe('MYSQL_PROTOCOL');
     expect(phxError(() => collect([Buffer.alloc(0)])).code).toBe('MYSQL_PROTOCOL');
     expect(phxError(() => parseTextRow(Buffer.from([1, 0x61, 1, 0x62]), 1)).message).toContain('bytes after 1 columns');

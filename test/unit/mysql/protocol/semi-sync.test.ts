@@ -1,3 +1,5 @@
+// Tests mysql/protocol/semi-sync.ts.
+
 import { describe, expect, it } from 'vitest';
 import { EVENT_TYPE, encodeEvent, parseEventHeader } from '../../../../mysql/binlog/binlog-event.ts';
 import { encodeAck, parseAck, parseDumpPacket } from '../../../../mysql/protocol/semi-sync.ts';
@@ -57,7 +59,7 @@ describe('telling the header from an event', () => {
   });
 });
 
-it('acks', () => {
+it('an ack is encoded and parsed', () => {
   const ack = encodeAck('mysql-bin.000002', 5_000_000_000);
   expect(ack.toString('hex')).toBe(`ef00f2052a01000000${Buffer.from('mysql-bin.000002').toString('hex')}`);
   expect(parseAck(ack)).toEqual({ file: 'mysql-bin.000002', position: 5_000_000_000 });

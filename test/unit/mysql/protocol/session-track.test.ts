@@ -1,3 +1,5 @@
+// Tests mysql/protocol/session-track.ts.
+
 import { describe, expect, it } from 'vitest';
 import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
 import { encodeTrackedOk, parseTrackedOk } from '../../../../mysql/protocol/session-track.ts';
@@ -33,7 +35,7 @@ describe('an OK packet with session changes', () => {
     ]);
   });
 
-  it('is written as it was, with fewer changes, or for a client that hears of none', () => {
+  it('is written back unchanged, with fewer changes, or without any for a client that does not track them', () => {
     const ok = parseTrackedOk(PACKET);
     expect(encodeTrackedOk(ok, true)).toEqual(PACKET);
     const fewer = encodeTrackedOk({ ...ok, changes: ok.changes.slice(1, 2) }, true);
@@ -51,7 +53,7 @@ describe('an OK packet with session changes', () => {
     expect(encodeTrackedOk(parseTrackedOk(bare), false)).toEqual(bare);
   });
 
-  it('cut anywhere is refused or says less', () => {
+  it('is refused or has fewer changes if it is truncated', () => {
     for (let length = 0; length < PACKET.length; length += 1) {
       const read = (): unknown => parseTrackedOk(PACKET.subarray(0, length));
       if (length === HEAD.length || length === HEAD.length + 5) expect(read).not.toThrow();

@@ -1,3 +1,5 @@
+// Tests mysql/protocol/statement.ts.
+
 import { describe, expect, it } from 'vitest';
 import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
@@ -19,7 +21,7 @@ const TYPES = Buffer.from([8, 0, 253, 0]);
 const VALUES = Buffer.concat([Buffer.alloc(8, 1), encodeLenencBytes('abc')]);
 
 describe('COM_STMT_EXECUTE', () => {
-  it('with and without types', () => {
+  it('is parsed with and without parameter types', () => {
     const first = Buffer.concat([HEAD, Buffer.from([0, 1]), TYPES, VALUES]);
     expect(parseExecute(first, 2, false)).toEqual({ statementId: 5, cursor: false, typesFlagAt: 11, types: TYPES });
     const again = Buffer.concat([HEAD, Buffer.from([0, 0]), VALUES]);
@@ -42,13 +44,13 @@ describe('COM_STMT_EXECUTE', () => {
     expect(firstParameter(packet, layout, layout.types!)).toBe(text);
   });
 
-  it('without parameters, with a cursor', () => {
+  it('is parsed with a cursor and no parameters', () => {
     const packet = Buffer.from(HEAD);
     packet[5] = 1;
     expect(parseExecute(packet, 0, false)).toEqual({ statementId: 5, cursor: true, typesFlagAt: null, types: null });
   });
 
-  it('with query attributes: a count, and names with the types', () => {
+  it('has a count and named types with query attributes', () => {
     const named = Buffer.concat([
       Buffer.from([8, 0]),
       encodeLenencBytes(''),
@@ -61,7 +63,7 @@ describe('COM_STMT_EXECUTE', () => {
     expect(parseExecute(HEAD, 0, true)).toMatchObject({ typesFlagAt: null });
   });
 
-  it('too short is refused', () => {
+  it('is refused if it is too short', () => {
     const first = Buffer.concat([HEAD, Buffer.from([0, 1]), TYPES]);
     for (let length = 0; length < first.length; length += 1)
       expect(() => parseExecute(first.subarray(0, length), 2, false)).toThrow(/COM_STMT_EXECUTE/);
@@ -69,7 +71,7 @@ describe('COM_STMT_EXECUTE', () => {
   });
 });
 
-it('the answer to COM_STMT_PREPARE, and ids', () => {
+it('the answer to COM_STMT_PREPARE is parsed, and statement ids are replaced', () => {
   const packet = Buffer.from([0, 1, 2, 0, 0, 3, 0, 4, 0, 0, 0, 0]);
   expect(parsePrepared(packet)).toEqual({ statementId: 0x201, columns: 3, parameters: 4 });
   expect(statementIdOf(withStatementId(Buffer.from([0x19, 1, 0, 0, 0]), 77))).toBe(77);
@@ -77,12 +79,12 @@ it('the answer to COM_STMT_PREPARE, and ids', () => {
 });
 
 describe('the text of COM_QUERY', () => {
-  it('without attributes', () => {
+  it('is found without query attributes', () => {
     expect(queryTextAt(encodeQueryFor('SELECT 1', false), false)).toBe(1);
     expect(queryTextAt(encodeQueryFor('SELECT 1', true), true)).toBe(3);
   });
 
-  it('behind attributes of every length', () => {
+  it('is found behind query attributes of every length', () => {
     const attribute = (type: number): Buffer => Buffer.concat([Buffer.from([type, 0]), encodeLenencBytes('n')]);
     const packet = Buffer.concat([
       Buffer.from([3, 5, 1, 0b10000, 1]),
@@ -99,7 +101,7 @@ describe('the text of COM_QUERY', () => {
   });
 });
 
-it('COM_CHANGE_USER', () => {
+it('COM_CHANGE_USER is parsed', () => {
   const capabilities =
     CAPABILITY.SECURE_CONNECTION | CAPABILITY.PLUGIN_AUTH | CAPABILITY.CONNECT_ATTRS | CAPABILITY.PROTOCOL_41;
   const attributes = Buffer.concat([encodeLenencBytes('k'), encodeLenencBytes('v')]);

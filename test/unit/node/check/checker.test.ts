@@ -132,7 +132,7 @@ describe('the background check', () => {
     expect(scene.events.at(-1)).toBe('the nodes no longer differ in s.t');
   });
 
-  it('goes on under the next master where it was, and keeps the key unreadable', async () => {
+  it('continues at the same position under the next master, and keeps the stored key encrypted', async () => {
     const scene = new Scene({ a: 1, b: 5 * MB_100, c: 1 });
     await scene.until(() => scene.nodes.read.includes('b 100'));
     const { beganAt, position = '' } = scene.state.pass ?? {};

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { wordsOf } from '../../../../node/check/fulltext.ts';
 
-it('takes few words that cover all sampled rows, and nothing that a search would read as an operator', () => {
+it('the FULLTEXT check picks few words that cover all sampled rows, and none that a search would read as an operator', () => {
   const { common, covering } = wordsOf(['The Green apple', "green pear') -- +über*", 'plums 日本語', 'of a', '']);
   expect(covering).toEqual(['green', 'plums']);
   expect(common).toEqual(['green', 'apple', 'pear', 'über', 'plums', '日本語']);

@@ -31,7 +31,7 @@ async function verified(load: number, damage: (nodes: FakeNodes) => void = () =>
   return { result, isolated, ms: clock.now() - began, told: remedies(result.differences).join('\n'), pins: nodes.pins };
 }
 
-it('reads for the share of the time it is told', async () => {
+it('verify reads for the share of the time that it is given', async () => {
   const whole = await verified(100);
   expect(whole.result).toMatchObject({ tables: 1, chunks: CHUNKS, differences: [] });
   expect(whole.ms).toBeGreaterThanOrEqual(CHUNKS * CHUNK_MS);
@@ -49,7 +49,7 @@ it('takes a node out of service if it differs from the master and most others, a
   expect(told).toMatch(/^node 3: run phxsql repair 3 --from 1, .*phxsql maintenance off 3$/);
 });
 
-it('leaves it to a person where most differ from the master, because they may have gone wrong alike', async () => {
+it('takes no node out of service if most nodes differ from the master, because they may all be wrong', async () => {
   const { isolated, told } = await verified(100, (nodes) => nodes.set(1, 't', 0, 'other'));
   expect(isolated).toEqual([]);
   expect(told).toMatch(/^node 1, the master, differs from nodes 2, 3\. .*Compare what differs/);

@@ -13,7 +13,7 @@ describe('the statements of a chunk', () => {
     ['a', 'b'].map(whole),
   );
 
-  it('read what lies between two keys', () => {
+  it('read the rows between two keys', () => {
     const sql = checksumSql(table, { after: ['-3', '41'], upTo: ['9', ''] });
     expect(sql).toContain('FROM `s`.`t` FORCE INDEX (PRIMARY) WHERE');
     expect(sql).toContain("(`a` >= -3 AND (`a` > -3 OR (`a` = -3 AND `b` > _utf8mb4 X'41')))");
@@ -22,7 +22,7 @@ describe('the statements of a chunk', () => {
     expect(rowsSql(table, { after: null, upTo: null })).not.toContain('WHERE');
   });
 
-  it('take nothing for a literal that is none, wherever it was read', () => {
+  it('refuse a key value that is not a valid literal', () => {
     for (const bad of [
       ['1 OR 1', '41'],
       ['1', "41' OR '"],
@@ -34,7 +34,7 @@ describe('the statements of a chunk', () => {
     }
   });
 
-  it('go no further in the key than its columns compare like literals', () => {
+  it('use only the leading key columns that compare like literals', () => {
     const columns = [column('a', 'int'), column('e', 'enum'), column('n', 'int'), column('t', 'text')];
     const keyOf = (...names: { name: string; part: number | null }[]) =>
       tableOf('s', 't', columns, names).key.map(({ name }) => name);
@@ -44,7 +44,7 @@ describe('the statements of a chunk', () => {
     expect(checksumSql(tableOf('s', 't', columns, []), { after: null, upTo: null })).not.toContain('FORCE INDEX');
   });
 
-  it('leave virtual columns out, and names in quotes', () => {
+  it('leave virtual columns out, and quote names', () => {
     const odd = tableOf('s`', 't', [column('a`b', 'int'), { ...column('g', 'int'), virtual: true }], []);
     const sql = checksumSql(odd, { after: null, upTo: null });
     expect(sql).toContain('FROM `s```.`t`');
@@ -57,13 +57,13 @@ describe('the statements of a chunk', () => {
   });
 });
 
-describe('who is right', () => {
+describe('the data that counts as right', () => {
   const values = (...texts: string[]) => new Map(texts.map((text, i) => [i + 1, text]));
-  it('is the majority, the master being no more than another', () => {
+  it('is that of the majority, in which the master has one vote like any node', () => {
     expect(judge(values('x', 'y', 'y'), 1)).toEqual({ right: [2, 3], wrong: [1] });
     expect(judge(values('x', 'x', 'y', 'x', 'z'), 3)).toEqual({ right: [1, 2, 4], wrong: [3, 5] });
   });
-  it('without one the master', () => {
+  it('is that of the master if there is no majority', () => {
     expect(judge(values('x', 'y'), 2)).toEqual({ right: [2], wrong: [1] });
     expect(judge(values('x', 'y', 'z'), 3)).toEqual({ right: [3], wrong: [1, 2] });
     expect(judge(values('x', 'x', 'y', 'y'), 4)).toEqual({ right: [3, 4], wrong: [1, 2] });
@@ -81,7 +81,7 @@ describe('how rows differ', () => {
     ['a=1 a=2 b=1', 'a=1 b=1', { from: ['a'], to: ['a'], changed: 0, missing: 1, extra: 0 }],
     ['a=1 a=2', 'a=2 a=1', { from: null, to: null, changed: 0, missing: 0, extra: 0 }],
     ['', 'a=1', { from: ['a'], to: ['a'], changed: 0, missing: 0, extra: 1 }],
-  ])('%s beside %s', (right, theirs, difference) => {
+  ])('the rows %s are compared with %s', (right, theirs, difference) => {
     expect(rowDifference(rows(right), rows(theirs))).toEqual(difference);
   });
 });

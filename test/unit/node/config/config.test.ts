@@ -41,17 +41,17 @@ describe('node configuration', () => {
     expect(config.rootPasswordFile).toBe('/etc/phxsql/data/root.password');
   });
 
-  it('is frozen all through', () => {
+  it('is deeply frozen', () => {
     const config = parse(GOOD);
     expect(() => Object.assign(config.lease, { leaseMs: 1 })).toThrow(TypeError);
     expect(() => Object.assign(config.nodes[0] ?? {}, { rw: 1 })).toThrow(TypeError);
   });
 
-  it('derives renewal and takeover from another lease', () => {
+  it('derives renew_ms and takeover_ms from lease_ms', () => {
     expect(parse(`${GOOD}[lease]\nlease_ms = 1000\n`).lease).toEqual({ leaseMs: 1000, renewMs: 166, takeoverMs: 1200 });
   });
 
-  it('passes mysqld settings on, and refuses what the cluster rests on', () => {
+  it('passes mysqld settings on, and refuses those that the cluster depends on', () => {
     const { mysqld } = parse(`${GOOD}[mysqld]
 max_connections = 500
 local_infile = true
@@ -83,15 +83,20 @@ gtid_mode = "OFF"
     expect({ listen, local }).toEqual({ listen: '127.0.0.1', local: '127.0.0.1' });
   });
 
-  it.each(['0.0.0.0', '::', '10.0.0.1'])('listens on %s only with keys, though all hosts are loopback', (address) => {
-    const text = `listen = "${address}"\n${GOOD}`;
-    expect(() => parse(text)).toThrow(`tls: needed because listen = "${address}"`);
-    const keyed = `${text}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\n`;
-    expect(parse(keyed).listen).toBe(address);
-    expect(() => parse(`${keyed}[http]\ntoken_file = "token"\n`)).toThrow(`needs http.tls = true, because ${address}`);
-  });
+  it.each(['0.0.0.0', '::', '10.0.0.1'])(
+    'listens on %s only with [tls], even if all hosts are loopback addresses',
+    (address) => {
+      const text = `listen = "${address}"\n${GOOD}`;
+      expect(() => parse(text)).toThrow(`tls: needed because listen = "${address}"`);
+      const keyed = `${text}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\n`;
+      expect(parse(keyed).listen).toBe(address);
+      expect(() => parse(`${keyed}[http]\ntoken_file = "token"\n`)).toThrow(
+        `needs http.tls = true, because ${address}`,
+      );
+    },
+  );
 
-  it('listens everywhere where it is reached from elsewhere, and reaches itself over loopback', () => {
+  it('listens on all addresses if its host is not loopback, and connects to itself over loopback', () => {
     const text = `${GOOD.replace('127.0.0.1', '10.0.0.1')}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\n`;
     expect(parse(text)).toMatchObject({ listen: '0.0.0.0', local: '127.0.0.1' });
     expect(parse(`listen = "10.0.0.1"\n${text}`)).toMatchObject({ listen: '10.0.0.1', local: '10.0.0.1' });
@@ -99,7 +104,7 @@ gtid_mode = "OFF"
     expect(() => parse(`listen = "node1"\n${text}`)).toThrow(/listen/);
   });
 
-  it('joins by [join] and the members it lists', () => {
+  it('joins an existing cluster if it has [join] and lists a member', () => {
     expect(parse(GOOD).join).toBeNull();
     expect(parse(`${GOOD}[join]\n`).join).toEqual({ kind: 'voter', election: 'neutral' });
     const as = (text: string) => parse(`${GOOD}[join]\n${text}`).join;
@@ -107,7 +112,7 @@ gtid_mode = "OFF"
     expect(as('election = "never"')).toEqual({ kind: 'voter', election: 'never' });
   });
 
-  it('lets a candidate be a second behind, or what [flow] says', () => {
+  it('allows a candidate one second of lag, unless [flow] sets another limit', () => {
     expect(parse(GOOD).flow).toEqual(DEFAULT_FLOW);
     expect(
       parse(`${GOOD}[flow]\nmax_candidate_lag_ms = 2000\nmax_delay_ms = 0\nkill_blockers_after_ms = 0\n`).flow,
@@ -220,7 +225,7 @@ describe('configuration files', () => {
   });
   afterEach(() => rmSync(dir, { recursive: true }));
 
-  it('are read from where the configuration lies', () => {
+  it('are read relative to the configuration file', () => {
     expect(readNodeConfig(join(dir, 'node.toml')).security.clusterSecret).toBe(SECRET);
   });
 
@@ -241,16 +246,16 @@ describe('configuration files', () => {
   });
 });
 
-describe('what nodes must agree on', () => {
+describe('the settings that all nodes must agree on', () => {
   const checksum = (text: string) => configChecksum(parse(text));
 
-  it('is the cluster and the lease', () => {
+  it('include the cluster name and the lease', () => {
     const same = checksum(GOOD);
     expect(checksum(GOOD.replace('cluster = "c"', 'cluster = "d"'))).not.toBe(same);
     expect(checksum(`${GOOD}[lease]\nlease_ms = 4000\n`)).not.toBe(same);
   });
 
-  it('is not what may differ, nor the nodes: who belongs is in the log', () => {
+  it('do not include per-node settings or the list of nodes, because the log holds the members', () => {
     const same = checksum(GOOD);
     expect(checksum(GOOD.replace('127.0.0.2', '127.0.0.9'))).toBe(same);
     expect(checksum(GOOD.replace('id = 2', 'id = 2\nrpc = 1'))).toBe(same);
@@ -261,7 +266,7 @@ describe('what nodes must agree on', () => {
   });
 });
 
-it('a rendered configuration is read back as it was meant', () => {
+it('a rendered configuration is parsed back to the same values', () => {
   const { nodes } = parse(GOOD);
   const text = renderNodeConfig({
     cluster: 'c',
@@ -296,17 +301,17 @@ it.each([
   ['128.0.0.1', false],
   ['127.0.0.1.example', false],
   ['db1', false],
-])('loopback %s: %s', (host, expected) => {
+])('isLoopback(%s) is %s', (host, expected) => {
   expect(isLoopback(host)).toBe(expected);
 });
 
-it('the nearest name is close or none', () => {
+it('a misspelled name gets a suggestion only if a known name is close', () => {
   expect(nearest('ndoe', ['node', 'nodes'])).toBe('node');
   expect(nearest('wrokers', ['workers', 'rw_wait_ms'])).toBe('workers');
   expect(nearest('something_else', ['workers', 'rw_wait_ms'])).toBeNull();
 });
 
-it('the secret is the first line; a second one is accepted beside it', () => {
+it('the first line of the file is the secret, and a second line is accepted as well', () => {
   const [one, two] = ['1'.repeat(64), '2'.repeat(64)];
   expect(parseSecret(`${one}\n`, 'f')).toEqual({ clusterSecret: one });
   expect(parseSecret(`${one}\n${two}\n\n`, 'f')).toEqual({ clusterSecret: one, otherSecrets: [two] });

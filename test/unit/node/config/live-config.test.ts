@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
 import { readNodeConfig } from '../../../../node/config/config.ts';
-import { settingTables } from '../../../../node/config/config-schema.ts';
+import { RELOADED, settingTables } from '../../../../node/config/config-schema.ts';
 import { heedConfig, LiveConfig } from '../../../../node/config/live-config.ts';
-import { RELOADED, ReloadedFile, reloadOf } from '../../../../node/config/reloaded-file.ts';
+import { ReloadedFile, reloadOf } from '../../../../node/config/reloaded-file.ts';
 
 const BASE = 'cluster = "c"\nnode = 1\ndata_dir = "d"\nsecret_file = "s"\n[[nodes]]\nid = 1\nhost = "127.0.0.1"\n';
 
@@ -20,12 +20,12 @@ function file() {
 }
 
 describe('a configuration that is read again', () => {
-  it('names settings there are', () => {
+  it('lists only settings that exist as reloadable', () => {
     const all = new Set(settingTables().flatMap(([table, keys]) => keys.map((key) => `${table}.${key}`)));
     expect([...RELOADED].filter((name) => !all.has(name))).toEqual([]);
   });
 
-  it('is seen by whoever looks again, and by nobody else', () => {
+  it('is seen by code that reads a value again, while values read earlier stay unchanged', () => {
     using config = file();
     const live = new LiveConfig(readNodeConfig(config.path));
     const limits = live.part(({ proxy }) => ({ ...proxy.limits, greetingMs: 7 }));
@@ -38,7 +38,7 @@ describe('a configuration that is read again', () => {
     expect(() => Object.assign(limits, { waitingMax: 3 })).toThrow(TypeError);
   });
 
-  it('that is faulty changes nothing', () => {
+  it('changes nothing if it is invalid', () => {
     using config = file();
     const told: [string, object][] = [];
     const log = {
@@ -51,7 +51,7 @@ describe('a configuration that is read again', () => {
     expect(JSON.stringify(told)).toContain('did you mean max_waiting?');
   });
 
-  it('says what it took, and at each reload what still waits for a start', () => {
+  it('reports the settings that it applied, and at each reload those that still need a restart', () => {
     using config = file();
     const told: object[] = [];
     const log = { ...silentLogger, event: (_: string, __: string, facts: object = {}) => void told.push(facts) };
@@ -69,7 +69,7 @@ describe('a configuration that is read again', () => {
     ]);
   });
 
-  it('tells a setting that is gone from one that is as it was', () => {
+  it('tells a removed setting from an unchanged one', () => {
     const setting = (name: string, value: unknown) => ({ name, value, from: 'file' });
     expect(reloadOf([setting('hooks.on_demote', '/x')], [])).toEqual({ taken: ['hooks.on_demote'], waiting: [] });
     expect(reloadOf([setting('nodes[1].host', ['a'])], [setting('nodes[1].host', ['a'])])).toEqual({

@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import type { UserSettings } from '../../../../agent/mysqld/my-cnf.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';
+import type { UserSettings } from '../../../../mysqld/settings/my-cnf.ts';
 import { readCachedSettings } from '../../../../node/config/cluster-wide.ts';
 import { withoutOldUnsafe } from '../../../../node/config/mysqld/check.ts';
 import { writeSettingsRecord } from '../../../../node/config/mysqld/last-good.ts';
@@ -259,4 +259,20 @@ describe('innodb_native_foreign_keys', () => {
       expect([await startedWith('9.7.4', on), await startedWith('9.7.4')]).toEqual([on, {}]);
     },
   );
+});
+
+it('[server] memory gives the sizes that no other setting gives, and they return when such a setting is unset', async () => {
+  const keeper = newAgent({ 'loose-innodb-redo-log-capacity': '1G' });
+  config = { ...config, memoryBytes: 4 * 2 ** 30 };
+  await keeper.beforeStart();
+  await keeper.look(true);
+  expect(keeper.forStart).toEqual({
+    innodb_buffer_pool_size: '2304M',
+    innodb_buffer_pool_instances: 2,
+    'loose-innodb-redo-log-capacity': '1G',
+  });
+  expect(await setForCluster(keeper, { innodb_buffer_pool_size: '1G' })).toEqual([
+    `innodb_buffer_pool_size = ${2 ** 30}`,
+  ]);
+  expect(await setForCluster(keeper, {})).toEqual([`innodb_buffer_pool_size = ${2304 * 2 ** 20}`]);
 });

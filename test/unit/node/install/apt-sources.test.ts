@@ -7,7 +7,7 @@ import {
 } from '../../../../node/install/apt-sources.ts';
 
 describe('sources.list', () => {
-  test('plain lines, options, comments, other types', () => {
+  test('is parsed with options, comments and other types of lines', () => {
     const sources = parseOneLineSources(
       [
         '# deb http://commented.example/debian bookworm main',
@@ -41,7 +41,7 @@ describe('sources.list', () => {
 });
 
 describe('deb822', () => {
-  test('several values, comments inside, disabled stanzas', () => {
+  test('is parsed with several values, comments and disabled stanzas', () => {
     const sources = parseDeb822Sources(
       [
         'Types: deb deb-src',

@@ -74,7 +74,7 @@ describe('findMysqld', () => {
   const find = (env: NodeJS.ProcessEnv) =>
     findMysqld({ cacheDir: join(dir, 'cache'), env, progress: (line) => void lines.push(line) });
 
-  test('PHXSQL_MYSQLD: a binary, and a tarball folder with its tools', async () => {
+  test('PHXSQL_MYSQLD may name a binary, or the folder of a tarball with its tools', async () => {
     const mysqld = fake('tar', ORACLE);
     executable(join(dir, 'tar', 'bin', 'mysql'), '');
     const expected = {
@@ -113,7 +113,7 @@ describe('findMysqld', () => {
     expect((await findMysqld({ ...options, previous: unpacked })).version).toBe('26.7.0');
   });
 
-  test('PHXSQL_MYSQLD is used or refused, never passed over', async () => {
+  test('PHXSQL_MYSQLD is either used or refused, and never ignored', async () => {
     const good = fake('good', ORACLE);
     const maria = fake('maria', 'mysqld  Ver 10.11.6-MariaDB for Linux on x86_64');
     const PATH = dirname(good);
@@ -141,7 +141,7 @@ describe('findMysqld', () => {
     await expect(find({ PHXSQL_MYSQLD: mysqld })).rejects.toThrow(reason);
   });
 
-  test('a program that fails says so with its last words', async () => {
+  test('the error for a program that fails quotes its last output', async () => {
     const broken = executable(
       join(dir, 'broken', 'mysqld'),
       'echo "error while loading shared libraries: libaio.so.1" >&2; exit 127',
@@ -151,7 +151,7 @@ describe('findMysqld', () => {
     );
   });
 
-  test('PATH: unsuitable ones are passed over with a line that says why', async () => {
+  test('unsuitable servers in PATH are skipped, with a line that says why', async () => {
     const maria = fake('maria', 'mysqld  Ver 10.11.6-MariaDB for Linux on x86_64');
     const old = fake('old', 'mysqld  Ver 5.7.44 for Linux on x86_64 (MySQL Community Server (GPL))');
     const good = fake('good', ORACLE);
@@ -178,7 +178,7 @@ describe('findMysqld', () => {
     expect(lines).toEqual(series === null ? [] : [warning]);
   });
 
-  test('no apt sources of Debian: why, and what to install', async () => {
+  test("without Debian's apt sources, the error says why and what to install", async () => {
     const etc = join(dir, 'etc-apt');
     mkdirSync(join(etc, 'sources.list.d'), { recursive: true });
     writeFileSync(join(etc, 'sources.list'), 'deb http://ubuntu.example/ubuntu noble main\n');
@@ -189,7 +189,7 @@ describe('findMysqld', () => {
     });
   });
 
-  test('an unknown CPU architecture', () => {
+  test('an unknown CPU architecture is refused', () => {
     expect(() => debianArch('mips')).toThrow(/cannot download MySQL for the CPU architecture mips/);
     expect(debianArch('arm64')).toMatchObject({ debian: 'arm64', loader: 'ld-linux-aarch64.so.1' });
   });
@@ -201,7 +201,7 @@ test('defaultCacheDir', () => {
   expect(defaultCacheDir({ PHXSQL_CACHE: '', XDG_CACHE_HOME: '', HOME: '/h' })).toBe('/h/.cache/phxsql');
 });
 
-test('PercentReporter says little', () => {
+test('PercentReporter prints only a few lines', () => {
   const lines: string[] = [];
   const reporter = new PercentReporter(66_000_000, (line) => lines.push(line));
   for (let percent = 0; percent <= 100; percent += 1) reporter.line(`dlstatus:1:${percent}.0000:Retrieving file`);

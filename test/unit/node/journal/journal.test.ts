@@ -30,7 +30,7 @@ const entry = (at: number, node: number, what: string, facts: object = {}, kind:
 });
 
 describe('the journal of a process', () => {
-  it('is read back in order, from a time on, the newest of it', async () => {
+  it('is read back in order, from a given time on, and limited to the newest entries', async () => {
     const clock = { at: 100, wall: () => clock.at };
     const agent = new JournalFile(dir.path, 'agent', 1, clock);
     const supervisor = new JournalFile(dir.path, 'supervisor', 1, clock);
@@ -47,7 +47,7 @@ describe('the journal of a process', () => {
     expect(Object.fromEntries(agent.counts)).toEqual({ role: 1, mysqld: 1 });
   });
 
-  it('is bounded, and keeps what came last', async () => {
+  it('is limited in size, and keeps the newest entries', async () => {
     const journal = new JournalFile(dir.path, 'agent', 1, { wall: () => 1 });
     const long = { text: 'x'.repeat(400) };
     const each = encodeEntry({ ...entry(1, 1, 'e'), facts: long }).length;
@@ -62,14 +62,14 @@ describe('the journal of a process', () => {
     expect(parse, 'what is not wanted is not decoded').toHaveBeenCalledTimes(3);
   });
 
-  it('goes on where the process before ended, in a file others cannot read', async () => {
+  it('is continued after a restart, in a file that other users cannot read', async () => {
     new JournalFile(dir.path, 'agent', 1, { wall: () => 1 }).record('role', 'first', {});
     new JournalFile(dir.path, 'agent', 1, { wall: () => 2 }).record('role', 'second', {});
     expect((await readJournal(dir.path, 0, 9)).map(({ what }) => what)).toEqual(['first', 'second']);
     expect(statSync(join(dir.path, 'journal', 'agent.jsonl')).mode & 0o077).toBe(0);
   });
 
-  it('is read past lines that are none of ours', async () => {
+  it('skips lines that are not journal entries', async () => {
     const journal = new JournalFile(dir.path, 'agent', 1, { wall: () => 1 });
     journal.record('role', 'whole', {});
     const path = join(dir.path, 'journal', 'agent.jsonl');
@@ -78,14 +78,14 @@ describe('the journal of a process', () => {
     expect((await readJournal(dir.path, 0, 9)).map(({ what }) => what)).toEqual(['whole', 'after']);
   });
 
-  it('that cannot be written costs the entry, not the process', async () => {
+  it('loses the entry if it cannot be written, but the process continues', async () => {
     const journal = new JournalFile(dir.path, 'agent', 1, { wall: () => 1 });
     dir.remove();
     expect(() => journal.record('role', 'lost', {})).not.toThrow();
     expect(await readJournal(dir.path, 0, 9)).toEqual([]);
   });
 
-  it('keeps a line a line, however long a fact is', () => {
+  it('keeps each entry on one line, however long its values are', () => {
     const line = encodeEntry({ ...entry(1, 1, 'e'), facts: { reason: `a\nb${'y'.repeat(5000)}` } });
     expect(line.split('\n')).toHaveLength(2);
     expect(line.length).toBeLessThan(800);
@@ -94,7 +94,7 @@ describe('the journal of a process', () => {
 });
 
 describe('the journals of several nodes', () => {
-  it('tell what the log decided once, at the earliest time, by whom it was seen', () => {
+  it('show each decision of the log once, at the earliest time, with the nodes that saw it', () => {
     const elected = 'node 2 was elected for epoch 4';
     const merged = mergeJournals([
       [entry(10, 1, elected, { instance: 7 }), entry(30, 1, 'role')],
@@ -108,13 +108,13 @@ describe('the journals of several nodes', () => {
     ]);
   });
 
-  it('tell nothing twice that was read twice, and two different things of one moment both', () => {
+  it('show an entry that was read twice only once, but keep different entries of the same moment', () => {
     const once = entry(5, 1, 'e');
     const merged = mergeJournals([[once, { ...once, seq: 6 }], [once]]);
     expect(merged).toHaveLength(2);
   });
 
-  it('are told in one line each', () => {
+  it('are printed with one line for each entry', () => {
     const [merged] = mergeJournals([[entry(0, 1, 'role', { from: 'replica', to: 'master', reason: 'a "b"' })]]);
     expect(entryText(merged!, plain)).toBe(
       '1970-01-01 00:00:00.000Z  node 1      role         replica -> master  reason="a \\"b\\""',

@@ -2,7 +2,7 @@ import { mkdtempDisposableSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { StallKind } from '../../../../agent/stalls/stall-news.ts';
+import type { StallKind } from '../../../../mysqld/stalls/stall-news.ts';
 import type { JournalEntry } from '../../../../node/journal/entry.ts';
 import { readJournal } from '../../../../node/journal/journal-file.ts';
 import { mergeJournals } from '../../../../node/journal/merge.ts';

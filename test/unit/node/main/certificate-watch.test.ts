@@ -15,7 +15,7 @@ const certificate = (days: number, problem = ''): CertificateStatus => ({
   problem,
 });
 
-test('the log says daily what ends within a month, or is not used', async () => {
+test('the log warns daily of a certificate that expires within a month or is not in use', async () => {
   const clock = new HandClock();
   const said: string[] = [];
   let shown = [certificate(31)];
@@ -29,7 +29,7 @@ test('the log says daily what ends within a month, or is not used', async () => 
   expect(said).toHaveLength(4);
 });
 
-test('and so does status', () => {
+test('status warns of a certificate that expires within a month or is not in use', () => {
   const id = nodeId(1);
   const warningsOf = (...certificates: CertificateStatus[]): readonly string[] => {
     const status = { view: { node: 1, agent: null }, peers: [], pidsJson: '', certificates } as unknown as NodeStatus;

@@ -9,13 +9,13 @@ import { proxySamples } from '../../../../node/metrics/of-proxy.ts';
 const text = async (samples: readonly Sample[]): Promise<string> => registryOf(samples).metrics();
 
 describe('a histogram', () => {
-  it('counts each value where it belongs, bounds included', () => {
+  it('counts each value in its bucket, including the upper bound', () => {
     const histogram = new Histogram([1, 2, 4]);
     for (const value of [0, 1, 1.5, 2, 4, 5, 100]) histogram.observe(value);
     expect(histogram.counted).toEqual({ bounds: [1, 2, 4], counts: [2, 2, 1, 2], sum: 113.5 });
   });
 
-  it('is exported with growing buckets, sum and count', async () => {
+  it('is exported with cumulative buckets, a sum and a count', async () => {
     const histogram = new Histogram([0.1, 1]);
     for (const value of [0.05, 0.5, 7]) histogram.observe(value);
     const name = 'phxsql_sync_ack_duration_seconds';
@@ -31,7 +31,7 @@ describe('a histogram', () => {
 });
 
 describe('samples of several processes', () => {
-  it('with the same labels are added up, delays are not', async () => {
+  it('with the same labels are added up, except delays', async () => {
     const labels = { port: 'rw' };
     const process = { process: 'proxy' };
     const out = await text([

@@ -175,7 +175,7 @@ describe('lag', () => {
     ['250', 250],
     ['0', 0],
   ])('%s', (text, ms) => expect(parseDurationMs(text)).toBe(ms));
-  it.each(['', '-1s', '1h', 'ms', '1 s', '1e9s', 'Infinity'])("'%s' is none", (text) =>
+  it.each(['', '-1s', '1h', 'ms', '1 s', '1e9s', 'Infinity'])("'%s' is not a valid duration", (text) =>
     expect(parseDurationMs(text)).toBeNull(),
   );
 });

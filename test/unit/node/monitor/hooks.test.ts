@@ -208,7 +208,7 @@ describe('hooks', () => {
 const example = (name: string): string => fileURLToPath(new URL(`../../../../deploy/hooks/${name}`, import.meta.url));
 const cannot = process.getuid?.() !== 0 || findProgram('arping') === null;
 
-it.skipIf(cannot)('the example moves an address between hosts, and neighbours hear of it', async () => {
+it.skipIf(cannot)('the example hook moves an address between hosts and announces it to the neighbours', async () => {
   using hosts = await Hosts.start({ one: '10.77.0.1', two: '10.77.0.2', client: '10.77.0.3' });
   const on = async (host: string, ...commands: string[]): Promise<string> => {
     const { code, output } = await hosts.run(host, '/', commands.join(' && '), { timeoutMs: 50_000 });

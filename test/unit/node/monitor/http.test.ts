@@ -63,7 +63,7 @@ describe('HTTP of a node', () => {
     expect(asked.headers.get('content-length')).toBe(told.headers.get('content-length'));
   });
 
-  it('answers whoever asks, however many connections another address holds open', async () => {
+  it('answers every client, however many connections another address holds open', async () => {
     const sockets = Array.from({ length: 300 }, () => connect({ port, host: '127.0.0.1', localAddress: '127.0.0.2' }));
     try {
       for (const socket of sockets) socket.on('error', () => {}).write('GET /metrics HTTP/1.1\r\nhost: x\r\n');
@@ -94,7 +94,7 @@ describe('HTTP of a node', () => {
     expect(await response.text()).toContain('\nphxsql_epoch 3\n');
   });
 
-  it('lets nobody embed, sniff or store what it says', async () => {
+  it('sends headers that forbid embedding, content sniffing and caching', async () => {
     const { headers } = await get('/primary');
     expect(headers.get('content-security-policy')).toContain("default-src 'none'");
     expect(headers.get('x-content-type-options')).toBe('nosniff');
@@ -116,7 +116,7 @@ describe('HTTP of a node', () => {
     '/toString',
     'http://elsewhere/primary',
     '*',
-  ])('knows no path %s', async (path) => {
+  ])('does not serve the path %s', async (path) => {
     expect(await raw(`GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`)).toMatch(/^HTTP\/1\.1 404 /);
   });
 
@@ -128,7 +128,7 @@ describe('HTTP of a node', () => {
     expect((await get('/live')).status).toBe(200);
   });
 
-  it('tells the log, not the client, what went wrong inside', async () => {
+  it('writes an internal error to the log, and not to the client', async () => {
     const response = await get('/cluster');
     expect(response.status).toBe(500);
     expect(await response.text()).not.toContain('secret');

@@ -42,7 +42,7 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 describe('the authority of a cluster', () => {
-  test('lasts ten years, issues no authorities, and its key fits', async () => {
+  test('lasts ten years, cannot issue further authorities, and matches its key', async () => {
     const made = await createAuthority('c', NOW);
     const own = new X509Certificate(made.certificate);
     expect(own.ca).toBe(true);
@@ -59,7 +59,7 @@ describe('the authority of a cluster', () => {
     await expect(loadAuthority({ ...made, key: '' }, 'x')).rejects.toThrow(/read certificate authority in x/);
   });
 
-  test('makes every file for its owner only, and once', async () => {
+  test('creates each file only once, readable only by its owner', async () => {
     expect(await provideClusterCertificates(dir, cluster, NOW), 'no authority, no certificates').toEqual([]);
     await provideAuthority(caDirOf(dir), cluster.name, NOW);
     expect((await provideClusterCertificates(dir, cluster, NOW)).toSorted()).toEqual(files().toSorted());
@@ -92,7 +92,7 @@ describe('the authority of a cluster', () => {
     expect(await provideClusterCertificates(dir, cluster, end - (RENEW_DAYS - 1) * DAY)).toHaveLength(files().length);
   });
 
-  test('is replaced in three steps, in each of which everybody trusts everybody', async () => {
+  test('is replaced in three steps, and all nodes trust each other in every step', async () => {
     await provideAuthority(caDirOf(dir), cluster.name, NOW);
     await provideClusterCertificates(dir, cluster, NOW);
     const [before] = authority();
@@ -149,6 +149,6 @@ test.each([
   ['DNS:phxsql://c/node/3', null],
   ['DNS:"a, URI:phxsql://c/node/3, b"', null],
   ['', null],
-])('%s speaks for %o', (subjectaltname, identity) => {
+])('a certificate with the name %s has the identity %o', (subjectaltname, identity) => {
   expect(identityOf({ subjectaltname }, 'c')).toEqual(identity);
 });

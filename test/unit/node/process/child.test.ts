@@ -31,7 +31,7 @@ function arrange(logFile: string, refusals: number) {
 /** Below what is no folder: it cannot be opened, as on a disk that went read-only. */
 const NO_PLACE = '/dev/null/x.log';
 
-it('a process there was no memory for is started again, and whoever starts it lives', async () => {
+it('a process that could not be started for lack of memory is started again, and the supervisor survives', async () => {
   using at = arrange('x.log', 2);
   const child = new Child({ ...at.common, name: 'x', command, logFile: at.logFile });
   child.start();
@@ -43,7 +43,7 @@ it('a process there was no memory for is started again, and whoever starts it li
   await child.kill();
 });
 
-it('a process whose log cannot be opened runs without', async () => {
+it('a process whose log file cannot be opened runs without it', async () => {
   using at = arrange('', 0);
   const child = new Child({ ...at.common, name: 'x', command, logFile: NO_PLACE });
   child.start();
@@ -51,7 +51,7 @@ it('a process whose log cannot be opened runs without', async () => {
   await child.kill();
 });
 
-it('a mysqld there was no memory for is told as one that ended at once, and can be asked for again', async () => {
+it('a mysqld that could not be started for lack of memory is reported as ended, and can be started again', async () => {
   using at = arrange('', 1);
   const told: unknown[] = [];
   const mysqld: MysqldChild = new MysqldChild({

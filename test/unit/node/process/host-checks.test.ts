@@ -29,7 +29,7 @@ test('a port that only an outgoing connection holds is waited for, a listener is
   server.close();
 });
 
-test('a disk of its own for mysql/ is refused, one for the node or its log is not', () => {
+test('a separate mount for mysql/ is refused, but one for the data directory or the store is accepted', () => {
   const mounted = (path: string): string => `36 35 98:0 / ${path} rw,noatime master:1 - ext4 /dev/sdb rw\n`;
   const look = (path: string) => (): void => checkMounts('/nowhere/my node', mounted('/') + mounted(path));
   expect(look('/nowhere/my\\040node/mysql')).toThrow(
@@ -39,7 +39,7 @@ test('a disk of its own for mysql/ is refused, one for the node or its log is no
   expect(look('/nowhere/my\\040node/store')).not.toThrow();
 });
 
-test('a node that has its data on such a disk goes on', async () => {
+test('a node that already has its data on such a mount still starts', async () => {
   await using arena = new Arena();
   const data = join(realpathSync(arena.dir), 'mysql');
   mkdirSync(data);
@@ -49,7 +49,7 @@ test('a node that has its data on such a disk goes on', async () => {
   expect(start).not.toThrow();
 });
 
-test('a node that listens at one address is not called 127.0.1.1 by its own host', async () => {
+test('a node that listens on one address is refused if its host name resolves to 127.0.1.1', async () => {
   const start = (listen: string, address: string): Promise<void> =>
     checkOwnName({ host: 'db1', listen }, async () => [{ address, family: 4 }]);
   await expect(start('10.0.0.1', '127.0.1.1')).rejects.toMatchObject({

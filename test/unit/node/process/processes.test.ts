@@ -25,7 +25,7 @@ beforeEach(() => {
 afterEach(() => arena[Symbol.asyncDispose]());
 
 describe('processes', () => {
-  it('are known by start time too', () => {
+  it('are identified by their start time as well as their pid', () => {
     const id = identify(process.pid);
     expect(id).not.toBeNull();
     expect(id !== null && isAlive(id)).toBe(true);
@@ -33,7 +33,7 @@ describe('processes', () => {
     expect(signalProcess({ pid: process.pid, startTicks: 0 }, 'SIGKILL')).toBe(false);
   });
 
-  it('are gone when they are zombies', async () => {
+  it('count as gone when they are zombies', async () => {
     const parent = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 60'], { stdio: ['ignore', 'pipe', 'ignore'] });
     try {
       const [line] = (await once(parent.stdout, 'data')) as [Buffer];
@@ -44,7 +44,7 @@ describe('processes', () => {
     }
   });
 
-  it('of a directory are found by their mark, killed, and others left alone', async () => {
+  it('of a directory are found by their marker and killed, and others are left alone', async () => {
     const log = silentLogger;
     const mine = new Launcher(join(arena.dir, 'node-1'), log, null).spawn({ file: 'sleep', args: ['60'] }, 'ignore');
     const other = new Launcher(`${arena.dir}-other`, log, null).spawn({ file: 'sleep', args: ['60'] }, 'ignore');
@@ -60,7 +60,7 @@ describe('processes', () => {
     }
   });
 
-  it('that stay are told', async () => {
+  it('that do not exit in time are reported', async () => {
     const child = new Launcher(arena.dir, silentLogger, null).spawn({ file: 'sleep', args: ['60'] }, 'ignore');
     const id = await until(() => identify(child.pid ?? 0));
     expect(await waitGone([id], 30)).toEqual([id]);
@@ -93,7 +93,7 @@ describe('the lock of a directory', () => {
     });
   });
 
-  it('is released by hand, twice at no harm', async () => {
+  it('can be released explicitly, and releasing it twice does no harm', async () => {
     const lock = await DirLock.take(arena.dir, () => null);
     await lock.release();
     await lock.release();

@@ -56,7 +56,7 @@ describe('supervisor', () => {
     }
   });
 
-  it('starts a killed component again; mysqld outlives its agent, and the new one is told', async () => {
+  it('restarts a killed component, and tells a new agent of the mysqld that has outlived the old one', async () => {
     start();
     const { agent, mysqld } = await allUp();
     process.kill(agent ?? 0, 'SIGKILL');
@@ -103,7 +103,7 @@ describe('supervisor', () => {
     expect(readLivePids(nodeDir).monitor).toBe(arena.of('monitor', 'started')[0]?.pid);
   });
 
-  it('passes on what a proxy asks, and the answer to that proxy alone', async () => {
+  it("forwards a proxy's request, and sends the answer only to that proxy", async () => {
     start();
     await allUp();
     const answers = await until(() => {
@@ -113,7 +113,7 @@ describe('supervisor', () => {
     for (const { pid, message } of answers) expect(message).toEqual({ answerTo: { kind: 'confirm', ticket: pid } });
   });
 
-  it('tells a component that its life before ended by a fault of its own, not by a signal somebody sent', async () => {
+  it('tells a restarted component if its predecessor crashed, but not if it was killed by a signal', async () => {
     start();
     const pidOf = async (life: number): Promise<number> => (await until(() => arena.of('plain', 'started')[life])).pid;
     await allUp();
@@ -123,7 +123,7 @@ describe('supervisor', () => {
     expect(arena.of('plain', 'started').map(({ diedOf }) => diedOf)).toEqual([undefined, 'SIGABRT', undefined]);
   });
 
-  it('backs off from one that cannot live', async () => {
+  it('waits longer and longer before it restarts a component that keeps exiting', async () => {
     start('short');
     await until(() => arena.of('short', 'started').length >= 4);
     const pids = readLivePids(nodeDir);
@@ -143,7 +143,7 @@ describe('supervisor', () => {
     expect(allPids(after).filter((each) => !allPids(before).includes(each))).toHaveLength(1);
   });
 
-  it('frozen itself, is killed by its binlogsvr and takes the node along', async () => {
+  it('is killed by binlogsvr when it is frozen, which ends the whole node', async () => {
     const supervisor = start('watcher', ASK_EVERY_MS);
     const ids = identified(await allUp('watcher'));
     await until(() => arena.of('watcher', 'asked').length > 0);
@@ -151,7 +151,7 @@ describe('supervisor', () => {
     expect(await waitGone(ids, 20_000)).toEqual([]);
   });
 
-  it('killed with -9 takes all its children along', async () => {
+  it('takes all its children with it when it gets SIGKILL', async () => {
     const supervisor = start();
     const ids = identified(await allUp());
     expect(ids).toHaveLength(7);
@@ -179,7 +179,7 @@ describe('supervisor', () => {
     expect(ids.filter(isAlive)).toEqual([]);
   });
 
-  it('kills what ignores SIGTERM, at once when told twice', async () => {
+  it('kills a child that ignores SIGTERM, and does so at once when it is stopped a second time', async () => {
     const supervisor = start('stubborn');
     const ids = identified(await allUp('stubborn'));
     supervisor.kill('SIGTERM');
@@ -193,7 +193,7 @@ describe('supervisor', () => {
 });
 
 describe('process ids on disk', () => {
-  it('do not name a process that got the number later', async () => {
+  it('do not match a later process that has reused the pid', async () => {
     start();
     await allUp();
     const path = join(nodeDir, 'run', 'pids.json');
@@ -215,11 +215,11 @@ describe('restart policy', () => {
     });
   };
 
-  it('is at once, then doubles up to a bound', () => {
+  it('restarts at once, and then doubles the delay up to a limit', () => {
     expect(deaths(5, 5, 5, 5, 5, 5, 5, 5)).toEqual([0, 100, 200, 400, 800, 1600, 2000, 2000]);
   });
 
-  it('forgets after a long life', () => {
+  it('resets the delay after a process has run for a long time', () => {
     expect(deaths(5, 5, LIFE_MS_GOOD, 5, LIFE_MS_GOOD - 1)).toEqual([0, 100, 0, 100, 200]);
   });
 });

@@ -10,7 +10,7 @@ const turn = (epoch: number, side: TurnAccount['side'], marks: Readonly<Record<s
   epoch,
   atWall: Date.UTC(2026, 0, 2, 3, 4, 5, 678) + epoch,
   marks: Object.entries(marks).map(([name, ms]) => ({ name, ms })),
-  end: side === 'next' ? 'open for writes' : `released epoch ${epoch - 1}`,
+  end: side === 'next' ? 'open for writes' : 'stepped down as master',
 });
 const replies = (turns: Readonly<Record<number, readonly TurnAccount[] | null>>) =>
   new Map(
@@ -23,12 +23,12 @@ const replies = (turns: Readonly<Record<number, readonly TurnAccount[] | null>>)
 const FORMER = turn(7, 'former', { 'mysqld gone': 0, reaped: 4, released: 11 });
 const NEXT = turn(7, 'next', { released: 0, elected: 20, promoted: 90, 'first write': 120 });
 
-test('the newest one, put together from both nodes', () => {
+test('the last change of master is put together from the records of both nodes', () => {
   const last = lastFailover(replies({ 1: [turn(5, 'next', {}), FORMER], 2: [turn(6, 'former', {}), NEXT], 3: null }));
   expect(last).toMatchObject({ epoch: 7, kind: 'failover', from: 1, to: 2, toFirstWriteMs: 120 });
-  expect(lastFailoverText(last)).toBe(`last change of master: node 2 after node 1, epoch 7, failover
+  expect(lastFailoverText(last)).toBe(`last change of master: node 2 after node 1, failover
 
-  node 1, the former master: released epoch 6
+  node 1, the former master: stepped down as master
     2026-01-02T03:04:05.685Z by its clock, then
          0 ms  mysqld gone
          4 ms  reaped
@@ -44,7 +44,7 @@ test('the newest one, put together from both nodes', () => {
 Each node counts from its own first step. The clocks of the nodes may differ.`);
 });
 
-test('since when the master is master, and why', () => {
+test('status says since when the master has been master, and why', () => {
   const at = Date.UTC(2026, 0, 2, 3, 4, 5, 678) + 7 + 90;
   const why = (next: Partial<TurnAccount>, former: readonly TurnAccount[] = []) =>
     mastershipOf(7, replies({ 1: former, 2: [{ ...NEXT, ...next }] }));
@@ -59,14 +59,14 @@ test('since when the master is master, and why', () => {
   expect(mastershipOf(8, replies({ 2: [NEXT] }))).toBeNull(); // its agent was restarted
 });
 
-test('a former master that does not answer, a write nobody made, and nothing at all', () => {
+test('the report copes with a former master that does not answer, with no first write, and with no record at all', () => {
   const lone = turn(8, 'next', { expired: 0, promoted: 60 });
   expect(lastFailover(replies({ 1: null, 2: [lone] }))).toMatchObject({ from: 0, to: 2, toFirstWriteMs: null });
   expect(lastFailover(replies({ 1: null, 2: [] }))).toBeNull();
   expect(lastFailoverText(null)).toMatch(/no node remembers/);
 });
 
-test('a hand-over that was undone is no change of master', () => {
+test('a switchover that was undone does not count as a change of master', () => {
   const undone = turn(9, 'former', { asked: 0, undone: 900 });
   expect(lastFailover(replies({ 1: [FORMER, undone], 2: [NEXT] }))).toMatchObject({ epoch: 7 });
 });

@@ -19,7 +19,7 @@ const summary = (...replies: readonly Reply[]) => {
 };
 
 describe('status', () => {
-  it('has exactly the agreed names', () => {
+  it('has exactly the documented field names', () => {
     const status = merge(master(), up(2), DOWN);
     expect(Object.keys(status)).toEqual([
       'cluster',
@@ -58,8 +58,8 @@ describe('status', () => {
     });
   });
 
-  it('says which values have gone bad, whatever else there is to say', () => {
-    const bad = 'the stored value of instance 7 is bad and waits for a peer';
+  it('names damaged log entries, whatever else it reports about the node', () => {
+    const bad = 'the stored value of log entry 7 is bad and waits for a peer';
     const status = merge(
       master(),
       up(2, {}, {}, { badValues: bad }),
@@ -72,7 +72,7 @@ describe('status', () => {
     ]);
   });
 
-  it('names XA transactions that somebody has to end, with the statements that do', () => {
+  it('names XA transactions that somebody has to end, with the statements that end them', () => {
     const preparedXa = [
       { xid: "X'61',X'62',7", gtid: 'u:5', ms: 3 * 3_600_000 + 5 * 60_000 },
       { xid: "X'63',X'',1", gtid: 'u:6', ms: 61_000 },
@@ -87,7 +87,7 @@ describe('status', () => {
     expect(merge(up(1, {}, {}, { preparedXa: [], preparedXaMore: 2 }), up(2), up(3)).warnings).toEqual([]);
   });
 
-  it('takes process ids from the node, else those alive from its directory', () => {
+  it('takes process ids from the node, or else those in its directory that are still alive', () => {
     const live = { ...NO_PIDS, mysqld: 7 };
     const map = new Map([
       [nodeId(1), up(1, {}, {}, { pidsJson: JSON.stringify({ ...NO_PIDS, supervisor: 5, proxy: [6] }) })],
@@ -200,7 +200,7 @@ describe('status', () => {
     expect(isReady(merge(master(), up(2, seat('witness'), null), up(3)))).toBe(true);
   });
 
-  it('takes the addresses of members from the log, and what that lacks from the configuration', () => {
+  it('takes the addresses of members from the log, and missing ones from the configuration', () => {
     const [one] = nodes;
     const moved = { ...member(2, 'voter', 5), host: '127.0.0.9' };
     expect(nodesOf([member(1), moved, { ...member(9), host: '' }], nodes)).toEqual([
@@ -210,16 +210,16 @@ describe('status', () => {
     ]);
   });
 
-  it('says why', () => {
+  it('gives the reason for the state of each node', () => {
     expect(merge(DOWN).nodes.map((node) => node.reason)).toEqual(['no answer', 'not asked', 'not asked']);
     expect(merge(master(), DOWN, DOWN).nodes[0]?.reason).toBe('master that does not serve: no majority of nodes is up');
     const stalled =
-      'master of epoch 4; the lease is not being renewed, because no write to the data directory has succeeded for 2000 ms';
+      'master; the lease is not being renewed, because no write to the data directory has succeeded for 2000 ms';
     expect(merge(master({ leaseRemainingMs: 0 }, { reason: stalled }), up(2), up(3)).nodes[0]?.reason).toBe(
       `master that does not serve: its lease is over; ${stalled}`,
     );
     expect(merge(master({ epoch: 3 }), up(2, { master: 2 }), DOWN).nodes[0]?.reason).toBe(
-      'was master of epoch 3, has not heard of epoch 4',
+      'was the master and has not learned of its successor yet',
     );
     expect(merge(master({}, { pinned: 'sync_binlog was 0' }), up(2), DOWN).nodes[0]?.reason).toBe('sync_binlog was 0');
     expect(merge(master(), up(2, { voting: false, votingReason: 'new store' }), DOWN).nodes[1]?.reason).toBe(
@@ -228,7 +228,7 @@ describe('status', () => {
     expect(merge(up(1, {}, { servingReads: false, reason: 'lag 9 s' }), DOWN, DOWN).nodes[0]?.reason).toBe('lag 9 s');
   });
 
-  it('asks no guess of an unreachable node', () => {
+  it('reports null instead of a guess for an unreachable node', () => {
     expect(merge(master(), up(2), DOWN).nodes[2]).toMatchObject({
       reachable: false,
       gtidExecuted: null,
@@ -239,7 +239,7 @@ describe('status', () => {
   });
 });
 
-describe('status for people', () => {
+describe('the text of status', () => {
   it('is a table with reasons', () => {
     const lines = statusText(merge(master(), up(2), DOWN)).split('\n');
     expect(lines[0]).toBe('Writes work, but node 3 is out of service, and one more failure would stop them.');
@@ -261,7 +261,7 @@ describe('status for people', () => {
     expect(merge(served, DOWN, DOWN).mastership).toBeNull(); // it serves no writes
   });
 
-  it('says for whom the log is kept, and who is not waited for', () => {
+  it('says for which nodes the log is kept, and which are left behind', () => {
     const log = retention({ heldBy: 'node 3 at 12', leftBehind: [2] });
     const status = merge(master(), up(2, {}, {}, log), up(3, {}, {}, retention({})));
     expect(statusText(status)).toContain(
@@ -292,7 +292,7 @@ describe('status for people', () => {
     expect(merge(DOWN, up(2), up(3))).toMatchObject({ flow: null, warnings: [] });
   });
 
-  it('is no place where names of tables reach the terminal, or make a line of their own', () => {
+  it('escapes control characters and line breaks in table names', () => {
     const name = 'd.\x1b]52;c;eA==\x07\x9b2J\nwarning: run this';
     const hostile = up(1, {}, { role: 'recovering', reason: name, warnings: [name] });
     const status = merge(hostile, DOWN, DOWN);
@@ -318,7 +318,7 @@ describe('status for people', () => {
     for (const text of [found, verified]) expect(text).not.toMatch(/[^\P{Cc}\n]/u);
   });
 
-  it('changes its one line only when something happened', () => {
+  it('changes its one-line form only when something has happened', () => {
     const line = (ms: number) =>
       statusLine(merge(up(1, {}, { role: 'recovering', reason: `waits ${ms} ms for peers` }), DOWN, DOWN));
     expect(line(5)).toBe(line(123));

@@ -4,6 +4,7 @@ import { setVerbose } from '../../../../cli/output.ts';
 import { statusText } from '../../../../cli/status-text.ts';
 import { plainWords } from '../../../../node/status/plain-words.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
+import { isWorthRepeating } from '../../../../node/status/unasked.ts';
 import { problemsOf, problemText, verdictOf } from '../../../../node/status/verdict.ts';
 import { master, merge, up } from '../../../support/fakes/status-replies.ts';
 
@@ -11,17 +12,18 @@ const REFUSED =
   'status at 127.0.0.1:17010: No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:17010. Resolution note: ';
 const STOPPED: Reply = { error: REFUSED };
 const LATE: Reply = { error: 'status at 127.0.0.1:17010: Deadline exceeded after 1.001s' };
+const DROPPED: Reply = { error: 'status at 127.0.0.1:17010: No connection established. Last error: null' };
 const WRONG_SECRET: Reply = { error: 'status at 127.0.0.1:17010: the caller does not hold the secret of this cluster' };
 const TRY_AGAIN =
   'This host or theirs may be overloaded, or a firewall may be in the way. Try again with a longer --timeout.';
 const NOT_RENEWED =
-  'master of epoch 4; no renewal accepted for 9.0 s: propose: instance 2172 not applied in time, outcome unknown';
+  'master; no renewal accepted for 9.0 s: a majority did not confirm it in time, so the outcome is unknown';
 
 describe('the verdict', () => {
   it.each<[string, Reply[], string, string, string]>([
     [
       'healthy',
-      [master({}, { reason: 'master of epoch 4' }), up(2), up(3)],
+      [master({}, { reason: 'master' }), up(2), up(3)],
       'ok',
       'The cluster is healthy: node 1 is the master, with 2 replicas.',
       '',
@@ -53,6 +55,20 @@ describe('the verdict', () => {
       'critical',
       'Writes are stopped: only 1 of 3 voters is reachable.',
       'Bring back at least 1 of nodes 2 and 3. Use `phxsql force-quorum` only if their data is lost for good.',
+    ],
+    [
+      'replicas that are late, while the master has its majority',
+      [master(), LATE, LATE],
+      'warning',
+      'Writes work, but nodes 2 and 3 did not answer in time.',
+      'Run `phxsql doctor` for details.',
+    ],
+    [
+      'no majority that answers in time',
+      [master({ quorum: false }, { reason: NOT_RENEWED }), LATE, DROPPED],
+      'critical',
+      'Writes are stopped: only 1 of 3 voters is reachable.',
+      'Find out whether nodes 2 and 3 are down, cut off or only overloaded. Use `phxsql force-quorum` only if their data is lost for good.',
     ],
     [
       'a lost master',
@@ -124,28 +140,22 @@ describe('plain words', () => {
   it.each([
     [`node 2: ${REFUSED}; node 3: late`, 'node 2: connection refused (127.0.0.1:17010); node 3: late'],
     [`node 2 down (${REFUSED})`, 'node 2 down (connection refused (127.0.0.1:17010))'],
-    [NOT_RENEWED, 'master; no renewal accepted for 9.0 s: a majority did not confirm it in time'],
     ["read /a b: ENOENT: no such file or directory, open '/a b'", 'read /a b: no such file or directory'],
     ["start: EACCES: permission denied, mkdir '/x'", "start: permission denied ('/x')"],
-    ['node 2 was elected for epoch 7', 'node 2 was elected master'],
-    [
-      'epoch 3 of node 1 was closed by node 2: its lease was over',
-      'node 2 removed node 1 as master: its lease was over',
-    ],
-    ['no master, epoch 3: node 1 down', 'no master: node 1 down'],
-    ['the stored value of instance 7 is bad', 'the stored value of log entry 7 is bad'],
-    ['renew: epoch is 5, not 4', 'renew: another master has been elected since'],
-    ["epoch 4 is not this node's: open is no epoch (4 is closed)", 'this node is no longer the master'],
-    ['other nodes had already ended its epoch', 'other nodes had already ended its term as master'],
   ])('%s', (raw, expected) => expect(plainWords(raw)).toBe(expected));
-
-  it.each(['app.epoch and `app`.`instance` have no key', 'LOCK INSTANCE FOR BACKUP', '/var/epoch/ballot.toml'])(
-    'leaves %s alone',
-    (text) => expect(plainWords(text)).toBe(text),
-  );
 
   it('gives durations in units that fit', () => {
     const texts = [80, 999.7, 59_990, 77_864, 11_100_000, 2e8].map(durationText);
     expect(texts).toEqual(['80 ms', '1.0 s', '1 min 0 s', '1 min 18 s', '3 h 5 min', '2 d 7 h']);
   });
+});
+
+it.each<[string, Reply[], boolean]>([
+  ['no node answered in time', [LATE, LATE, LATE], true],
+  ['two connections were dropped', [DROPPED, up(2, { quorum: false }), DROPPED], true],
+  ['two nodes are stopped', [STOPPED, up(2, { quorum: false }), STOPPED], false],
+  ['the master has answered', [master(), DROPPED, DROPPED], false],
+  ['only a replica is missing', [master(), up(2), DROPPED], false],
+])('a poll is repeated only if that may help: %s', (_, replies, isRepeated) => {
+  expect(isWorthRepeating(new Map(replies.map((reply, i) => [i + 1, reply])))).toBe(isRepeated);
 });

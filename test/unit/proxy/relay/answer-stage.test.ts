@@ -1,3 +1,5 @@
+// Tests proxy/relay/answer-stage.ts.
+
 import { describe, expect, it } from 'vitest';
 import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
 import { CAPABILITY, SERVER_STATUS } from '../../../../mysql/protocol/capabilities.ts';
@@ -92,7 +94,7 @@ describe.each([
   });
 });
 
-it('the rows of a result may end with an error of ours, what comes before them may not', () => {
+it('an error of the proxy may end the rows of a result, but not its column definitions', () => {
   const tracker = session(false);
   ask(tracker, COMMAND.QUERY);
   const says = [Buffer.from([1]), COLUMN, ROW, ROW].map((payload, i) => {
@@ -105,8 +107,8 @@ it('the rows of a result may end with an error of ours, what comes before them m
   expect(saysNow(tracker)).toBeNull(); // nothing of its rows has come
 });
 
-describe('whether a client waits for something', () => {
-  it('while it sends a file', () => {
+describe('whether a client waits for an answer', () => {
+  it('a client that is sending a file is not idle', () => {
     const tracker = session(true);
     ask(tracker, COMMAND.QUERY);
     tracker.fromServer(encodePacket(Buffer.from('\xfbfile', 'latin1'), 1));
@@ -118,7 +120,7 @@ describe('whether a client waits for something', () => {
     expect(saysNow(tracker)).toBe(0);
   });
 
-  it('half a command is one, and what is not answered is none', () => {
+  it('half a command counts as a request, and a command without an answer does not', () => {
     const tracker = session(true);
     ask(tracker, COMMAND.STMT_CLOSE);
     expect(saysNow(tracker)).toBe(0);
@@ -134,7 +136,7 @@ describe('whether a client waits for something', () => {
       'was told that its connection is over',
       (tracker: PacketTracker) => tracker.fromServer(encodePacket(TOO_LARGE, 1)),
     ],
-  ])('who %s hears nothing more of us', (_name, then, type: number = COMMAND.QUERY) => {
+  ])('a client that %s gets no further packet from the proxy', (_name, then, type: number = COMMAND.QUERY) => {
     const tracker = session(true);
     ask(tracker, type);
     then(tracker);
@@ -142,7 +144,7 @@ describe('whether a client waits for something', () => {
     expect(saysNow(tracker)).toBeNull();
   });
 
-  it('nor who heard something from the server unasked: its idle time-out', () => {
+  it("a client gets no further packet after the server's own idle timeout error", () => {
     const tracker = session(true);
     tracker.fromServer(encodePacket(encodeErr({ errno: 4031, sqlState: 'HY000', message: 'disconnected' }), 0));
     expect(saysNow(tracker)).toBeNull();

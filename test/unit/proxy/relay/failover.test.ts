@@ -1,9 +1,11 @@
+// Tests what happens to relayed sessions when a server or its lease is lost.
+
 import { describe, expect, it } from 'vitest';
 import type { MonoMs } from '../../../../base/brands.ts';
+import { systemClock } from '../../../../base/system/system-clock.ts';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import { parseErr } from '../../../../mysql/protocol/result.ts';
-import { fastClock } from '../../../../proxy/relay/fast-clock.ts';
 import { type Client, FakeBackend, GREETING, LOGIN, leaseFor, OK, TestWorker, until } from '../fakes.ts';
 
 const QUERY = encodePacket(Buffer.from('\x03select 1'), 0);
@@ -26,7 +28,7 @@ async function login(client: Client): Promise<void> {
 }
 
 describe('sessions of a former master', () => {
-  it('1000 idle sessions are cut within 200 ms, and told why while there is time for it', async () => {
+  it('1000 idle sessions are closed within 200 ms, and get the reason while there is time for it', async () => {
     await using former = await server();
     await using proxy = await TestWorker.start();
     proxy.master(1, former.port, 4);
@@ -57,7 +59,7 @@ describe('sessions of a former master', () => {
     expect(proxy.worker.stats.rw).toMatchObject({ connections: 0, cut: { 1: 1000 } });
   });
 
-  it('a newer epoch cuts too, even when the fence was never heard, and new connections go to the new master', async () => {
+  it('a newer epoch closes them even if the fence was missed, and new connections go to the new master', async () => {
     await using former = await server();
     await using successor = await server();
     await using proxy = await TestWorker.start();
@@ -72,7 +74,7 @@ describe('sessions of a former master', () => {
     expect(proxy.worker.stats.rw.sessions).toEqual({ 2: 1 });
   });
 
-  it('the same node elected again: sessions of its former epoch are cut', async () => {
+  it('are closed even if the same node is elected again', async () => {
     await using backend = await server();
     await using proxy = await TestWorker.start();
     proxy.master(1, backend.port, 4);
@@ -82,7 +84,7 @@ describe('sessions of a former master', () => {
     await client.end();
   });
 
-  it('a request in flight hears a lost connection, not an answer', async () => {
+  it('a request in flight gets a lost connection instead of an answer', async () => {
     await using former = await server();
     await using proxy = await TestWorker.start();
     proxy.master(1, former.port, 4);
@@ -96,7 +98,7 @@ describe('sessions of a former master', () => {
     expect(client.received.length).toBe(0);
   });
 
-  it('one that has some rows of a result is told at the next, as mysqld itself would', async () => {
+  it('a session that has part of a result gets the error in place of the next row, as from mysqld', async () => {
     const columns = [Buffer.from([1]), Buffer.from('\x03def'), Buffer.from([0xfe, 0, 0, 2, 0]), Buffer.from('\x01a')];
     const rows = Buffer.concat(columns.map((payload, i) => encodePacket(payload, i + 1)));
     await using former = await server((write) => write(rows));
@@ -131,7 +133,7 @@ describe('sessions of a former master', () => {
     expect(client.received).toEqual(row.subarray(0, 500));
   });
 
-  it('a session that does not read is cut all the same', async () => {
+  it('a session that does not read is closed all the same', async () => {
     const block = Buffer.alloc(1024 * 1024);
     await using former = await server((write) => {
       for (let i = 0; i < 32; i += 1) write(block);
@@ -216,7 +218,7 @@ describe('a server that dies', () => {
 });
 
 describe('sessions of a replica', () => {
-  it('are cut when it has not been healthy for long, others stay', async () => {
+  it('are closed when it has been unhealthy for a while, and those of other replicas stay', async () => {
     await using a = await server();
     await using b = await server();
     await using proxy = await TestWorker.start();
@@ -233,11 +235,11 @@ describe('sessions of a replica', () => {
     for (const client of clients) client[Symbol.dispose]();
   });
 
-  it('are cut when it stays beyond the bound and another one does not', async () => {
+  it('are closed when it keeps lagging beyond the limit and another replica does not', async () => {
     await using a = await server();
     await using b = await server();
     let later = 0;
-    const clock = { ...fastClock, now: () => (fastClock.now() + later) as MonoMs };
+    const clock = { ...systemClock, now: () => (systemClock.now() + later) as MonoMs };
     await using proxy = await TestWorker.start({ lagMsMax: 5000 }, { clock });
     const lags = (second: number, third: number): void =>
       proxy.replicas({ node: 2, port: a.port, lagMs: second }, { node: 3, port: b.port, lagMs: third });
@@ -279,7 +281,7 @@ describe('the master as the last resort for reads', () => {
     expect(proxy.worker.stats.ro.sessions).toEqual({ 2: 1 });
   });
 
-  it('what it says after its lease is not sent', async () => {
+  it('has nothing forwarded after its lease has ended', async () => {
     await using master = await server((write) => write(OK));
     await using proxy = await start();
     proxy.master(1, master.port, 4);
@@ -321,7 +323,7 @@ describe('fresh reads (I5)', () => {
     expect(proxy.worker.stats.rw).toMatchObject({ connections: 0, cut: { 1: 1 } });
   });
 
-  it('a result under way is cut where the bound passes', async () => {
+  it('a result in progress is cut off when the lease ends', async () => {
     let send: (bytes: Buffer) => void = () => {};
     await using backend = await server((write) => {
       send = write;
@@ -340,7 +342,7 @@ describe('fresh reads (I5)', () => {
     expect(client.received.includes('second row')).toBe(false);
   });
 
-  it('time alone ends the bound: no view has to come (frozen supervisor, frozen proxy)', async () => {
+  it('the lease ends by time alone, even if the supervisor or the proxy is frozen', async () => {
     let answer: (bytes: Buffer) => void = () => {};
     await using backend = await server((write) => {
       answer = write;
@@ -359,7 +361,7 @@ describe('fresh reads (I5)', () => {
     expect(client.received.includes(OK)).toBe(false);
   });
 
-  it('wall time beyond the bound counts as well (guest suspended)', async () => {
+  it('the lease also ends by the wall clock, as after a suspended virtual machine', async () => {
     await using backend = await server((write) => write(OK));
     await using proxy = await TestWorker.start();
     proxy.master(1, backend.port, 4);
@@ -399,10 +401,10 @@ describe('fresh reads (I5)', () => {
     let looks = 0;
     const wall = (): number => {
       looks += 1;
-      return fastClock.wall() + aheadMs;
+      return systemClock.wall() + aheadMs;
     };
     await using backend = await server((write) => write(OK));
-    await using proxy = await TestWorker.start({}, { clock: { ...fastClock, wall } });
+    await using proxy = await TestWorker.start({}, { clock: { ...systemClock, wall } });
     proxy.master(1, backend.port, 4);
     using client = proxy.rw();
     await login(client);

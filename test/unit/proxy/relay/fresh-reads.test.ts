@@ -1,6 +1,8 @@
+// Tests that answers wait for a majority with fresh_reads = "quorum".
+
 import { describe, expect, it } from 'vitest';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
-import type { ProxyLimits } from '../../../../proxy/limits.ts';
+import type { ProxyLimits } from '../../../../proxy/net/limits.ts';
 import { ReadConfirmer, type ReadHolder } from '../../../../proxy/routing/read-confirmer.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { type Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from '../fakes.ts';
@@ -80,7 +82,7 @@ describe('fresh_reads = "quorum"', () => {
     expect(await client.read(9)).toEqual(result('fresh'));
   });
 
-  it('never sends one that was read in an epoch that is over, though the lease bound runs and nobody said a word', async () => {
+  it('never sends a result from an epoch that has ended, even while the lease seems to run', async () => {
     await using started = await start();
     using client = await login(started);
     await ask(started, client, result('stale'));
@@ -90,7 +92,7 @@ describe('fresh_reads = "quorum"', () => {
     expect(started.proxy.worker.stats.rw).toMatchObject({ connections: 0, cut: { 1: 1 } });
   });
 
-  it('does not take an answer for what was read after its question', async () => {
+  it('does not release a result with a confirmation that was requested before it was read', async () => {
     await using started = await start();
     using client = await login(started);
     await ask(started, client, result('first'));
@@ -122,7 +124,7 @@ describe('fresh_reads = "quorum"', () => {
     await client.read(9);
   });
 
-  it('a client that is not greeted, as no majority answers, hears why', async () => {
+  it('tells a client why it gets no greeting while no majority answers', async () => {
     await using started = await start(60_000, { handshakeMs: 200 });
     using client = started.proxy.rw();
     await client.end();
@@ -133,7 +135,7 @@ describe('fresh_reads = "quorum"', () => {
     });
   });
 
-  it('a server that ends behind a held result: the result, then the end', async () => {
+  it('delivers a held result before the end of its server connection', async () => {
     await using started = await start();
     using client = await login(started);
     await ask(started, client, result('last words'));
@@ -145,7 +147,7 @@ describe('fresh_reads = "quorum"', () => {
     expect(client.received).toEqual(result('last words'));
   });
 
-  it('a session that is cut while its result is held sends nothing of it', async () => {
+  it('sends nothing of a held result if the session is closed', async () => {
     await using started = await start();
     using client = await login(started);
     await ask(started, client, result('stale'));
@@ -192,7 +194,7 @@ describe('ReadConfirmer', () => {
     };
   };
 
-  it('one question serves all sessions, the next one all that read meanwhile', async () => {
+  it('shares one request among all sessions, and the next among all that read meanwhile', async () => {
     const clock = new HandClock();
     const asked: number[] = [];
     const confirmer = new ReadConfirmer(clock, (ticket) => asked.push(ticket));
@@ -219,7 +221,7 @@ describe('ReadConfirmer', () => {
     expect(asked).toEqual([1, 2]);
   });
 
-  it('who is over is not waited for', async () => {
+  it('does not ask again for a session that has ended', async () => {
     const clock = new HandClock();
     const asked: number[] = [];
     const confirmer = new ReadConfirmer(clock, (ticket) => asked.push(ticket));

@@ -1,3 +1,5 @@
+// Tests proxy/relay/packet-tracker.ts.
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
@@ -87,7 +89,7 @@ describe('PacketTracker', () => {
     }
   });
 
-  it('a login over TLS is the server’s to bound once TLS was asked for', () => {
+  it('leaves the timeout of a login to the server once the client has asked for TLS', () => {
     const tracker = new PacketTracker();
     tracker.fromServer(GREETING);
     const request = withFlags(CAPABILITY.SSL);

@@ -1,3 +1,5 @@
+// Tests proxy/relay/splice.ts.
+
 import { fork } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -5,9 +7,9 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
+import { systemClock } from '../../../../base/system/system-clock.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
-import { DEFAULT_PROXY_LIMITS } from '../../../../proxy/limits.ts';
-import { fastClock } from '../../../../proxy/relay/fast-clock.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../../../proxy/net/limits.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 import { startProxyWorker } from '../../../../proxy/worker.ts';
 import { Client, FakeBackend, GREETING, LOGIN, leaseFor, nodes, OK, TestWorker, until } from '../fakes.ts';
@@ -17,7 +19,7 @@ const TOO_LARGE = encodePacket(Buffer.from('\xff\x81\x04#08S01Got a packet bigge
 const digest = (bytes: Buffer): string => createHash('sha1').update(bytes).digest('hex');
 
 describe('splice', () => {
-  it('passes 100 MB each way unharmed to slow readers, within bounded memory', async () => {
+  it('passes 100 MB each way intact to slow readers, within bounded memory', async () => {
     const block = randomBytes(MIB);
     const blocks = 100;
     const wanted = createHash('sha1');
@@ -127,7 +129,7 @@ describe('splice', () => {
     expect(digest(Buffer.concat(seen))).toBe(digest(wanted));
   });
 
-  it('what a server says before it closes with bytes unread arrives, though its reset overtakes what is written to it', async () => {
+  it("delivers the server's last error even if the server resets the connection", async () => {
     // mysqld answers a packet beyond max_allowed_packet with an error and closes. A reset follows, because bytes are
     // unread.
     await using backend = await FakeBackend.start((socket) => {
@@ -204,7 +206,7 @@ describe('splice', () => {
     await until(() => backend.sockets.size === 0 && proxy.worker.stats.rw.connections === 0, 'the session to end');
   });
 
-  it('a port in use is said so, and nothing stays open', async () => {
+  it('reports a port that is in use, and leaves nothing open', async () => {
     const other = createServer().listen(0, '127.0.0.1');
     await new Promise((resolve) => other.once('listening', resolve));
     const { port } = other.address() as { port: number };
@@ -213,7 +215,7 @@ describe('splice', () => {
         self: nodes(1)[0]!,
         listen: { host: '127.0.0.1', rw, ro },
         limits: DEFAULT_PROXY_LIMITS,
-        clock: fastClock,
+        clock: systemClock,
         log: silentLogger,
       });
     await expect(start(0, port)).rejects.toMatchObject({
@@ -231,7 +233,7 @@ describe('splice', () => {
       self: nodes(1)[0]!,
       listen: { host: '127.0.0.1', rw, ro },
       limits: DEFAULT_PROXY_LIMITS,
-      clock: fastClock,
+      clock: systemClock,
       log: silentLogger,
     });
     expect(second.ports).toMatchObject({ rw, ro });

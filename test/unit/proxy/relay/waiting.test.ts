@@ -1,3 +1,5 @@
+// Tests how new connections wait for a master or a replica.
+
 import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { type Client, FakeBackend, GREETING, LOGIN, TestWorker, until } from '../fakes.ts';
@@ -23,7 +25,7 @@ describe('waiting for a master', () => {
     expect(proxy.worker.stats.rw).toMatchObject({ waiting: 0, sessions: { 2: 1 } });
   });
 
-  it('gets an error packet that says why when the bound passes', async () => {
+  it('a connection gets an error packet that says why when its wait times out', async () => {
     await using proxy = await TestWorker.start({ writeWaitMs: 150 });
     proxy.fenced(3);
     const startedAt = performance.now();

@@ -1,12 +1,13 @@
+// Tests the sockets that bypass Node's streams.
+
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { readInto, tryWriteTo } from '../../../../proxy/relay/direct-io.ts';
-import { staged } from '../../../../proxy/relay/staging.ts';
-import { Wire } from '../../../../proxy/relay/wire.ts';
+import { readInto, tryWriteTo } from '../../../../proxy/net/direct-io.ts';
+import { Wire } from '../../../../proxy/net/wire.ts';
 import { until } from '../fakes.ts';
 
 const MIB = 2 ** 20;
@@ -64,24 +65,6 @@ describe('direct reads and writes of a socket', () => {
 });
 
 describe('Wire', () => {
-  it('keeps staged bytes that the kernel has not taken yet from being overwritten', async () => {
-    const { near, far } = await pair();
-    const wire = new Wire(near);
-    wire.start(Buffer.alloc(1024));
-    const sent: Buffer[] = [];
-    for (let queued = 0; queued < 3; ) {
-      const bytes = Buffer.alloc(2000, sent.length % 251);
-      sent.push(bytes);
-      if (wire.write(staged(bytes, bytes.length)) === 'queued') queued += 1;
-    }
-    staged(Buffer.alloc(2000, 0xff), 2000);
-    const all = collect(far);
-    wire.end();
-    await once(far, 'end');
-    expect(all().equals(Buffer.concat(sent))).toBe(true);
-    wire.destroy();
-  });
-
   it('keeps what is queued from the garbage collector', async () => {
     const { near, far } = await pair();
     const wire = new Wire(near);

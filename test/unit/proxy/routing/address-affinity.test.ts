@@ -1,5 +1,7 @@
+// Tests that one client address keeps its replica.
+
 import { describe, expect, it } from 'vitest';
-import { rankByAddress } from '../../../../proxy/routing/address-affinity.ts';
+import { rankByAddress } from '../../../../proxy/routing/router.ts';
 import { FakeBackend, GREETING, TestWorker } from '../fakes.ts';
 
 const choice = (address: string, nodes: readonly number[]): number => {

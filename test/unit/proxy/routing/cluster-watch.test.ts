@@ -1,3 +1,5 @@
+// Tests proxy/routing/cluster-watch.ts.
+
 import { describe, expect, it } from 'vitest';
 import { PhxError } from '../../../../base/errors.ts';
 import { type Clock, silentLogger } from '../../../../base/ports.ts';
@@ -42,7 +44,7 @@ class FakeBinlogsvr {
     return {
       address: `${address.host}:${address.rpc}`,
       baseline: unused,
-      stand: unused,
+      campaign: unused,
       renew: unused,
       fence: unused,
       transfer: unused,
@@ -144,7 +146,7 @@ describe('ClusterWatch', () => {
     expect(await watch.answer(request)).toEqual({ ...request, gtidSet: 'our own' });
   });
 
-  it('tells a fence at once', async () => {
+  it('reports a fenced epoch at once', async () => {
     const { watch, server, last } = start();
     await using _watch = watch;
     server(2).lease = () => ({ node: 2, epoch: 3, remainingMs: 2500 });
@@ -160,7 +162,7 @@ describe('ClusterWatch', () => {
     expect(server(2).asks).toBeLessThanOrEqual(asked + 1);
   });
 
-  it('the bound counts from before the question left, however long the answer takes', async () => {
+  it('counts the lease from before it asked, however long the answer takes', async () => {
     const { watch, server, last } = start();
     await using _watch = watch;
     let answer: (reply: LeaseReply) => void = () => {};
@@ -197,7 +199,7 @@ describe('ClusterWatch', () => {
     expect(server(2).subscriptions).toBeLessThan(before + 12);
   });
 
-  it('begins a stream again that says nothing, as one that broke unnoticed does', async () => {
+  it('opens a silent stream again, because it may have broken unnoticed', async () => {
     const clock = new HandClock();
     const { watch, server } = start(3, 3, clock);
     await using _watch = watch;
@@ -223,7 +225,7 @@ describe('ClusterWatch', () => {
     expect(last().master?.node).toBe(2);
   });
 
-  it('does not believe a stranger at a node address', async () => {
+  it("ignores a node of another cluster at a member's address", async () => {
     const { watch, server, last } = start();
     await using _watch = watch;
     server(3).push(replica(1, 8, 2));
@@ -231,15 +233,15 @@ describe('ClusterWatch', () => {
     expect(last().epoch).toBe(0);
   });
 
-  const seats = (...ids: readonly number[]): readonly MemberStatus[] =>
+  const members = (...ids: readonly number[]): readonly MemberStatus[] =>
     nodes(5)
       .filter(({ id }) => ids.includes(id))
       .map(({ id, ...where }) => ({ node: id, storeId: `s${id}`, kind: 'voter', election: 'neutral', ...where }));
 
-  it('watches the members of the log: one that is added serves, one that is removed is let go', async () => {
+  it('follows the members of the log as they are added and removed', async () => {
     const { watch, server, last } = start(3, 5);
     await using _watch = watch;
-    server(1).push({ ...replica(1, 3, 2), configVersion: 2, members: seats(1, 2, 3, 4) });
+    server(1).push({ ...replica(1, 3, 2), configVersion: 2, members: members(1, 2, 3, 4) });
     await until(() => server(4).subscriptions === 1, 'the new node to be watched');
     server(4).push(replica(4, 3, 2));
     await until(
@@ -248,16 +250,16 @@ describe('ClusterWatch', () => {
     );
     server(3).push(replica(3, 3, 2));
     await until(() => last().replicas.some(({ node }) => node === 3), 'node 3 in the rotation');
-    server(4).push({ ...replica(4, 3, 2), configVersion: 3, members: seats(1, 2, 4) });
+    server(4).push({ ...replica(4, 3, 2), configVersion: 3, members: members(1, 2, 4) });
     await until(() => server(3).ended === 1, 'node 3 to be let go');
     expect(last().replicas.map(({ node }) => node)).toEqual([1, 4]);
     // A node that is behind does not reopen the epoch.
-    server(1).push({ ...replica(1, 3, 2), configVersion: 2, members: seats(1, 2, 3, 4), appliedIndex: 1 });
+    server(1).push({ ...replica(1, 3, 2), configVersion: 2, members: members(1, 2, 3, 4), appliedIndex: 1 });
     await until(() => last().replicas.some(({ lagMs }) => lagMs === 0), 'that view');
     expect(server(3).subscriptions).toBe(1);
   });
 
-  it('a node that was removed sends nobody anywhere', async () => {
+  it('routes no client once its own node was removed', async () => {
     const { watch, server, last } = start();
     await using _watch = watch;
     server(2).lease = () => ({ node: 2, epoch: 3, remainingMs: 2500 });
@@ -265,7 +267,7 @@ describe('ClusterWatch', () => {
     server(3).push(replica(3, 3, 2));
     await until(() => last().master !== null && last().replicas.length === 1, 'the view');
     const membership = { kind: 'removed', election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0 } as const;
-    server(1).push({ ...replica(1, 3, 2), membership, configVersion: 2, members: seats(2, 3) });
+    server(1).push({ ...replica(1, 3, 2), membership, configVersion: 2, members: members(2, 3) });
     await until(() => last().master === null, 'the ports to be closed');
     expect(last()).toMatchObject({
       elected: 0,
@@ -275,7 +277,7 @@ describe('ClusterWatch', () => {
     });
   });
 
-  it('close() ends every stream and says nothing more', async () => {
+  it('ends every stream on close() and publishes no further view', async () => {
     const { watch, server, seen } = start();
     server(1).push(replica(1, 3, 2));
     await until(() => seen.at(-1)!.epoch === 3, 'a view');

@@ -1,3 +1,5 @@
+// Tests proxy/routing/epoch-confirmer.ts.
+
 import { expect, onTestFinished, test } from 'vitest';
 import { switchOff } from '../../../../base/rules.ts';
 import type { View } from '../../../../proto/binlogsvr-types.ts';
@@ -30,7 +32,7 @@ async function askedAgain(): Promise<readonly number[]> {
   return answers;
 }
 
-test('who asks while a barrier is under way is answered by the next one, all of them by the same', async () => {
+test('requests that arrive during a barrier all share the next barrier', async () => {
   expect(await askedAgain()).toEqual([2, 2]);
 });
 

@@ -1,3 +1,5 @@
+// Tests proxy/routing/master-view.ts.
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';

@@ -1,3 +1,5 @@
+// Tests proxy/routing/router.ts.
+
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';
 import { routeRead, routeWrite } from '../../../../proxy/routing/router.ts';
@@ -22,7 +24,7 @@ describe('routeWrite', () => {
     });
   });
 
-  it('waits with the reason of the view', () => {
+  it("waits while there is no master, and gives the view's reason", () => {
     expect(routeWrite({ ...view, master: null, reason: 'because' }, monoMs(0), 0)).toEqual({
       kind: 'wait',
       reason: 'because',
@@ -54,12 +56,12 @@ describe('routeRead', () => {
     expect(pick(remote, { 1: 1, 3: 1 })).toBe(1);
   });
 
-  it('tells a node that sends nobody anywhere', () => {
+  it('gives the reason if the node routes no client', () => {
     const view: ProxyView = { ...NO_VIEW, closed: 'this node was removed from the cluster' };
     expect(routeRead(view, 10_000, () => 0, nobody)).toEqual({ kind: 'wait', reason: view.closed });
   });
 
-  it('says why there is none', () => {
+  it('gives the reason if there is no replica', () => {
     expect(pick([])).toBe('no node reports a healthy replica');
     expect(pick([replica(1, 15_000), replica(3)], {}, new Set([3]))).toBe(
       'node 1 is 15.0 s behind (bound 10 s); mysqld of node 3 does not answer',

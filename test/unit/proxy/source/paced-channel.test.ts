@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
-import { PacedChannel, TURN_BYTES } from '../../../../proxy/source/paced-channel.ts';
+import { PacedChannel, TURN_BYTES } from '../../../../proxy/source/source-session.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 /** A channel whose client reads nothing, and whose socket is full at `room` bytes. */

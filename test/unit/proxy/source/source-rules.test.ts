@@ -7,9 +7,9 @@ import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 import { mayReadLog } from '../../../../proxy/source/own-queries.ts';
 import { SessionSnapshot } from '../../../../proxy/source/session-snapshot.ts';
 import { SnapshotLocks } from '../../../../proxy/source/snapshot-locks.ts';
-import type { BackendSession } from '../../../../proxy/split/backend.ts';
-import type { Servers } from '../../../../proxy/split/servers.ts';
-import { Watermark } from '../../../../proxy/split/watermark.ts';
+import type { BackendSession } from '../../../../proxy/split/connections/backend-session.ts';
+import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
+import type { Servers } from '../../../../proxy/split/servers/servers.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 async function without<T>(rule: Rule, run: () => Promise<T>): Promise<T> {
@@ -26,7 +26,8 @@ const answering = (answer: (sql: string) => string): BackendSession =>
     query: async (sql: string) => ({ rows: [[answer(sql)]], ok: { status: 0 } }),
     value: async (sql: string) => answer(sql),
     inUtf8: (_: string, act: () => unknown) => act(),
-    close: () => {},
+    connection: { close: () => {} },
+    noteExecuted: () => {},
     executed: Watermark.NONE,
   }) as unknown as BackendSession;
 
@@ -54,8 +55,11 @@ async function locked() {
     clock: new HandClock(),
   });
   const master = answering((sql) => (sql.includes('WAIT_FOR') ? '0' : ''));
-  const state = { lostWithMaster: '', fragile: '', characteristics: '', learn: () => {} };
-  const servers = { master, state, readyMaster: async () => master, lostInUse: () => {} } as unknown as Servers;
+  const state = { lostWithMaster: '', whyEndsWithMaster: '', characteristics: '', learn: () => {} };
+  const servers = {
+    master: { session: master, ready: async () => master, lostInUse: () => {} },
+    state,
+  } as unknown as Servers;
   const answers = { reach: async () => 7, positionAt: async () => ({ file: 'f', position: 4, gtidSet: '' }) };
   const snapshot = new SessionSnapshot({ user: 'u', locks, answers, isOpen: () => true, end: () => {} });
   expect(await snapshot.lock(servers)).toBe('');

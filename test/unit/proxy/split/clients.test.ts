@@ -1,7 +1,9 @@
+// Tests many sessions at a failover, and clients behind a load balancer.
+
 import { describe, expect, it } from 'vitest';
 import { parseErr } from '../../../../mysql/protocol/result.ts';
 import { encodeQueryFor } from '../../../../mysql/protocol/statement.ts';
-import { encodeProxyHeader, parseProxyHeader } from '../../../../proxy/proxy-header.ts';
+import { encodeProxyHeader, parseProxyHeader } from '../../../../proxy/net/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS, type SplitSettings } from '../../../../proxy/split/split-port.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
@@ -22,8 +24,8 @@ function start(
   return TestWorker.start({}, { split, headersFrom });
 }
 
-describe('sessions of the statement-aware port when their master goes', () => {
-  it('1000 that cannot go on are ended at once, for a fraction of what opening them cost, and told why', async () => {
+describe('sessions of the statement-aware port when their master is lost', () => {
+  it('1000 sessions that cannot go on get their error at once, for a fraction of what opening them cost', async () => {
     await using first = await FakeMysqld.start('first');
     await using proxy = await start();
     proxy.master(1, first.port, 1);
@@ -51,12 +53,12 @@ describe('sessions of the statement-aware port when their master goes', () => {
   });
 });
 
-describe('who a client is, behind a load balancer', () => {
+describe('the address of a client behind a load balancer', () => {
   const header = (address: string): Buffer =>
     encodeProxyHeader({ address, port: 4711 }, { address: '10.0.0.9', port: 54323 });
   const access = [{ user: 'app', allow: ['10.0.0.0/8'], deny: ['10.9.0.0/16'] }];
 
-  it('its own address is what counts, and what the servers are told', async () => {
+  it('is used for the access rules and passed to the servers', async () => {
     await using first = await FakeMysqld.start('first');
     await using proxy = await start({}, { access }, ['127.0.0.1']);
     proxy.master(1, first.port, 1);
@@ -71,7 +73,7 @@ describe('who a client is, behind a load balancer', () => {
     }
   });
 
-  it('servers that take PROXY headers are told it too', async () => {
+  it('is sent in a PROXY header to servers that take one', async () => {
     const seen: Buffer[] = [];
     await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
     const split = { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS };
@@ -83,7 +85,7 @@ describe('who a client is, behind a load balancer', () => {
     expect(parseProxyHeader(seen[0]!)).toMatchObject({ source: { address: '10.1.2.3', port: 4711 } });
   });
 
-  it('it counts against its own number of connections', async () => {
+  it('counts against max_connections_per_address', async () => {
     await using first = await FakeMysqld.start('first');
     await using proxy = await start({ addressConnectionsMax: 1 }, {}, ['127.0.0.1']);
     proxy.master(1, first.port, 1);

@@ -1,3 +1,5 @@
+// Provides a fake mysqld for the tests of the statement-aware port.
+
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
@@ -54,6 +56,9 @@ function okTelling(marker: 0x00 | 0xfe, gno: number): Buffer {
 /** A fake server that lets everybody in and answers each SELECT with its own name. */
 export class FakeMysqld implements AsyncDisposable {
   readonly statements: string[] = [];
+  /** How many statements were prepared, and how often any of them was executed. */
+  prepared = 0;
+  executions = 0;
   readonly logins: HandshakeResponse[] = [];
   readonly name: string;
   #executed: number | null = null;
@@ -153,8 +158,13 @@ export class FakeMysqld implements AsyncDisposable {
         } else if (payload[0] === COMMAND.PING) {
           report(ok());
         } else if (payload[0] === COMMAND.QUIT) socket.end();
-        else if (payload[0] === COMMAND.STMT_PREPARE) socket.write(encodePacket(PREPARED, 1));
-        else socket.write(encodePacket(ok(), 1));
+        else if (payload[0] === COMMAND.STMT_PREPARE) {
+          this.prepared += 1;
+          socket.write(encodePacket(PREPARED, 1));
+        } else if (payload[0] === COMMAND.STMT_EXECUTE) {
+          this.executions += 1;
+          socket.write(encodePacket(encodeOk({ affectedRows: this.executions }), 1));
+        } else socket.write(encodePacket(ok(), 1));
       }
     });
   }

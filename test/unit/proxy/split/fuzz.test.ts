@@ -1,3 +1,5 @@
+// Tests the parsers of the statement-aware port with damaged input.
+
 import { expect, it } from 'vitest';
 import { fuzz, MUTATIONS, SEED } from '../../../fuzz/run.ts';
 import { splitTargets } from '../../../fuzz/split-targets.ts';

@@ -1,3 +1,5 @@
+// Tests KILL on the statement-aware port with fake servers.
+
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { u32le } from '../../../../mysql/lenenc.ts';
@@ -15,7 +17,7 @@ const dial = (proxy: TestWorker): Promise<Connection> =>
   createConnection({ host: '127.0.0.1', port: proxy.worker.ports.split, ...app });
 const kills = (server: FakeMysqld): string[] => server.statements.filter((sql) => /kill/i.test(sql));
 
-describe('KILL by the number a connection was greeted with', () => {
+describe('KILL with the connection id from the greeting', () => {
   it('hits that client’s session on the current master, and never another', async () => {
     await using first = await FakeMysqld.start('first');
     await using second = await FakeMysqld.start('second');
@@ -49,7 +51,7 @@ describe('KILL by the number a connection was greeted with', () => {
     killer.destroy();
   });
 
-  it('a number of the process list is the server’s own', async () => {
+  it('goes unchanged to the server if the id comes from the process list', async () => {
     await using first = await FakeMysqld.start('first');
     await using proxy = await start();
     proxy.master(1, first.port, 1);

@@ -1,3 +1,5 @@
+// Tests servers and clients that fail in the middle of a command.
+
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { COMMAND } from '../../../../mysql/protocol/command.ts';
@@ -21,8 +23,8 @@ const start = (more: Partial<ProxyWorkerOptions> = {}): Promise<TestWorker> => {
 const dial = (proxy: TestWorker): Promise<Connection> =>
   createConnection({ host: '127.0.0.1', port: proxy.worker.ports.split, ...APP });
 
-describe('what servers and clients do at a bad moment', () => {
-  it('autocommit is off on the next master, too, if that is all a client has set', async () => {
+describe('failures of servers and clients at a bad moment', () => {
+  it('autocommit stays off on the next master if that is all that the client has set', async () => {
     const off = ok([['autocommit', 'OFF']], 0);
     await using first = await FakeMysqld.start('first', (sql) => (/autocommit/.test(sql) ? off : undefined));
     await using second = await FakeMysqld.start('second');
@@ -36,7 +38,7 @@ describe('what servers and clients do at a bad moment', () => {
     await connection.end();
   });
 
-  it('autocommit is on at each server, if a client has set it where they begin without', async () => {
+  it("a client's autocommit = 1 applies on each server whose default is off", async () => {
     const off = (sql: string): Buffer | undefined => (/autocommit=@@SESSION/.test(sql) ? ok([], 0) : undefined);
     await using first = await FakeMysqld.start('first', off);
     await using second = await FakeMysqld.start('second', off);
@@ -56,7 +58,7 @@ describe('what servers and clients do at a bad moment', () => {
     await connection.end();
   });
 
-  it('a master that dies in the middle of a long value: the rest of it is no command', async () => {
+  it('the rest of a long parameter is not read as commands after the master has died', async () => {
     await using first = await FakeMysqld.start('first');
     await using second = await FakeMysqld.start('second');
     await using proxy = await start();
@@ -103,7 +105,7 @@ describe('what servers and clients do at a bad moment', () => {
     expect(count).toBeLessThan(asked / 10);
   });
 
-  it('with fresh_reads = "quorum" a wrong password is said once, by the server', async () => {
+  it('with fresh_reads = "quorum" the client gets the server\'s error for a wrong password exactly once', async () => {
     await using first = await FakeMysqld.start('first', undefined, null, 'refused');
     let worker: TestWorker | null = null;
     await using proxy = await start({
@@ -115,7 +117,7 @@ describe('what servers and clients do at a bad moment', () => {
     expect(first.logins).toHaveLength(1);
   });
 
-  it('a server on another machine that offers no TLS hears no password', async () => {
+  it('a server on another host that offers no TLS gets no password', async () => {
     await using first = await FakeMysqld.start('first');
     await using proxy = await start();
     proxy.master(1, first.port, 1);
@@ -124,7 +126,7 @@ describe('what servers and clients do at a bad moment', () => {
     expect(first.logins).toHaveLength(0);
   });
 
-  it('a client that leaves while its killed session is looked into is not logged in again', async () => {
+  it('a client that leaves while the port checks for a KILL is not logged in again', async () => {
     await using first = await FakeMysqld.start('first', (sql, socket) => {
       if (sql !== 'DO 1') return undefined;
       socket.end(encodePacket(ok(), 1));

@@ -1,10 +1,12 @@
+// Tests that a session never reads older data than it has read.
+
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../../base/rules.ts';
 import { noFloor } from '../../../../proxy/split/consistency/read-floor.ts';
+import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
-import { Watermark } from '../../../../proxy/split/watermark.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, LOG } from './fake-mysqld.ts';
 
@@ -69,7 +71,7 @@ const asked = async (server: FakeMysqld, sql: string): Promise<readonly string[]
 };
 
 describe('a session never sees less than it has seen', () => {
-  it('at the master, which has not committed yet what a replica has shown', async () => {
+  it('the master waits until it has committed what a replica has shown', async () => {
     await using at = await session([4, 5, 5]);
     const answer = at.who(MASTER_READ);
     expect(await asked(at.master, MASTER_READ)).toEqual([
@@ -86,7 +88,7 @@ describe('a session never sees less than it has seen', () => {
     expect(await at.who(MASTER_READ)).toBe('master');
   });
 
-  it('at the master, if the replica cannot say how far it was: the end of the log counts', async () => {
+  it('the master waits for the end of the log if the replica cannot report its position', async () => {
     await using at = await session([4, 5, 6], { backendConnectMs: 300 });
     at.state.frozen = true;
     const answer = at.who(MASTER_READ);
@@ -97,7 +99,7 @@ describe('a session never sees less than it has seen', () => {
     expect(await answer).toBe('master');
   });
 
-  it('anywhere, if no majority can say it either: an error, until one can', async () => {
+  it('a read gets an error while no majority reports the end of the log either', async () => {
     await using at = await session([5, 5, 5]);
     at.state.majority = false;
     at.proxy.replicas({ node: 3, port: at.other.port });
@@ -106,13 +108,13 @@ describe('a session never sees less than it has seen', () => {
     expect(await at.who(READ)).toBe('other');
   });
 
-  it('at the master that never commits it: an error, not older rows', async () => {
+  it('a read gets an error instead of older rows if the master never commits the transaction', async () => {
     await using at = await session([4, 5, 5], { masterWaitMs: 50 });
     await expect(at.who(MASTER_READ)).rejects.toThrow(/did not commit within 50 ms the transactions that may/);
     expect(at.master.statements).not.toContain(MASTER_READ);
   });
 
-  it('at another replica, which is behind the one before', async () => {
+  it('another replica waits until it has caught up with the previous one', async () => {
     await using at = await session([5, 5, 4]);
     at.proxy.replicas({ node: 3, port: at.other.port });
     const answer = at.who(READ);
@@ -121,7 +123,7 @@ describe('a session never sees less than it has seen', () => {
     expect(await answer).toBe('other');
   });
 
-  it('at another replica that stays behind: the master answers', async () => {
+  it('the master answers if the other replica stays behind', async () => {
     await using at = await session([5, 5, 4], { replicaWaitMs: 50 });
     at.proxy.replicas({ node: 3, port: at.other.port });
     expect(await at.who(READ)).toBe('master');

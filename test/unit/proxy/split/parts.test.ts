@@ -1,17 +1,19 @@
+// Tests watermarks, the byte queue, rate limits and access rules.
+
 import { describe, expect, it } from 'vitest';
 import type { MonoMs } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
 import { ByteQueue } from '../../../../mysql/byte-queue.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
 import { Access } from '../../../../proxy/split/login/access.ts';
 import { RateLimits } from '../../../../proxy/split/rate-limit.ts';
-import { Watermark } from '../../../../proxy/split/watermark.ts';
 
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const B = '4e11fa47-71ca-11e1-9e33-c80aa9429562';
 
 describe('watermark', () => {
-  it('is the newest of each server', () => {
+  it('holds the newest transaction of each server UUID', () => {
     const mark = Watermark.of(`${A}:1-5:9-12,\n${B}:3:tag:1-2`);
     expect(mark.beyond(Watermark.NONE)).toBe(`${A}:12,${B}:3,${B}:tag:2`);
     expect(mark.beyond(Watermark.of(`${A}:1-20,${B}:1-2`))).toBe(`${B}:3,${B}:tag:2`);
@@ -20,7 +22,7 @@ describe('watermark', () => {
     expect(() => Watermark.of(`${A}:x-y`)).toThrow(/transaction number/);
   });
 
-  it('agrees with GTID sets that are beginnings of one log', () => {
+  it('compares like the GTID sets of prefixes of one log', () => {
     const prng = new Prng(7);
     // A log of two servers, and nodes that have executed so much of it.
     const log: string[] = [];
@@ -41,7 +43,7 @@ describe('watermark', () => {
 });
 
 describe('byte queue', () => {
-  it('gives back what came, in any pieces', () => {
+  it('returns the bytes that were pushed, in pieces of any size', () => {
     const prng = new Prng(3);
     for (let round = 0; round < 200; round += 1) {
       const bytes = prng.bytes(1 + prng.below(300));
@@ -67,7 +69,7 @@ describe('byte queue', () => {
 describe('rate limits', () => {
   const at = (ms: number): MonoMs => ms as MonoMs;
 
-  it('gives a second at once, then so many a second, and says what is used up', () => {
+  it("allow a burst of one second's statements, then the configured rate, and name the limit that is used up", () => {
     const limits = new RateLimits([{ database: 'shop', readsPerS: 10, writesPerS: null }], at(0));
     for (let i = 0; i < 10; i += 1) expect(limits.take('shop', 'read', at(0))).toBeNull();
     expect(limits.take('shop', 'read', at(0))).toBe(
@@ -80,7 +82,7 @@ describe('rate limits', () => {
     expect(limits.take('other', 'read', at(100))).toBeNull();
   });
 
-  it('passes as much as it says over time, whatever the pace of asking', () => {
+  it('allow the configured rate over time, at any pace of requests', () => {
     const limits = new RateLimits([{ database: 'shop', readsPerS: null, writesPerS: 2.5 }], at(0));
     let passed = 0;
     for (let ms = 0; ms < 20_000; ms += 7) if (limits.take('shop', 'write', at(ms)) === null) passed += 1;
@@ -89,8 +91,8 @@ describe('rate limits', () => {
   });
 });
 
-describe('who may come from where', () => {
-  it('denied wins, and an account without an entry has that of *', () => {
+describe('access rules', () => {
+  it('let deny win over allow, and apply the rule of * to an account without its own', () => {
     const access = new Access([
       { user: 'app', allow: ['10.0.0.0/8', 'fd00::/8'], deny: ['10.9.0.0/16'] },
       { user: '*', allow: [], deny: ['192.0.2.0/24'] },

@@ -1,3 +1,5 @@
+// Tests the statement-aware port with lost servers, compression and clients that misbehave.
+
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { type Connection, type ConnectionOptions, createConnection, type RowDataPacket } from 'mysql2/promise';
@@ -49,8 +51,8 @@ async function trio(script: Script = () => undefined) {
   };
 }
 
-describe('a session when its master goes', () => {
-  it('idle, it goes on with the next one, and with what it had set', async () => {
+describe('a session whose server is lost', () => {
+  it('goes on with the next master and keeps its settings if it was idle', async () => {
     await using servers = await trio((sql) => (/SET max/.test(sql) ? ok([['max_execution_time', '7']]) : undefined));
     const { first, second, replica } = servers;
     await using proxy = await start();
@@ -67,7 +69,7 @@ describe('a session when its master goes', () => {
     await connection.end();
   });
 
-  it('with what cannot be made again, it hears why it ends', async () => {
+  it('ends with an error that says why if its state cannot be rebuilt', async () => {
     await using servers = await trio((sql) => (sql === 'BEGIN' ? ok([], 3) : undefined));
     await using proxy = await start();
     proxy.master(1, servers.first.port, 1);
@@ -89,7 +91,7 @@ describe('a session when its master goes', () => {
     expect(Math.min(bytes.fromClients, bytes.toClients)).toBeGreaterThan(100);
   });
 
-  it('a write under way is neither acknowledged nor run again', async () => {
+  it('has a write in progress neither acknowledged nor repeated', async () => {
     await using servers = await trio((sql, socket) => {
       if (!/INSERT/.test(sql)) return undefined;
       setImmediate(() => socket.resetAndDestroy());
@@ -109,7 +111,7 @@ describe('a session when its master goes', () => {
     expect(servers.second.statements.filter((sql) => /INSERT/.test(sql))).toEqual([]);
   });
 
-  it('a read of which nothing was sent on is run again on the next one', async () => {
+  it('repeats a read on the next master if the client has got nothing of it', async () => {
     await using servers = await trio((sql) => (sql === MASTER_READ ? null : undefined));
     await using proxy = await start();
     proxy.master(1, servers.first.port, 1);
@@ -121,7 +123,7 @@ describe('a session when its master goes', () => {
     await connection.end();
   });
 
-  it('a read of a replica that dies goes elsewhere', async () => {
+  it('repeats a read elsewhere if its replica dies', async () => {
     await using servers = await trio();
     const dying = await FakeMysqld.start('dying', (sql, socket) => {
       if (sql !== 'SELECT name') return undefined;
@@ -136,7 +138,7 @@ describe('a session when its master goes', () => {
     await dying[Symbol.asyncDispose]();
   });
 
-  it('a read of a replica whose machine froze goes elsewhere once that is known', async () => {
+  it('repeats a read elsewhere once its replica is known to be frozen', async () => {
     await using servers = await trio();
     await using frozen = await FakeMysqld.start('frozen', (sql) => (sql === 'SELECT name' ? null : undefined));
     await using proxy = await start();
@@ -150,7 +152,7 @@ describe('a session when its master goes', () => {
     await connection.end();
   });
 
-  it('a read that ends its server is not tried on all of them', async () => {
+  it('does not try a read on every server if the read crashes them', async () => {
     const deadly = (sql: string, socket: Socket): null | undefined => {
       if (sql !== MASTER_READ) return undefined;
       setImmediate(() => socket.resetAndDestroy());
@@ -166,7 +168,7 @@ describe('a session when its master goes', () => {
     await connection.end();
   });
 
-  it('a login at a server that froze after its greeting ends, and keeps no place', async () => {
+  it('ends and frees its login slot if the server freezes after its greeting', async () => {
     await using frozen = await FakeMysqld.start('frozen', () => undefined, null, 'silent');
     await using proxy = await start();
     proxy.master(1, frozen.port, 1);
@@ -175,7 +177,7 @@ describe('a session when its master goes', () => {
     await until(() => proxy.worker.stats.split?.connections === 0 && frozen.sessions === 0, 'all of it to be gone');
   });
 
-  it('nothing read after the lease is sent on', async () => {
+  it('gets nothing that was read from the master after the lease ended', async () => {
     await using servers = await trio((sql) => (sql === MASTER_READ ? null : undefined));
     const { first } = servers;
     await using proxy = await start({ writeWaitMs: 300 });
@@ -222,7 +224,7 @@ describe('clients that compress', () => {
     });
   });
 
-  it('mysql2 does, and who sends frames that are none is let go', async () => {
+  it('include mysql2, and are disconnected if they send invalid frames', async () => {
     await using servers = await trio();
     await using proxy = await start();
     proxy.master(1, servers.first.port, 1);
@@ -258,7 +260,7 @@ describe('clients that misbehave', () => {
     await expect(session.next()).rejects.toThrow('the connection is closed');
   });
 
-  it('cost nothing that lasts, and nobody else', async () => {
+  it('leave nothing behind and do not affect other clients', async () => {
     await using servers = await trio();
     await using proxy = await start({ handshakeMs: 3000 });
     proxy.master(1, servers.first.port, 1);
@@ -287,7 +289,7 @@ describe('clients that misbehave', () => {
     await good.end();
   });
 
-  it('without a master a new one is told so before the handshake', async () => {
+  it('a new client gets an error before the handshake if there is no server', async () => {
     await using proxy = await start({ writeWaitMs: 200 });
     proxy.fenced(3);
     await expect(dial(proxy)).rejects.toMatchObject({
@@ -296,7 +298,7 @@ describe('clients that misbehave', () => {
     });
   });
 
-  it('while there is no master a replica lets them in, to read', async () => {
+  it('a new client logs in on a replica and can read while there is no master', async () => {
     await using servers = await trio();
     await using proxy = await start({ writeWaitMs: 200 });
     proxy.fenced(3);
@@ -308,7 +310,7 @@ describe('clients that misbehave', () => {
     await connection.end();
   });
 
-  it('a client that does not read stops its server, and a large answer is not kept here', async () => {
+  it('a client that does not read pauses its server, so a large result is not buffered', async () => {
     const rows = 200;
     const big = 'x'.repeat(1024 * 1024);
     let written = 0;

@@ -1,3 +1,5 @@
+// Tests that a read-only session never reads older data after it has lost its replica.
+
 import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../../../base/system/system-clock.ts';

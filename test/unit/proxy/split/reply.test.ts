@@ -1,9 +1,11 @@
+// Tests how a server's answer is passed on to the client.
+
 import { describe, expect, it } from 'vitest';
 import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
 import { encodePacket, PACKET_PAYLOAD_MAX, PacketReader } from '../../../../mysql/protocol/packet.ts';
 import { encodeEof, encodeErr } from '../../../../mysql/protocol/result.ts';
 import type { TrackedOk } from '../../../../mysql/protocol/session-track.ts';
-import { Reply, type ReplyShape } from '../../../../proxy/split/reply.ts';
+import { Reply, type ReplyShape } from '../../../../proxy/split/connections/reply.ts';
 
 const COLUMN = Buffer.from('\x03def column');
 const OK = Buffer.from([0, 0, 0, 2, 0, 0, 0]);
@@ -83,7 +85,7 @@ describe('an answer on its way to the client', () => {
     },
   );
 
-  it('several results, a cursor, and OUT parameters', () => {
+  it('may have several results, a cursor, or OUT parameters', () => {
     const two = framed(Buffer.from([1]), COLUMN, row('a'), MORE, Buffer.from([1]), COLUMN, row('b'), MORE, OK);
     expect(relay(two)).toMatchObject({ out: two, oks: { length: 3 }, reply: { done: true } });
     const one = [Buffer.from([1]), COLUMN];
@@ -111,7 +113,7 @@ describe('an answer on its way to the client', () => {
     expect(reply.errorPacket(ERR)).toEqual(framed(...start, ERR));
   });
 
-  it('an error is kept, wherever it comes', () => {
+  it('is held back wherever it has an error', () => {
     const at = relay(framed(ERR));
     expect(at.out).toHaveLength(0);
     expect(at.reply).toMatchObject({ done: true, passed: false, error: ERR });
@@ -129,7 +131,7 @@ describe('an answer on its way to the client', () => {
     expect([out.length, reply.errorPacket(ERR)]).toEqual([0, answer]);
   });
 
-  it('an error before the first row, the server’s or ours, comes behind the columns', () => {
+  it('has its columns first if an error comes before the first row', () => {
     const columns = framed(Buffer.from([2]), COLUMN, COLUMN);
     for (const bytes of [framed(Buffer.from([2]), COLUMN, COLUMN, ERR), columns]) {
       const { out, reply } = relay(bytes);
@@ -137,7 +139,7 @@ describe('an answer on its way to the client', () => {
     }
   });
 
-  it('the answer to a prepare has the id the client knows, and two lists', () => {
+  it("to COM_STMT_PREPARE has the client's statement id and both lists of definitions", () => {
     const prepared = (columns: number, parameters: number): Buffer =>
       Buffer.from([0, 5, 0, 0, 0, columns, 0, parameters, 0, 0, 0, 0]);
     const ours = (columns: number, parameters: number): Buffer =>
@@ -162,7 +164,7 @@ describe('an answer on its way to the client', () => {
     expect(columns.reply.done).toBe(true);
   });
 
-  it('asks for a file, and goes on behind it', () => {
+  it('goes on after a request for a local file', () => {
     const { reply, out } = relay(framed(Buffer.from('\xfbfile', 'latin1')));
     expect(out).toEqual(framed(Buffer.from('\xfbfile', 'latin1')));
     expect(reply.takeFileRequest()).toBe(true);
@@ -172,7 +174,7 @@ describe('an answer on its way to the client', () => {
     expect(reply.done).toBe(true);
   });
 
-  it('rows alone, one packet alone, and text', () => {
+  it('may consist of only rows, one OK packet, or a text', () => {
     const fetched = framed(Buffer.from([0, 0, 1]), END);
     expect(relay(fetched, { shape: 'rows' })).toMatchObject({ out: fetched, reply: { done: true } });
     expect(relay(framed(OK), { shape: 'ok' }).out).toEqual(framed(OK));
@@ -220,7 +222,7 @@ describe('an answer on its way to the client', () => {
     expect(relay(framed(Buffer.from([2]), COLUMN, COLUMN)).reply.atBoundary).toBe(true);
   });
 
-  it('what makes no sense is refused', () => {
+  it('is refused if it breaks the protocol', () => {
     expect(() => relay(Buffer.concat([framed(OK), framed(OK)]))).toThrow(/after its end/);
     expect(() => relay(framed(Buffer.from([0xfc])))).toThrow(/column count/);
     expect(() => relay(framed(Buffer.from('x')), { shape: 'ok' })).toThrow(/where OK belongs/);

@@ -1,13 +1,15 @@
+// Tests which server runs a statement.
+
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';
+import { systemClock } from '../../../../base/system/system-clock.ts';
 import { encodeErr } from '../../../../mysql/protocol/result.ts';
-import { fastClock } from '../../../../proxy/relay/fast-clock.ts';
-import { COMMAND_BYTES_MAX } from '../../../../proxy/split/channel.ts';
+import { COMMAND_BYTES_MAX } from '../../../../proxy/split/connections/client-channel.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
-import { STATEMENT_TEXT_BYTES_MAX } from '../../../../proxy/split/prepared.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import { TOKENS_MAX } from '../../../../proxy/split/sql/lexer.ts';
+import { STATEMENT_TEXT_BYTES_MAX } from '../../../../proxy/split/state/prepared.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, type Script } from './fake-mysqld.ts';
@@ -68,17 +70,24 @@ describe('where a statement goes', () => {
     expect(next.statements).toEqual([]);
   });
 
-  it('a statement whose text is not kept any more is prepared where it can run', async () => {
+  it('a read whose text no longer fits the limit is prepared and executed on the master', async () => {
     await using at = await session();
     const long = 'x'.repeat(1_000_000);
-    const prepare = (i: number) => at.connection.prepare(`SELECT ${i}, '${long}'`); // (mysql2 knows a text again)
+    // The texts differ, because mysql2 does not prepare a known text again.
+    const prepare = (i: number) => at.connection.prepare(`SELECT ${i}, '${long}'`);
     const room = Math.floor(STATEMENT_TEXT_BYTES_MAX / long.length);
-    for (let i = 0; i < room; i += 1) await prepare(i);
-    const last = await prepare(room);
-    await last.execute([]);
+    const kept = await prepare(0);
+    for (let i = 1; i < room; i += 1) await prepare(i);
+    const unkept = await prepare(room);
+    expect([at.replica.prepared, at.master.prepared]).toEqual([room, 1]);
+    at.master.executions = 100;
+    // Each fake server answers with its number of executions.
+    expect((await unkept.execute([]))[0]).toMatchObject({ affectedRows: 101 });
+    expect((await kept.execute([]))[0]).toMatchObject({ affectedRows: 1 });
+    expect([at.replica.prepared, at.master.prepared]).toEqual([room, 1]);
   });
 
-  it('many rows put in at once leave nothing, though nobody looks at all of them', async () => {
+  it('an INSERT with more tokens than the port reads keeps no later read from the replica', async () => {
     await using at = await session();
     await at.connection.query(`${INSERT}${', (1)'.repeat(TOKENS_MAX)}`);
     expect(await at.who()).toBe('slave');
@@ -96,8 +105,8 @@ describe('where a statement goes', () => {
   });
 
   it('a session with locks keeps its master connection alive while a replica answers', async () => {
-    let now = fastClock.now();
-    await using at = await session(undefined, undefined, { clock: { ...fastClock, now: () => now } });
+    let now = systemClock.now();
+    await using at = await session(undefined, undefined, { clock: { ...systemClock, now: () => now } });
     at.master.executed = 1;
     at.replica.executed = 1;
     const asked: number[] = [];

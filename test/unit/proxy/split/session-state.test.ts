@@ -1,8 +1,10 @@
+// Tests how a session's state is learned from OK packets.
+
 import { describe, expect, it } from 'vitest';
 import type { SessionChange, TrackedOk } from '../../../../mysql/protocol/session-track.ts';
-import { SessionState } from '../../../../proxy/split/session-state.ts';
 import { classify } from '../../../../proxy/split/sql/classify.ts';
 import { DEFAULT_TEXT_MODE } from '../../../../proxy/split/sql/lexer.ts';
+import { SessionState } from '../../../../proxy/split/state/session-state.ts';
 
 type Change = SessionChange extends infer T ? (T extends unknown ? Omit<T, 'raw'> : never) : never;
 
@@ -20,8 +22,8 @@ function ok(changes: readonly Change[] = [], status = 2): TrackedOk {
 const set = (name: string, value: string): Change[] => [{ kind: 'variable', name, value }, { kind: 'state' }];
 const statement = (sql: string) => classify(Buffer.from(sql), DEFAULT_TEXT_MODE);
 
-describe('what a session consists of', () => {
-  it('variables of the list are made again, others pin it', () => {
+describe('the state of a session', () => {
+  it('known variables are restored on other servers, and any other keeps the session on the master', () => {
     const state = new SessionState('shop');
     state.learn(statement('SET NAMES latin1'), ok(set('character_set_connection', 'latin1')));
     state.learn(null, ok([...set('character_set_results', ''), ...set('collation_connection', 'latin1_bin')]));
@@ -41,7 +43,7 @@ describe('what a session consists of', () => {
     expect(state.restoreStatement(true)).toBeNull();
   });
 
-  it('a change nobody explains pins it', () => {
+  it('an unexplained change keeps the session on the master', () => {
     const state = new SessionState('');
     state.learn(statement('SET @a=1'), ok([{ kind: 'state' }]));
     expect(state.readsAtMaster).toBe('');
@@ -116,7 +118,7 @@ describe('what a session consists of', () => {
     expect(state.restoreStatement(true)).toBe("SET SESSION character_set_client=_utf8mb4'gbk'");
   });
 
-  it('what a text means: in the order it has to be set in, and after a reset as at first', () => {
+  it('the settings that decide what SQL text means keep their order, and return to their first values after a reset', () => {
     const state = new SessionState('shop');
     const told = {
       collation_connection: 'a',
@@ -143,7 +145,7 @@ describe('what a session consists of', () => {
     expect(state.autocommit).toBe(false);
   });
 
-  it('tells the GTIDs of an answer', () => {
+  it('returns the GTIDs in an OK packet', () => {
     const state = new SessionState('');
     expect(state.learn(null, ok([{ kind: 'gtids', text: 'g' }]))).toBe('g');
     expect(state.learn(null, ok())).toBeNull();

@@ -1,8 +1,10 @@
+// Tests the cache of table and view names.
+
 import { expect, test } from 'vitest';
 import type { MonoMs } from '../../../../base/brands.ts';
-import type { BackendSession } from '../../../../proxy/split/backend.ts';
-import { REACH, ViewCache } from '../../../../proxy/split/views.ts';
-import { Watermark } from '../../../../proxy/split/watermark.ts';
+import type { BackendSession } from '../../../../proxy/split/connections/backend-session.ts';
+import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
+import { REACH, ViewCache } from '../../../../proxy/split/state/views.ts';
 
 const TABLES = [{ schema: '', name: 'orders' }];
 const readerAt = (now: number) => ({ user: 'app', database: 'shop', now: now as MonoMs, trusts: Watermark.NONE });
@@ -17,36 +19,17 @@ async function cacheWithTable() {
   return cache;
 }
 
-test('only one of many sessions looks a table up again before its entry expires', async () => {
+test('a name counts as a table for one second after it was looked up', async () => {
   const cache = await cacheWithTable();
-  const lookups = [];
-  for (let now = 0; now < 3000; now += 100) {
-    const answers = Array.from({ length: 64 }, () => cache.knownOrRefresh(TABLES, readerAt(now)));
-    for (const _ of answers.filter((answer) => answer === null)) {
-      lookups.push(now);
-      await cache.lookUp(TABLES, readerAt(now), replicaWith('BASE TABLE'));
-    }
-  }
-  expect(lookups).toEqual([800, 1600, 2400]);
-});
-
-test('an entry expires after a second even if its refresh never ends', async () => {
-  const cache = await cacheWithTable();
-  const answers = [900, 999, 1000, 1001].map((now) => cache.knownOrRefresh(TABLES, readerAt(now)));
-  expect(answers).toEqual([null, REACH.ROWS, null, null]);
-});
-
-test('a statement that cannot look a table up is not asked to refresh it', async () => {
-  const cache = await cacheWithTable();
-  expect(cache.known(TABLES, readerAt(900))).toBe(REACH.ROWS);
-  expect(cache.knownOrRefresh(TABLES, readerAt(900))).toBeNull();
+  const answers = [0, 999, 1000, 1001].map((now) => cache.known(TABLES, readerAt(now)));
+  expect(answers).toEqual([REACH.ROWS, REACH.ROWS, null, null]);
 });
 
 test.each([
   ['select connection_id()', REACH.SESSION],
   ['select 1', null],
-])('a name no longer counts as a table once a refresh finds the view "%s"', async (definition, known) => {
+])('a name no longer counts as a table once a lookup finds the view "%s"', async (definition, known) => {
   const cache = await cacheWithTable();
-  await cache.lookUp(TABLES, readerAt(900), replicaWith('VIEW', definition));
+  await cache.lookUp(TABLES, { ...readerAt(900), trusts: null }, replicaWith('VIEW', definition));
   expect(cache.known(TABLES, readerAt(901))).toBe(known);
 });

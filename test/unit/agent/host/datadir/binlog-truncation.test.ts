@@ -13,19 +13,19 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { readBinlogFile, readBinlogIndex } from '../../../../../agent/host/datadir/binlog-files.ts';
 import {
-  CUT_STEPS,
-  type CutStep,
-  cut,
-  finishCut,
+  finishTruncation,
   readRemoved,
+  TRUNCATION_STEPS,
+  type TruncationStep,
+  truncate,
 } from '../../../../../agent/host/datadir/binlog-truncator.ts';
-import { planCut } from '../../../../../agent/recovery/binlog-truncation.ts';
 import { findTail, type TailComparer } from '../../../../../agent/recovery/tail-scan.ts';
 import { silentLogger } from '../../../../../base/ports.ts';
 import { BinlogFileScanner, type ScannedTransaction } from '../../../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../../../mysql/gtid/gtid-set.ts';
+import { planTruncation } from '../../../../../mysqld/datadir/binlog-truncation.ts';
+import { readBinlogFile, readBinlogIndex } from '../../../../../mysqld/host/binlog-files.ts';
 
 const TESTDATA = fileURLToPath(new URL('../../../../../mysql/testdata', import.meta.url));
 const FILES = readdirSync(TESTDATA)
@@ -54,10 +54,10 @@ const storeWithout = (lost: ReadonlySet<string>): TailComparer => ({
   },
 });
 
-describe('cutting the tail of a real binlog', () => {
+describe('truncating a real binlog', () => {
   let dir: string;
   let datadir: string;
-  let paths: { plan: string; autoCnf: string; cutDir: string; removed: string };
+  let paths: { plan: string; autoCnf: string; truncatedDir: string; removed: string };
   let all: { file: string; transaction: ScannedTransaction }[];
 
   beforeEach(() => {
@@ -69,7 +69,7 @@ describe('cutting the tail of a real binlog', () => {
     writeFileSync(join(datadir, 'auto.cnf'), '[auto]\nserver-uuid=11111111-1111-1111-1111-111111111111\n');
     paths = {
       plan: join(dir, 'run', 'cut-plan.json'),
-      cutDir: join(dir, 'cut'),
+      truncatedDir: join(dir, 'cut'),
       autoCnf: join(datadir, 'auto.cnf'),
       removed: join(datadir, 'removed'),
     };
@@ -90,10 +90,10 @@ describe('cutting the tail of a real binlog', () => {
   const plan = async (at: number) => {
     const tail = await findTail(await index(), FILES_HERE, storeWithout(lostFrom(at)));
     if (tail.held) throw new Error('nothing to cut');
-    return planCut(await index(), tail, paths, { serverUuid: UUID, wallMs: 0 });
+    return planTruncation(await index(), tail, paths, { serverUuid: UUID, wallMs: 0 });
   };
 
-  test('what the store holds stays, down to the newest file only', async () => {
+  test('keeps what the log holds, and reads no further back than it must', async () => {
     const asked: number[] = [];
     const store: TailComparer = {
       async compareTail(transactions) {
@@ -106,7 +106,7 @@ describe('cutting the tail of a real binlog', () => {
     expect(asked).toEqual([transactionsOf(join(datadir, last)).length]);
   });
 
-  test('every possible cut removes exactly what is not held', async () => {
+  test('removes exactly what the log does not hold, wherever that begins', async () => {
     expect(all.length).toBeGreaterThan(5);
     expect(new Set(all.map(({ file }) => file)).size).toBeGreaterThan(1);
     for (let at = 0; at < all.length; at += 1) {
@@ -115,7 +115,7 @@ describe('cutting the tail of a real binlog', () => {
       const first = all[at] as (typeof all)[number];
       const made = await plan(at);
       expect([made.transactions, made.firstGtid]).toEqual([all.length - at, first.transaction.gtid]);
-      await cut(made, { paths, log: silentLogger });
+      await truncate(made, { paths, log: silentLogger });
       const kept = (await index()).lines.map((line) => line.slice(2));
       expect(kept).toEqual(FILES.slice(0, FILES.indexOf(first.file) + 1));
       expect(FILES.filter((name) => existsSync(join(datadir, name)))).toEqual(kept);
@@ -136,27 +136,29 @@ describe('cutting the tail of a real binlog', () => {
     }
   });
 
-  test.each(CUT_STEPS)('dies after step %s and is run again: the same result', async (step) => {
+  test.each(TRUNCATION_STEPS)('has the same result if the agent dies after step %s and runs again', async (step) => {
     const at = all.findIndex(({ file }) => file === FILES[1]); // across files
-    await cut(await plan(at), { paths, log: silentLogger });
+    await truncate(await plan(at), { paths, log: silentLogger });
     const wanted = tree();
     rmSync(dir, { recursive: true });
     for (const folder of ['mysql', 'run']) mkdirSync(join(dir, folder), { recursive: true });
     for (const name of FILES) cpSync(join(TESTDATA, name), join(datadir, name));
     writeFileSync(join(datadir, 'binlog.index'), FILES.map((name) => `./${name}\n`).join(''));
     const made = await plan(at);
-    const dieAfter = (deadly: CutStep) => (done: CutStep) => {
+    const dieAfter = (deadly: TruncationStep) => (done: TruncationStep) => {
       if (done === deadly) throw new Error(`died after ${deadly}`);
     };
-    await expect(cut(made, { paths, log: silentLogger, afterStep: dieAfter(step) })).rejects.toThrow('died');
+    await expect(truncate(made, { paths, log: silentLogger, afterStep: dieAfter(step) })).rejects.toThrow('died');
     // And once more in the middle of the repetition.
     if (step !== 'done') {
-      await expect(finishCut({ paths, log: silentLogger, afterStep: dieAfter('delete') })).rejects.toThrow('died');
+      await expect(finishTruncation({ paths, log: silentLogger, afterStep: dieAfter('delete') })).rejects.toThrow(
+        'died',
+      );
     }
-    expect(await finishCut({ paths, log: silentLogger })).toBe(step !== 'done');
+    expect(await finishTruncation({ paths, log: silentLogger })).toBe(step !== 'done');
     expect(tree()).toBe(wanted);
-    expect(await finishCut({ paths, log: silentLogger })).toBe(false);
-    const aside = join(paths.cutDir, readdirSync(paths.cutDir)[0] as string);
+    expect(await finishTruncation({ paths, log: silentLogger })).toBe(false);
+    const aside = join(paths.truncatedDir, readdirSync(paths.truncatedDir)[0] as string);
     const first = all[at]?.transaction as ScannedTransaction;
     const original = Buffer.concat([
       readFileSync(join(TESTDATA, all[at]?.file as string)).subarray(first.startOffset),
@@ -165,17 +167,17 @@ describe('cutting the tail of a real binlog', () => {
     expect(readFileSync(aside).equals(original)).toBe(true);
   });
 
-  test('a file mysqld died in while creating it is dropped, the identity stays', async () => {
+  test('drops a file that mysqld had only begun to create, and keeps the server_uuid', async () => {
     writeFileSync(join(datadir, 'binlog.000099'), Buffer.from([0xfe, 0x62, 0x69, 0x6e, 1, 2]));
     writeFileSync(join(datadir, 'binlog.index'), [...FILES, 'binlog.000099'].map((name) => `./${name}\n`).join(''));
     const made = await plan(all.length);
     expect([made.drop, made.serverUuid, made.length, made.transactions]).toEqual([['./binlog.000099'], null, null, 0]);
-    await cut(made, { paths, log: silentLogger });
+    await truncate(made, { paths, log: silentLogger });
     expect(readFileSync(paths.autoCnf, 'utf8')).toContain('11111111');
     expect((await index()).lines).toHaveLength(FILES.length);
   });
 
-  test('a transaction that ends too early is left to mysqld, a damaged event is cut', async () => {
+  test('leaves an incomplete transaction to mysqld, and removes a damaged event', async () => {
     const last = join(datadir, all.at(-1)?.file as string);
     const { startOffset, endOffset } = (all.at(-1) as (typeof all)[number]).transaction;
     const whole = readFileSync(last);
@@ -206,10 +208,10 @@ describe('cutting the tail of a real binlog', () => {
     expect((await index()).lines).toEqual([]);
   });
 
-  test('a plan made for another data directory is dropped: a backup was put in its place', async () => {
+  test('drops a plan that was made for another data directory, as after a restore', async () => {
     const at = all.findIndex(({ file }) => file === FILES[1]);
     await expect(
-      cut(await plan(at), {
+      truncate(await plan(at), {
         paths,
         log: silentLogger,
         afterStep: () => {
@@ -219,16 +221,16 @@ describe('cutting the tail of a real binlog', () => {
     ).rejects.toThrow('died');
     for (const name of FILES.slice(1)) rmSync(join(datadir, name));
     writeFileSync(join(datadir, 'binlog.index'), './binlog.000001\n');
-    expect(await finishCut({ paths, log: silentLogger })).toBe(false);
+    expect(await finishTruncation({ paths, log: silentLogger })).toBe(false);
     expect(existsSync(paths.plan)).toBe(false);
     expect((await index()).lines).toEqual(['./binlog.000001']);
   });
 
-  test('a plan that is not one stops the node instead of cutting', async () => {
+  test('stops the node if the plan is damaged', async () => {
     writeFileSync(paths.plan, '{"version":2}');
-    await expect(finishCut({ paths, log: silentLogger })).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
+    await expect(finishTruncation({ paths, log: silentLogger })).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
     writeFileSync(paths.plan, '{"vers');
-    await expect(finishCut({ paths, log: silentLogger })).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
+    await expect(finishTruncation({ paths, log: silentLogger })).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
     expect(dirname(paths.plan)).toBe(join(dir, 'run'));
   });
 });

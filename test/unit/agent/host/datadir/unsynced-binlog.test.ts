@@ -4,11 +4,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { readBinlogIndex } from '../../../../../agent/host/datadir/binlog-files.ts';
 import { claimServerUuid } from '../../../../../agent/host/datadir/server-uuid.ts';
 import { markUnsynced } from '../../../../../agent/host/datadir/unsynced-binlog.ts';
-import { nodePaths } from '../../../../../agent/host/node-paths.ts';
 import { switchOff } from '../../../../../base/rules.ts';
+import { readBinlogIndex } from '../../../../../mysqld/host/binlog-files.ts';
+import { nodePaths } from '../../../../../mysqld/host/node-paths.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
 import { FULL } from '../../../../support/tier.ts';
 

@@ -1,7 +1,8 @@
 // Child of unsynced-binlog.test.ts. It does to DIR/mysql what recovery does with the binlog of an unsynced master.
-import { exists } from '../../../../../agent/host/datadir/durable-file.ts';
+
 import { deleteDiscarded, discardBinlog } from '../../../../../agent/host/datadir/unsynced-binlog.ts';
-import { nodePaths } from '../../../../../agent/host/node-paths.ts';
+import { exists } from '../../../../../base/system/durable-file.ts';
+import { nodePaths } from '../../../../../mysqld/host/node-paths.ts';
 
 const [dir = '', serverUuid = ''] = process.argv.slice(2);
 const paths = nodePaths(dir);

@@ -6,7 +6,7 @@ import type { NodePids } from '../../../../../base/ipc.ts';
 import { testCluster } from '../../../../../cli/commands/cluster/chaos.ts';
 import { pidsOf } from '../../../../../cli/running-target.ts';
 
-describe('a cluster that is to have chaos', () => {
+describe('the cluster that phxsql chaos is run against', () => {
   let dir: string;
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), 'phx-mark-'));
@@ -22,22 +22,25 @@ describe('a cluster that is to have chaos', () => {
     return file;
   };
 
-  it.each(['', '[chaos]\n', '[chaos]\nallow = false\n'])('has to be marked: %j is not', (mark) => {
-    const config = configWith(mark);
-    expect(() => testCluster({ dir: '', config })).toThrow(`not marked as a test cluster: ${config}`);
-  });
+  it.each(['', '[chaos]\n', '[chaos]\nallow = false\n'])(
+    'is refused with the settings %j, which do not allow chaos',
+    (mark) => {
+      const config = configWith(mark);
+      expect(() => testCluster({ dir: '', config })).toThrow(`not marked as a test cluster: ${config}`);
+    },
+  );
 
-  it('is marked', () => {
+  it('is accepted if its configuration allows chaos', () => {
     const config = configWith('[chaos]\nallow = true\n');
     expect(testCluster({ dir: '', config })).toEqual({ passwordFile: join(dir, 'data', 'root.password'), dir: null });
   });
 
-  it('is there', () => {
+  it('is refused if its directory holds no cluster', () => {
     expect(() => testCluster({ dir })).toThrow(/contains secret, but no cluster.json/);
   });
 });
 
-describe('whom a signal is for', () => {
+describe('the processes that a fault sends its signal to', () => {
   const pids: NodePids = { supervisor: 1, mysqld: 2, binlogsvr: 3, agent: null, sync: 3, monitor: null, proxy: [5, 6] };
   it.each([
     ['node', [1, 2, 3, 5, 6]],

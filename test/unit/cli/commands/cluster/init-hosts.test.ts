@@ -6,6 +6,7 @@ import type { HostsOptions } from '../../../../../cli/commands/cluster/init-host
 import { initHosts } from '../../../../../cli/commands/cluster/init-hosts.ts';
 import { readNodeConfig } from '../../../../../node/config/config.ts';
 import { parseHostList } from '../../../../../node/config/input/hosts.ts';
+import { hostMemoryBytes } from '../../../../../node/config/server-schema.ts';
 import { certificatesIn } from '../../../../../proto/tls-files.ts';
 
 let out: string;
@@ -29,7 +30,7 @@ const everything = (): Record<string, string> =>
       .map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name), 'utf8')]),
   );
 
-test('each host gets all it needs, for its owner only, and nothing of the authority', async () => {
+test('each host gets all the files that it needs, readable only by their owner, and not the key of the authority', async () => {
   await init(['db1', 'db2', 'db3'], { serviceName: ['db.example.com'] });
   for (const node of [1, 2, 3]) {
     const files = readdirSync(join(out, `node-${node}`)).toSorted();
@@ -82,7 +83,7 @@ test('each host gets all it needs, for its owner only, and nothing of the author
   }
 });
 
-test('given again it changes nothing; with one host more it makes a newcomer, whose name all mysqlds have', async () => {
+test('a second run changes nothing, and a further host gets files to join with, and its name in every mysqld certificate', async () => {
   await init(['db1', 'db2', 'db3'], { serviceName: ['db.example.com'] });
   const before = everything();
   await init(['db1', 'db2', 'db3']);
@@ -122,7 +123,7 @@ test("another cluster's name and unknown settings are refused", async () => {
   await expect(init(['db1'], { settings })).rejects.toThrow(/did you mean workers/);
 });
 
-test('a host alone may found its cluster for a week: later its disk may be a new one, and others members', async () => {
+test('a single host may bootstrap its cluster only for a week, because later it may have a new disk and other members', async () => {
   await init(['db1']);
   const week = Date.now() + 7 * 86_400_000;
   const { foundUntil } = config(1);
@@ -161,4 +162,25 @@ test('an empty password file is refused', async () => {
   writeFileSync(rootPasswordFile, '\n');
   await expect(init(['db1'], { rootPasswordFile })).rejects.toThrow(/contains no password/);
   expect(readdirSync(out)).toEqual(['given']);
+});
+
+test('a node sizes MySQL for its host, unless it is on a loopback address or the settings give its memory', async () => {
+  const settings = join(out, 'settings.toml');
+  await init(['db1', '127.0.0.1']);
+  writeFileSync(settings, '[server]\nmemory = 8 GB\n');
+  await init(['db3'], { settings });
+  expect([1, 2, 3].map((node) => config(node).memoryBytes)).toEqual([hostMemoryBytes(), null, 8 * 2 ** 30]);
+  for (const wrong of ['32', '"32M"', '"all"']) {
+    writeFileSync(settings, `[server]\nmemory = ${wrong}\n`);
+    await expect(init(['db4'], { settings }), wrong).rejects.toThrow('server.memory');
+  }
+});
+
+test('a new cluster has no distinct connection ids, and a later host follows the cluster that it joins', async () => {
+  await init(['db1', 'db2']);
+  await init(['db3']);
+  // An earlier release wrote the file without the setting.
+  writeFileSync(join(out, 'node-1', 'node.toml'), text(1, 'node.toml').replace('distinct_connection_ids = false', ''));
+  await init(['db4']);
+  expect([1, 2, 3, 4].map((node) => config(node).proxy.limits.distinctIds)).toEqual([true, false, false, true]);
 });

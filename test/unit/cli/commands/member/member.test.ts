@@ -48,7 +48,7 @@ const MASTER: Facts = { role: 'master', leader: true };
 const three = (members = THREE, version = 1, others: Readonly<Record<number, Reply>> = {}): Seen =>
   seen({ 1: up(1, members, version, MASTER), 2: up(2, members, version), 3: up(3, members, version), ...others });
 
-it('force-quorum without any log says where the data still is', () => {
+it('force-quorum on a node without a log says where the data still is', () => {
   const forgot: Facts = { baseline: false, voting: false };
   const refusal = (replies: Readonly<Record<number, Reply>>): string => {
     try {
@@ -64,7 +64,7 @@ it('force-quorum without any log says where the data still is', () => {
   expect(refusal({ 1: DOWN, 2: DOWN, 3: DOWN })).toMatch(/no reachable node knows the members/);
 });
 
-describe('what a member lacks', () => {
+describe('the condition that a member command waits for', () => {
   const learner = (facts: Facts): Seen => three(FOUR, 2, { 4: up(4, FOUR, 2, { voting: false, ...facts }) });
   const voter = [...THREE, seat(4)];
   const fourth = (facts: Facts): Seen => three(voter, 3, { 4: up(4, voter, 3, facts) });
@@ -139,7 +139,7 @@ describe('what a member lacks', () => {
     expect(goal.missing(now)).toMatch(missing);
   });
 
-  it('what will never be is an error that says what to do', () => {
+  it('fails with advice if it can never be met', () => {
     const membership = { kind: 'removed', election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0 } as const;
     const gone = three(THREE, 2, { 4: up(4, THREE, 2, { membership }) });
     expect(() => joined(4, '').missing(gone)).toThrow(
@@ -192,7 +192,7 @@ class FakeMembers implements MemberAccess {
   }
 }
 
-describe('a change is asked for until the log shows it', () => {
+describe('a member change is repeated until the log shows it', () => {
   const after = three([seat(1), seat(2)], 2);
   const goal = removed(3, 'ask again');
   const run = (access: MemberAccess, what: Goal = goal, seconds = 60) => {
@@ -206,13 +206,13 @@ describe('a change is asked for until the log shows it', () => {
     return done.then((now) => ({ now, said }));
   };
 
-  it('nothing is asked for what is so already', async () => {
+  it('sends no request if the change is already in effect', async () => {
     const members = new FakeMembers(after, after, 1);
     expect((await run(members)).said).toEqual([]);
     expect(members.asked).toEqual([]);
   });
 
-  it('asks the master, then whom it names, again when busy, and believes the log where the answer was lost', async () => {
+  it('asks the master, follows a redirect, retries when it is busy, and trusts the log if the answer was lost', async () => {
     const members = new FakeMembers(three(), after, 4);
     members.answers = [
       { code: 'NOT_LEADER', reason: 'handed over', ask: 2 },
@@ -224,7 +224,7 @@ describe('a change is asked for until the log shows it', () => {
     expect(members.asked).toEqual([1, 2, 1, 1]);
   });
 
-  it('a refusal counts when it stands', async () => {
+  it('reports a refusal only after it has been repeated several times', async () => {
     const members = new FakeMembers(three(), after, Number.POSITIVE_INFINITY);
     members.answers = Array.from({ length: 99 }, () => ({ code: 'MEMBER_REFUSED', reason: 'no working majority' }));
     await expect(run(members)).rejects.toMatchObject({
@@ -234,7 +234,7 @@ describe('a change is asked for until the log shows it', () => {
     expect(members.asked.length).toBeGreaterThan(5);
   });
 
-  it('says what is missing when time is over', async () => {
+  it('says what is still missing when the timeout ends', async () => {
     const members = new FakeMembers(three(), after, Number.POSITIVE_INFINITY);
     members.answers = Array.from({ length: 999 }, () => ({ code: 'BUSY', reason: 'binding a fresh store' }));
     await expect(run(members)).rejects.toMatchObject({
@@ -245,7 +245,7 @@ describe('a change is asked for until the log shows it', () => {
     });
   });
 
-  it('does not wait for a cluster that is not there', async () => {
+  it('does not wait for a cluster that is not running', async () => {
     const members = new FakeMembers(seen({ 1: DOWN, 2: DOWN }), after, 1);
     await expect(run(members, goal, 6000)).rejects.toMatchObject({
       code: 'UNAVAILABLE',
@@ -254,7 +254,7 @@ describe('a change is asked for until the log shows it', () => {
     expect(members.asked).toEqual([]);
   });
 
-  it('waits for one that has answered and is silent for a minute, as long as it was told to', async () => {
+  it('waits until the timeout for a cluster that has answered once and is then silent for a minute', async () => {
     const silentForAMinute = (): MemberAccess => {
       const looks = [three(), ...Array.from({ length: 200 }, () => seen({ 1: DOWN, 2: DOWN }))];
       const members = new FakeMembers(after, after, 1);
@@ -264,7 +264,7 @@ describe('a change is asked for until the log shows it', () => {
     await expect(run(silentForAMinute(), goal, 30)).rejects.toThrow(/no member of the cluster answers/);
   });
 
-  it('shows progress while a call takes its time', async () => {
+  it('shows progress during a slow call', async () => {
     const behind = (appliedIndex: number) =>
       three(FOUR, 2, { 4: up(4, FOUR, 2, { voting: false, votingReason: 'learner', appliedIndex }) });
     const voter = [...THREE, seat(4)];
@@ -286,7 +286,7 @@ describe('a change is asked for until the log shows it', () => {
   });
 });
 
-describe('whom to ask', () => {
+describe('the node that gets the request', () => {
   it.each([
     ['the master of the newest epoch', three(), 1],
     [
@@ -309,14 +309,14 @@ describe('whom to ask', () => {
     expect(whomToAsk(now)).toBe(node);
   });
 
-  it('not who leaves, unless it is the master: that one hands over', () => {
+  it('is not the node that leaves, unless that is the master, which has to switch over', () => {
     const led = seen({ 1: up(1, THREE, 1, { open: false, leader: true }), 2: up(2, THREE, 1, { open: false }) });
     expect([whomToAsk(led), whomToAsk(led, 1), whomToAsk(three(), 1)]).toEqual([1, 2, 1]);
   });
 });
 
-describe('the list', () => {
-  it('has the agreed names, and a line for each member', () => {
+describe('the member list', () => {
+  it('has the documented field names, and a line for each member', () => {
     const now = three(FOUR, 7, {
       3: DOWN,
       4: up(4, FOUR, 7, { voting: false, votingReason: 'a learner', executed: 90 }),
@@ -340,7 +340,7 @@ describe('the list', () => {
 });
 
 describe('the nodes of a directory', () => {
-  it('get ids and ports nobody had', () => {
+  it('get ids and ports that no earlier node had', () => {
     const { cluster, node } = withNewNode(planCluster(3, 100), []);
     expect(node).toMatchObject({ id: 4, rw: 54451, rpc: 17130 });
     const without = withoutNode(cluster, 4);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { disksUnder } from '../../../../../base/system/disk-space.ts';
 import { type Answer, judgeCluster } from '../../../../../cli/doctor/judge-cluster.ts';
-import { judgeDisk, judgeSpace } from '../../../../../cli/doctor/local.ts';
+import { judgeBufferPool, judgeDisk, judgeSpace } from '../../../../../cli/doctor/local.ts';
 import { judgePorts } from '../../../../../cli/doctor/ports.ts';
 import type { MemberStatus, NodeStatus } from '../../../../../proto/binlogsvr-types.ts';
 
@@ -49,7 +49,7 @@ describe('the disk', () => {
     expect(finding.what).toContain(`${free.toFixed(1)} GiB (${Math.round((100 * free) / size)} %) free under /d`);
   });
 
-  it('the log store has another one where that is mounted', async () => {
+  it('is checked separately for a log store that has its own mount', async () => {
     using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-disks-'));
     const store = join(dir.path, 'store');
     expect(await disksUnder(dir.path)).toEqual([dir.path]);
@@ -60,13 +60,13 @@ describe('the disk', () => {
     expect(await disksUnder(dir.path)).toEqual([dir.path, store]);
   });
 
-  it('that cannot be looked at is an error', async () => {
+  it('gives an error if it cannot be examined', async () => {
     expect(await judgeDisk(2, '/none')).toMatchObject({ level: 'error', what: expect.stringContaining('ENOENT') });
   });
 });
 
 describe('ports', () => {
-  it('that nobody listens at are named with who needs them', async () => {
+  it('at which nothing listens are named, with the clients that need them', async () => {
     const server = createServer().listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = server.address() as AddressInfo;
@@ -101,20 +101,20 @@ describe('ports', () => {
 });
 
 describe('doctor', () => {
-  it('finds nothing where nothing is', () => expect(bad([up(1), up(2), up(3)])).toEqual([]));
+  it('reports no problem for a healthy cluster', () => expect(bad([up(1), up(2), up(3)])).toEqual([]));
 
-  it('says how many more may fail', () => {
+  it('says how many more voters may fail', () => {
     expect(bad([up(1), up(2), down(3)])).toEqual(['warning voters 0']);
     expect(bad([up(1), down(2), down(3)])).toContain('error voters 0');
     expect(bad([up(1), up(2)], three.slice(0, 2))).toEqual(['warning voters 0', 'warning voters 0']);
   });
 
-  it('counts learners for no majority', () => {
+  it('does not count learners towards a majority', () => {
     const members = [...three, member(4, { kind: 'learner' }), member(5, { kind: 'learner' })];
     expect(bad([up(1), up(2), up(3), down(4), down(5)], members)).toEqual([]);
   });
 
-  it('compares clocks, as far as the time of the question allows', () => {
+  it('compares clocks, and allows for the time that the request took', () => {
     expect(bad([up(1), up(2, { wallMs: 3000 }), up(3, { wallMs: -2000 })])).toEqual(['warning time 2']);
     expect(bad([up(1), up(2, { wallMs: 1 }), up(3, { wallMs: 2010 })])).toEqual([]);
   });
@@ -127,4 +127,15 @@ describe('doctor', () => {
     const peers = [{ node: 3, connected: false, reason: '' }];
     expect(bad([up(1, { peers }), up(2), down(3)])).toEqual(['warning voters 0']);
   });
+});
+
+it.each([
+  [128, 32, 'warning'],
+  [128, 3.8, 'warning'],
+  [128, 2, 'ok'],
+  [1024, 32, 'ok'],
+])('a buffer pool of %d MiB on a host with %d GiB is judged as %s', (poolMib, memoryGib, level) => {
+  const finding = judgeBufferPool(1, poolMib * 2 ** 20, memoryGib * 2 ** 30);
+  expect(finding).toMatchObject({ level, what: expect.stringContaining(`${poolMib} MiB`) });
+  expect(finding.remedy.includes('memory = "auto"')).toBe(level === 'warning');
 });

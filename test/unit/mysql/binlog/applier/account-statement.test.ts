@@ -1,3 +1,5 @@
+// Tests mysql/binlog/applier/account-statement.ts.
+
 import { expect, test } from 'vitest';
 import { Prng } from '../../../../../base/prng.ts';
 import { withEscapedRequirements } from '../../../../../mysql/binlog/applier/account-statement.ts';

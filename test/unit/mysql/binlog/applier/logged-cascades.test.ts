@@ -1,3 +1,5 @@
+// Tests mysql/binlog/applier/logged-cascades.ts.
+
 import { expect, test } from 'vitest';
 import { ApplierInput } from '../../../../../mysql/binlog/applier/applier-input.ts';
 import { EVENT_TYPE, encodeEvent } from '../../../../../mysql/binlog/binlog-event.ts';

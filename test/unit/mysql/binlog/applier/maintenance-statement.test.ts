@@ -1,5 +1,7 @@
+// Tests which statements count as OPTIMIZE or REPAIR.
+
 import { expect, test } from 'vitest';
-import { isMaintenance } from '../../../../../mysql/binlog/applier/maintenance-statement.ts';
+import { isMaintenance } from '../../../../../mysql/binlog/applier/applier-input.ts';
 
 test.each([
   'OPTIMIZE TABLE a, b',

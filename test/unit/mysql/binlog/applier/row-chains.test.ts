@@ -1,3 +1,5 @@
+// Tests mysql/binlog/applier/row-chains.ts.
+
 import { expect, test } from 'vitest';
 import { ApplierInput } from '../../../../../mysql/binlog/applier/applier-input.ts';
 import { encode } from './rows-text.ts';

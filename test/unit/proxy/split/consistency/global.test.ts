@@ -1,3 +1,5 @@
+// Tests reads with consistency = "global".
+
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../../../base/system/system-clock.ts';

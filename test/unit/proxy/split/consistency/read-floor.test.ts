@@ -1,3 +1,5 @@
+// Tests proxy/split/consistency/read-floor.ts.
+
 import { closeSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -7,7 +9,7 @@ import { systemClock } from '../../../../../base/system/system-clock.ts';
 import { LogPosition } from '../../../../../proxy/split/consistency/log-position.ts';
 import { type ReadFloor, readFloorFor } from '../../../../../proxy/split/consistency/read-floor.ts';
 import { createSharedFile } from '../../../../../proxy/split/consistency/shared-writes.ts';
-import { Watermark } from '../../../../../proxy/split/watermark.ts';
+import { Watermark } from '../../../../../proxy/split/consistency/watermark.ts';
 import { until } from '../../fakes.ts';
 
 const WORKERS = 3;

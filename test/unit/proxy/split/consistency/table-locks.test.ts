@@ -1,3 +1,5 @@
+// Tests proxy/split/consistency/table-locks.ts.
+
 import { closeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,3 +1,5 @@
+// Tests both sides of a login on the statement-aware port.
+
 import { createHash } from 'node:crypto';
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
@@ -9,6 +11,7 @@ import {
   scrambleCachingSha2,
   scrambleNative,
 } from '../../../../../mysql/protocol/auth.ts';
+import { ClientLogin } from '../../../../../mysql/protocol/client-login.ts';
 import {
   encodeAuthMoreData,
   encodeAuthSwitch,
@@ -17,9 +20,9 @@ import {
   parseHandshakeResponse,
 } from '../../../../../mysql/protocol/handshake.ts';
 import { encodeErr, encodeOk } from '../../../../../mysql/protocol/result.ts';
-import { BackendLogin } from '../../../../../proxy/split/login/backend-login.ts';
-import { ClientLogin } from '../../../../../proxy/split/login/client-login.ts';
-import { CredentialCache } from '../../../../../proxy/split/login/credentials.ts';
+import { encryptForServer } from '../../../../../proxy/split/connections/server-connection.ts';
+import { CredentialCache } from '../../../../../proxy/split/login/credential-cache.ts';
+import { PasswordRequest } from '../../../../../proxy/split/login/password-request.ts';
 import { PortKeys } from '../../../../../proxy/split/login/port-keys.ts';
 
 const NONCE = Buffer.from('abcdefghijklmnopqrst');
@@ -27,7 +30,7 @@ const PASSWORD = Buffer.from('a long password of more than twenty bytes');
 const keys = new PortKeys(null, () => 0);
 
 /** A login as a client of ours does it, up to what it would send to a server of its own. */
-function backend(secure: boolean, plugin: string = AUTH_PLUGIN.CACHING_SHA2, password = PASSWORD): BackendLogin {
+function backend(secure: boolean, plugin: string = AUTH_PLUGIN.CACHING_SHA2, password = PASSWORD): ClientLogin {
   const greeting: Handshake = {
     serverVersion: '9.7.4',
     connectionId: 1,
@@ -38,7 +41,8 @@ function backend(secure: boolean, plugin: string = AUTH_PLUGIN.CACHING_SHA2, pas
     status: 2,
   };
   const credentials = { user: 'app', password };
-  return new BackendLogin({
+  return new ClientLogin({
+    encrypt: encryptForServer,
     greeting,
     credentials,
     database: 'shop',
@@ -49,8 +53,8 @@ function backend(secure: boolean, plugin: string = AUTH_PLUGIN.CACHING_SHA2, pas
   });
 }
 
-const login = (cache: CredentialCache, secure: boolean): ClientLogin =>
-  new ClientLogin({
+const login = (cache: CredentialCache, secure: boolean): PasswordRequest =>
+  new PasswordRequest({
     nonce: NONCE,
     secure,
     recall: (nonce, response) => cache.recall('app', nonce, response),
@@ -73,7 +77,7 @@ async function converse(cache: CredentialCache, secure: boolean, password = PASS
   return { step, turns };
 }
 
-describe('a client hands over its password', () => {
+describe('a client that sends its password to the port', () => {
   beforeAll(() => keys.publicKeyPem());
 
   it.each([
@@ -84,7 +88,7 @@ describe('a client hands over its password', () => {
     expect(result).toEqual({ step: { kind: 'password', password: PASSWORD, last: null }, turns });
   });
 
-  it('an empty one, and one of a client with another plugin', async () => {
+  it('may have an empty password, or begin with another plugin', async () => {
     const none = await converse(new CredentialCache(), false, Buffer.alloc(0));
     expect(none).toEqual({ step: { kind: 'password', password: Buffer.alloc(0), last: null }, turns: 0 });
     const switched = login(new CredentialCache(), true).begin('mysql_native_password', Buffer.alloc(20));
@@ -93,7 +97,7 @@ describe('a client hands over its password', () => {
     expect(await converse(new CredentialCache(), true, PASSWORD, 'mysql_native_password')).toMatchObject({ turns: 2 });
   });
 
-  it('not again while it is known; another password is asked for', async () => {
+  it('is not asked again while its password is cached, unless it has another one', async () => {
     const cache = new CredentialCache();
     cache.remember({ user: 'app', password: PASSWORD });
     const fast = login(cache, false).begin('', scrambleCachingSha2(PASSWORD, NONCE));
@@ -105,7 +109,7 @@ describe('a client hands over its password', () => {
     expect((await converse(cache, false)).turns).toBe(2);
   });
 
-  it('what the cache holds does not answer a nonce', () => {
+  it('cannot log in with the contents of the cache', () => {
     const cache = new CredentialCache();
     cache.remember({ user: 'app', password: PASSWORD });
     const stage2 = createHash('sha256').update(createHash('sha256').update(PASSWORD).digest()).digest();
@@ -113,7 +117,7 @@ describe('a client hands over its password', () => {
     expect(cache.recall('other', NONCE, scrambleCachingSha2(PASSWORD, NONCE))).toBeNull();
   });
 
-  it('garbage is refused', async () => {
+  it('is refused if it sends garbage', async () => {
     for (const bytes of [Buffer.alloc(0), Buffer.from('clear\0'), Buffer.alloc(256, 1), Buffer.alloc(70_000)]) {
       const server = login(new CredentialCache(), false);
       server.begin('', Buffer.alloc(32, 1));
@@ -134,7 +138,7 @@ describe('a login on a server', () => {
       authResponse: scrambleCachingSha2(PASSWORD, NONCE),
     });
     expect(fast.next(encodeAuthMoreData(FAST_AUTH_OK))).toEqual({ kind: 'wait' });
-    expect(fast.next(encodeOk())).toEqual({ kind: 'ok' });
+    expect(fast.next(encodeOk())).toEqual({ kind: 'ok', ok: encodeOk() });
     const secure = backend(true);
     secure.first();
     expect(secure.next(encodeAuthMoreData(FULL_AUTH))).toEqual({ kind: 'send', payload: clearPassword(PASSWORD) });
@@ -146,7 +150,7 @@ describe('a login on a server', () => {
     expect(maskPassword((await keys.decrypt(sent.payload))!, NONCE)).toEqual(clearPassword(PASSWORD));
   });
 
-  it('switches to what the account has, if it goes by a password', () => {
+  it("switches to the account's plugin if that uses a password", () => {
     const nonce = Buffer.from('ABCDEFGHIJKLMNOPQRST');
     const native = backend(false);
     native.first();
@@ -171,7 +175,7 @@ describe('a login on a server', () => {
     });
   });
 
-  it('hears a refusal, and what it cannot give', () => {
+  it('reports a refusal, and a request for something other than a password', () => {
     const err = encodeErr({ errno: 1045, sqlState: '28000', message: 'Access denied' });
     expect(backend(false).next(err)).toEqual({ kind: 'refused', err });
     expect(backend(false).next(Buffer.from([0x02, 1]))).toMatchObject({ kind: 'unable' });

@@ -1,3 +1,5 @@
+// Tests the certificates of the statement-aware port and of its servers.
+
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -12,7 +14,7 @@ import { createAuthority, issue, loadAuthority } from '../../../../../node/pki/a
 import { mysqlRequest } from '../../../../../node/pki/certificates.ts';
 import { CertificateFiles } from '../../../../../proto/tls-files.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../../proxy/split/host.ts';
-import { makeSelfSigned } from '../../../../../proxy/split/login/self-signed.ts';
+import { makeSelfSigned } from '../../../../../proxy/split/login/port-keys.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../../proxy/split/split-port.ts';
 import { TestWorker } from '../../fakes.ts';
 import { FakeMysqld } from '../fake-mysqld.ts';

@@ -1,3 +1,5 @@
+// Tests proxy/split/read-only/allowed-commands.ts.
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../../base/prng.ts';
 import { COMMAND } from '../../../../../mysql/protocol/command.ts';

@@ -1,3 +1,5 @@
+// Tests proxy/split/sql/classify.ts.
+
 import { describe, expect, it } from 'vitest';
 import { classify } from '../../../../../proxy/split/sql/classify.ts';
 import { DEFAULT_TEXT_MODE, lex, type TextMode, TOKENS_MAX } from '../../../../../proxy/split/sql/lexer.ts';
@@ -31,11 +33,17 @@ describe('statements that a replica may run', () => {
     'SELECT information_schema FROM t',
     'SELECT 1.5, .5e3, 1e5, 1E-5, 0x1F, a.b FROM 2020_t WHERE c = 1.5',
   ])('%s', (sql) => {
-    expect(judge(sql)).toMatchObject({ route: 'read', replayable: true, cost: 'read', pins: '', fragile: '' });
+    expect(judge(sql)).toMatchObject({
+      route: 'read',
+      replayable: true,
+      cost: 'read',
+      whyOnlyMaster: '',
+      whyEndsWithMaster: '',
+    });
   });
 });
 
-describe('what goes to the master, and leaves nothing', () => {
+describe('statements that run on the master and leave no state', () => {
   it.each([
     ['SELECT a FROM t FOR UPDATE', 'write'],
     ['SELECT a FROM t FOR/**/SHARE NOWAIT', 'write'],
@@ -76,11 +84,11 @@ describe('what goes to the master, and leaves nothing', () => {
   ])('%s', (sql, cost, route = 'master') => {
     const statement = judge(sql);
     expect(statement).toMatchObject({ route, replayable: false, cost });
-    if (sql !== "SELECT 'a") expect(statement).toMatchObject({ pins: '', fragile: '' });
+    if (sql !== "SELECT 'a") expect(statement).toMatchObject({ whyOnlyMaster: '', whyEndsWithMaster: '' });
   });
 });
 
-describe('what a session carries from there on', () => {
+describe('statements that leave state in the session', () => {
   it.each([
     ['SET @a = 1', '', 'user variables'],
     ['SELECT @a', '', 'user variables'],
@@ -105,8 +113,8 @@ describe('what a session carries from there on', () => {
     ['/*!50000 CREATE TEMPORARY TABLE u (a INT) */', 'temporary tables', 'temporary tables'],
     ['CREATE TABLE t AS SELECT f(1)', 'the function F, which may write', 'the function F, which may write'],
     ['SHOW TABLES WHERE f(1)', 'the function F, which may write', 'the function F, which may write'],
-  ])('%s', (sql, pins, fragile) => {
-    expect(judge(sql)).toMatchObject({ route: 'master', pins, fragile });
+  ])('%s', (sql, whyOnlyMaster, whyEndsWithMaster) => {
+    expect(judge(sql)).toMatchObject({ route: 'master', whyOnlyMaster, whyEndsWithMaster });
   });
 
   it.each([
@@ -117,7 +125,7 @@ describe('what a session carries from there on', () => {
     "KILL GET_LOCK('a', 1)",
     "DO RELEASE_LOCK('a'); DO 0",
   ])('%s works with named locks', (sql) => {
-    expect(judge(sql)).toMatchObject({ route: 'master', pins: '', fragile: '', namedLocks: true });
+    expect(judge(sql)).toMatchObject({ route: 'master', whyOnlyMaster: '', whyEndsWithMaster: '', namedLocks: true });
   });
 });
 
@@ -137,7 +145,7 @@ describe('table locks that make readers wait', () => {
   });
 });
 
-describe('what depends on more than the words', () => {
+describe('statements whose meaning depends on more than their words', () => {
   it('a question about the previous statement goes to the same server', () => {
     for (const sql of [
       'SHOW WARNINGS',
@@ -161,7 +169,7 @@ describe('what depends on more than the words', () => {
     expect(judge('SELECT ROW_COUNT(); INSERT INTO t VALUES (1)').follows).toBe(true);
   });
 
-  it('keywords behind numbers', () => {
+  it('a keyword that is attached to a number is noticed', () => {
     // To MySQL 1.5 and 1e5 end where the keyword begins; 5INTO is one name.
     for (const number of ['1.5', '.5', '1e5', '1E+5', '1.5e-5', '10.25']) {
       expect(judge(`SELECT a FROM t WHERE a = ${number}FOR UPDATE`).route, number).toBe('master');
@@ -170,14 +178,14 @@ describe('what depends on more than the words', () => {
     }
   });
 
-  it('what runs statements one by one may have done some of them', () => {
+  it('a text that runs several statements may have run some of them before an error', () => {
     for (const sql of ['CALL p()', 'EXECUTE s', 'SELECT 1; SELECT 2', '/*!50000 SELECT 1 */'])
       expect(judge(sql).stepwise, sql).toBe(true);
     for (const sql of ['SELECT f(1)', 'GIBBERISH', 'INSERT INTO t VALUES (f(1))'])
       expect(judge(sql).stepwise, sql).toBe(false);
   });
 
-  it('only new rows certainly wait for locked ones; what looks for rows may not see those, or pass over them', () => {
+  it('only a plain INSERT or REPLACE certainly waits for locked rows', () => {
     for (const sql of [
       'INSERT INTO t VALUES (1)',
       'INSERT INTO t (a) VALUES (1) ON DUPLICATE KEY UPDATE a = 2',
@@ -194,26 +202,34 @@ describe('what depends on more than the words', () => {
       expect(judge(sql).locksRows, sql).toBe(false);
   });
 
-  it('of too many tokens the first ones count, if nothing but rows can follow', () => {
+  it('a long single INSERT is judged by its first tokens', () => {
     const many = (sql: string, several = false) =>
       classify(Buffer.from(`${sql}${', (1)'.repeat(TOKENS_MAX)}`), DEFAULT_TEXT_MODE, new Set(), several);
-    expect(many('INSERT INTO t VALUES (1)')).toMatchObject({ route: 'master', cost: 'write', pins: '', fragile: '' });
-    expect(many('/* a */ INSERT INTO t VALUES (LAST_INSERT_ID())')).toMatchObject({ pins: '', usesInsertId: true });
-    expect(many('INSERT INTO t VALUES (f(1))').pins).toContain('the function F');
-    expect(many('INSERT INTO t VALUES (1)', true).pins).toContain('tokens');
-    expect(many('SET a = 1').pins).toContain('tokens');
+    expect(many('INSERT INTO t VALUES (1)')).toMatchObject({
+      route: 'master',
+      cost: 'write',
+      whyOnlyMaster: '',
+      whyEndsWithMaster: '',
+    });
+    expect(many('/* a */ INSERT INTO t VALUES (LAST_INSERT_ID())')).toMatchObject({
+      whyOnlyMaster: '',
+      usesInsertId: true,
+    });
+    expect(many('INSERT INTO t VALUES (f(1))').whyOnlyMaster).toContain('the function F');
+    expect(many('INSERT INTO t VALUES (1)', true).whyOnlyMaster).toContain('tokens');
+    expect(many('SET a = 1').whyOnlyMaster).toContain('tokens');
   });
 
-  it('hints', () => {
+  it('a hint overrides the choice of the server for a read', () => {
     expect(judge('/*phxsql:master*/ SELECT 1')).toMatchObject({ route: 'master', replayable: true });
-    expect(judge('SELECT /* phxsql:slave */ f(1)')).toMatchObject({ route: 'read', pins: '' });
+    expect(judge('SELECT /* phxsql:slave */ f(1)')).toMatchObject({ route: 'read', whyOnlyMaster: '' });
     expect(judge('/*phxsql:slave*/ SELECT a FROM t FOR UPDATE').route).toBe('master');
     expect(judge('/*phxsql:slave*/ DELETE FROM t').route).toBe('master');
     expect(judge('/*phxsql:slave*/ SELECT 1; DELETE FROM t').route).toBe('master');
     expect(judge("SELECT '/*phxsql:slave*/', f(1)").route).toBe('master');
   });
 
-  it('stored functions that are said to read', () => {
+  it('a stored function from read_functions may run on a replica', () => {
     expect(judge('SELECT f(1)', {}, ['F']).route).toBe('read');
     expect(judge('SELECT d.f(1)', {}, ['F']).route).toBe('master');
     expect(judge('SELECT d.f(1)', {}, ['D.F']).route).toBe('read');
@@ -224,14 +240,14 @@ describe('what depends on more than the words', () => {
     expect(judge(escaped, { backslashEscapes: false }).cost).toBe('write');
     expect(judge(escaped).route).toBe('read'); // all of it is one string
     const both = "SELECT 'a\\'' FOR UPDATE -- '";
-    expect(judge(both)).toMatchObject({ route: 'master', cost: 'write', pins: '' });
+    expect(judge(both)).toMatchObject({ route: 'master', cost: 'write', whyOnlyMaster: '' });
     expect(judge('SELECT "a\\" FROM t FOR UPDATE -- "', { ansiQuotes: true })).toMatchObject({
       route: 'master',
-      pins: '',
+      whyOnlyMaster: '',
     });
   });
 
-  it('character sets whose characters hold quotes, or blanks', () => {
+  it('text in a character set that can hide quotes or blanks goes to the master', () => {
     const text = Buffer.concat([Buffer.from("SELECT '"), Buffer.from([0x81, 0x5c]), Buffer.from("' FROM t")]);
     expect(judge(text, { charset: 'other' }).route).toBe('master');
     expect(judge('SELECT 1', { charset: 'other' }).route).toBe('read');
@@ -240,12 +256,12 @@ describe('what depends on more than the words', () => {
     expect(judge(Buffer.from("SELECT 'ä'", 'latin1'), { charset: 'single' }).route).toBe('read');
   });
 
-  it('no letter becomes one of a keyword', () => {
+  it('a letter outside ASCII is never folded into a keyword', () => {
     // In capitals ß would be SS: COMPRESS( is a function of MySQL's, this is not.
-    expect(judge('SELECT COMPREß(1)').pins).not.toBe('');
+    expect(judge('SELECT COMPREß(1)').whyOnlyMaster).not.toBe('');
   });
 
-  it('session_track_*, and LAST_INSERT_ID', () => {
+  it('the use of session_track_* and LAST_INSERT_ID is noticed', () => {
     expect(judge('SET session_track_gtids = OFF').tracking).toEqual(['session_track_gtids']);
     expect(judge('SET @@SESSION.`session_track_gtids` = OFF').tracking).toEqual(['session_track_gtids']);
     expect(judge('INSERT INTO t VALUES (LAST_INSERT_ID())').usesInsertId).toBe(true);
@@ -301,7 +317,7 @@ describe('the lexer', () => {
   const words = (sql: string): string[] =>
     lex(Buffer.from(sql), DEFAULT_TEXT_MODE).tokens.map((token) => ('text' in token ? token.text : token.kind));
 
-  it('knows comments', () => {
+  it('skips comments', () => {
     expect(words('a--b')).toEqual(['A', '-', '-', 'B']);
     expect(words('a-- b\nc#d\ne/*f*/g')).toEqual(['A', 'C', 'E', 'G']);
     expect(words('a/* b /* c */ d')).toEqual(['A', 'D']);
@@ -309,7 +325,7 @@ describe('the lexer', () => {
     expect(words('/*!80000 a*/b')).toEqual(['A', 'B']);
   });
 
-  it('knows quotes and variables', () => {
+  it('recognises quotes and variables', () => {
     expect(words("'a''b' \"c\"\"d\" `e``f` @g @'h' @@i @@GLOBAL.j @k.l")).toEqual([
       'string',
       'C""D',

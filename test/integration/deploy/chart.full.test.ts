@@ -1,0 +1,138 @@
+// Lints and renders the Helm chart. `npm run test:kubernetes` runs it on a real Kubernetes.
+
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { StatefulSet } from 'kubernetes-models/apps/v1';
+import { CronJob, Job } from 'kubernetes-models/batch/v1';
+import { NetworkPolicy } from 'kubernetes-models/networking.k8s.io/v1';
+import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
+import { Role, RoleBinding } from 'kubernetes-models/rbac.authorization.k8s.io/v1';
+import { Service, ServiceAccount } from 'kubernetes-models/v1';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
+import { addressOf, idsUpTo, readRelease, readRequest, serviceNames } from '../../../cli/kubernetes/release.ts';
+import { version } from '../../../node/entry.ts';
+import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
+import { FULL } from '../../support/tier.ts';
+
+const DEPLOY = new URL('../../../deploy/', import.meta.url).pathname;
+const CHART = join(DEPLOY, 'helm/phxsql');
+const MODELS = {
+  StatefulSet,
+  CronJob,
+  Job,
+  NetworkPolicy,
+  PodDisruptionBudget,
+  Role,
+  RoleBinding,
+  Service,
+  ServiceAccount,
+};
+const EVERYTHING = {
+  size: 5,
+  image: { pullSecrets: ['pull'] },
+  mysqld: { max_connections: 1_000_000 },
+  settings: { proxy: { workers: 2 } },
+  auth: { database: 'shop', user: 'app', rootSecret: 'mine' },
+  tls: { issuerRef: { name: 'company' }, extraNames: ['db.example.com', '192.0.2.7'] },
+  backup: { target: 's3://backups/new', credentialsSecret: 's3', keySecret: 'key' },
+  restore: { from: 's3://backups/old', toTime: '2027-01-31 10:00' },
+  monitoring: { enabled: true, labels: { release: 'prometheus' } },
+  placement: { hosts: 'preferred', zones: 'required', nodeSelector: { disk: 'ssd' }, priorityClassName: 'high' },
+  extraEnv: [{ name: 'AWS_REGION', value: 'eu-west-1' }],
+};
+
+type Env = readonly Readonly<{ name: string; value?: string }>[];
+type Template = Readonly<{ spec: { containers: readonly [{ env: Env }] } }>;
+type Manifest = Readonly<{ kind: string; spec: Record<string, unknown> & { template: Template } }>;
+
+/** PHXSQL_TEST_HELM names the program. Otherwise micromamba installs it from conda-forge into the cache, once. */
+function findHelm(): string {
+  const prefix = join(defaultCacheDir(process.env), 'helm');
+  const helm = process.env['PHXSQL_TEST_HELM'] || join(prefix, 'bin', 'helm');
+  if (!existsSync(helm))
+    execFileSync('micromamba', [
+      'create',
+      '-y',
+      '-p',
+      prefix,
+      '--override-channels',
+      '-c',
+      'conda-forge',
+      'kubernetes-helm',
+    ]);
+  return helm;
+}
+
+describe.runIf(FULL)('the Helm chart', () => {
+  let program: string;
+  const helm = (args: readonly string[], values: object): string =>
+    execFileSync(program, [...args, CHART, '--values', '-'], {
+      input: JSON.stringify(values),
+      stdio: 'pipe',
+    }).toString();
+  const render = (values: object): readonly Manifest[] =>
+    parseAllDocuments(helm(['template', '--namespace', 'shop', 'db'], values)).map((each) => each.toJS() as Manifest);
+  const specOf = (manifests: readonly Manifest[], kind: string) => manifests.find((each) => each.kind === kind)!.spec;
+
+  beforeAll(() => {
+    program = findHelm();
+  });
+
+  test.each([
+    ['its defaults', {}, []],
+    ['every feature', EVERYTHING, ['Certificate', 'PrometheusRule', 'ServiceMonitor']],
+  ])('passes the linter and the schemas of Kubernetes with %s', (_, values, ofOperators) => {
+    expect(helm(['lint', '--strict'], values)).toContain('0 chart(s) failed');
+    const unknown: string[] = [];
+    for (const manifest of render(values)) {
+      const Model = MODELS[manifest.kind as keyof typeof MODELS] as
+        | (new (
+            value: never,
+          ) => { validate(): void })
+        | undefined;
+      if (Model === undefined) unknown.push(manifest.kind);
+      else new Model(manifest as never).validate();
+    }
+    expect(unknown.sort()).toEqual(ofOperators);
+  });
+
+  test('has the version of the program', () => {
+    const chart = parse(readFileSync(join(CHART, 'Chart.yaml'), 'utf8'));
+    expect(chart).toMatchObject({ version: version(), appVersion: version() });
+  });
+
+  test('renders the same each time, and the same pods for both sizes', () => {
+    expect(render({})).toEqual(render({}));
+    expect(specOf(render({ size: 5 }), 'StatefulSet').template).toEqual(specOf(render({}), 'StatefulSet').template);
+  });
+
+  test('gives the jobs their values, cert-manager all names, and Prometheus our rules', () => {
+    const manifests = render(EVERYTHING);
+    const [container] = specOf(manifests, 'Job').template.spec.containers;
+    const env = Object.fromEntries(container.env.map(({ name, value }) => [name, value]));
+    const release = readRelease(env);
+    expect(release.settings).toMatchObject({ mysqld: EVERYTHING.mysqld, backup: { target: 's3://backups/new' } });
+    expect(readRequest(env)).toMatchObject({ size: 5, secrets: { root: { name: 'mine', generate: false } } });
+    const hosts = idsUpTo(5).map((node) => addressOf(release, node).host);
+    expect(specOf(manifests, 'Certificate')).toMatchObject({
+      secretName: release.tlsSecret,
+      dnsNames: [...serviceNames(release), ...hosts, 'db.example.com'],
+      ipAddresses: ['192.0.2.7'],
+    });
+    const rules = parse(readFileSync(join(DEPLOY, 'prometheus/alerts.yml'), 'utf8'));
+    expect(specOf(manifests, 'PrometheusRule'), 'Copy alerts.yml into the files of the chart.').toEqual(rules);
+  });
+
+  test.each([
+    [{ replicas: 5 }, 'replicas'],
+    [{ size: 4 }, 'size'],
+    [{ backup: { traget: 's3://backups/db' } }, 'traget'],
+    [{ settings: { porxy: {} } }, 'porxy'],
+    [{ auth: { user: 'root' } }, 'user'],
+    [{ restore: { toTime: '10:00' } }, 'needs restore.from'],
+    [{ restore: { from: 's3://b/a' }, backup: { target: 's3://b/a' } }, 'a backup.target of its own'],
+    [{ tls: { existingSecret: 'a', issuerRef: { name: 'b' } } }, 'only one of'],
+  ])('refuses %j', (values, reason) => expect(() => render(values)).toThrow(reason));
+});

@@ -1,0 +1,16 @@
+// Checks which statements a search of the archive for one table finds.
+
+import { expect, test } from 'vitest';
+import { parseTableName, statementConcerns } from '../../../../backup/archive/table-names.ts';
+
+test.each([
+  ['DROP TABLE `shop` . `Orders`', true],
+  ['TRUNCATE orders', true],
+  ['-- it\'s late\nTRUNCATE "orders"', true],
+  ['/*!40000 DROP DATABASE IF EXISTS `shop`*/', true],
+  ['DROP DATABASE other', false],
+  ['TRUNCATE other.orders', false],
+  ["ALTER TABLE t COMMENT 'orders' /* orders */", false],
+])('a search for shop.orders finds %j in the schema shop: %s', (statement, found) => {
+  expect(statementConcerns(statement, 'shop', parseTableName('shop.orders'))).toBe(found);
+});
