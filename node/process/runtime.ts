@@ -13,8 +13,16 @@ const fixedYoung = (mib: number): readonly string[] => [young(mib), `--min-semi-
 /** glibc gives each thread a pool of its own, which keeps the most memory that the thread has ever used. */
 const SHARED_POOLS = { MALLOC_ARENA_MAX: '2' };
 
-/** For the agent and the proxy. It has no settings for malloc, because the agent's mysqld would inherit them. */
-export const SMALL_RUNTIME: Runtime = { flags: [young(4)], env: {} };
+/**
+ * Maglev is V8's middle compiler. All functions that run once per connection or per request become due for it at the same
+ * moment. It then compiles hundreds at once, and its threads keep up to 17 MiB. TurboFan still optimizes the hot code.
+ */
+const NO_MAGLEV = '--no-maglev';
+
+/** It has no settings for malloc, because the agent's mysqld would inherit them. */
+export const AGENT_RUNTIME: Runtime = { flags: [young(4)], env: {} };
+
+export const PROXY_RUNTIME: Runtime = { flags: [...fixedYoung(4), NO_MAGLEV], env: {} };
 
 /** For the monitor and the archiver, which no commit waits for. */
 export const BACKGROUND_RUNTIME: Runtime = {
@@ -27,6 +35,7 @@ export const BACKGROUND_RUNTIME: Runtime = {
 export const BINLOGSVR_RUNTIME: Runtime = {
   flags: [
     young(8),
+    NO_MAGLEV,
     // Once V8 has seen the objects from one place in the code survive, it allocates them in the old generation. They
     // then keep their binlog buffers alive until the next full collection, and up to 64 MiB of those pile up.
     '--no-allocation-site-pretenuring',

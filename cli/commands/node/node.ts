@@ -32,7 +32,13 @@ import { checkMounts, checkOwnName } from '../../../node/process/host-checks.ts'
 import type { Command } from '../../../node/process/launcher.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { proxyCommands } from '../../../node/process/proxy-workers.ts';
-import { BACKGROUND_RUNTIME, BINLOGSVR_RUNTIME, SMALL_RUNTIME } from '../../../node/process/runtime.ts';
+import {
+  AGENT_RUNTIME,
+  BACKGROUND_RUNTIME,
+  BINLOGSVR_RUNTIME,
+  PROXY_RUNTIME,
+  type Runtime,
+} from '../../../node/process/runtime.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
@@ -84,8 +90,8 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
       if (changed !== null) supervisor.reload(changed);
     },
     binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
-    agent: witness ? null : componentOf('agent', config),
-    proxies: proxyCommands(componentOf('proxy', config), config, log),
+    agent: witness ? null : componentOf('agent', config, AGENT_RUNTIME),
+    proxies: proxyCommands(componentOf('proxy', config, PROXY_RUNTIME), config, log),
     monitor: componentOf('monitor', config, BACKGROUND_RUNTIME),
     archiver: componentOf('archiver', config, BACKGROUND_RUNTIME),
     scheduled: config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING,
@@ -110,7 +116,7 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   process.exit(0);
 }
 
-function componentOf(name: string, config: NodeConfig, { flags, env } = SMALL_RUNTIME): Command {
+function componentOf(name: string, config: NodeConfig, { flags, env }: Runtime): Command {
   return {
     file: process.execPath,
     args: [...flags, ...programArgs('internal', name, '--config', config.file)],
