@@ -89,7 +89,10 @@ async function fail(schema: string, fault: string, scenario: Scenario, inRestore
   console.error(`In schema ${schema}, ${fault}\nShrinking it.`);
   const until = Date.now() + SHRINK_MS_MAX;
   const smallest = await shrink(scenario, async (each) => Date.now() < until && (await failsAgain(each, inRestore)));
-  throw new Error(`In schema ${schema}, ${fault}\nThis scenario fails too:\n${scenarioText(smallest)}`);
+  // CI keeps only the end of the output, so the scenario must not come after the fault.
+  console.error(`This is the smallest scenario that failed:\n${scenarioText(smallest)}`);
+  const size = `${smallest.transactions.length} of ${scenario.transactions.length} transactions`;
+  throw new Error(`In schema ${schema}, ${fault}\nAfter ${trials} trials, the scenario has ${size}.`);
 }
 
 const groups = Array.from({ length: Math.ceil(SCHEMAS / GROUP) }, (_, i) => [
