@@ -13,16 +13,15 @@ const fixedYoung = (mib: number): readonly string[] => [young(mib), `--min-semi-
 /** glibc gives each thread a pool of its own, which keeps the most memory that the thread has ever used. */
 const SHARED_POOLS = { MALLOC_ARENA_MAX: '2' };
 
-/**
- * Maglev is V8's middle compiler. All functions that run once per connection or per request become due for it at the same
- * moment. It then compiles hundreds at once, and its threads keep up to 17 MiB. TurboFan still optimizes the hot code.
- */
-const NO_MAGLEV = '--no-maglev';
-
 /** It has no settings for malloc, because the agent's mysqld would inherit them. */
 export const AGENT_RUNTIME: Runtime = { flags: [young(4)], env: {} };
 
-export const PROXY_RUNTIME: Runtime = { flags: [...fixedYoung(4), NO_MAGLEV], env: {} };
+/**
+ * Maglev is V8's middle compiler. All functions that run once per connection become due for it at the same moment, and
+ * its threads keep the memory in which they compiled them, up to 17 MiB. TurboFan still optimizes the hot code.
+ * binlogsvr keeps Maglev, because it would take a fifth more processor time in its first minute without it.
+ */
+export const PROXY_RUNTIME: Runtime = { flags: [...fixedYoung(4), '--no-maglev'], env: {} };
 
 /** For the monitor and the archiver, which no commit waits for. */
 export const BACKGROUND_RUNTIME: Runtime = {
@@ -35,7 +34,6 @@ export const BACKGROUND_RUNTIME: Runtime = {
 export const BINLOGSVR_RUNTIME: Runtime = {
   flags: [
     young(8),
-    NO_MAGLEV,
     // Once V8 has seen the objects from one place in the code survive, it allocates them in the old generation. They
     // then keep their binlog buffers alive until the next full collection, and up to 64 MiB of those pile up.
     '--no-allocation-site-pretenuring',
