@@ -16,12 +16,11 @@ import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
 import { syncAttached } from '../shared/view-keeper.ts';
-import { probeOf } from './demotion.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 /** sync attaches in tens of milliseconds, but may have to wait for binlogsvr to restart. */
 const ATTACH_MS_MAX = 10_000;
-const ATTACH_POLL_MS = 20;
+const POLL_MS = 20;
 const RELEASE_MS_MAX = 3_000;
 
 /**
@@ -80,7 +79,7 @@ export async function promote(
     if (await marked) await stopSyncing(context);
     stopIf(signal);
     timeline.next.mark('detached');
-    const probe = await probeWithoutHoles(context);
+    const probe = await probeWithoutHoles(context, signal);
     const { relation, extra } = relate(probe.gtidExecuted, gtidSet);
     if (relation !== 'equal' && ruleHolds('promote-needs-all-executed')) {
       throw new GivenUp(`mysqld has not executed what the log holds (${relation}${extra === '' ? '' : `: ${extra}`})`);
@@ -108,8 +107,8 @@ export async function promote(
  * A master's binlog and its clients need a gtid_executed that lists everything. The applier has stopped, so no new hole
  * can open.
  */
-async function probeWithoutHoles(context: AgentContext): Promise<Probe> {
-  const probe = await probeOf(context);
+async function probeWithoutHoles(context: AgentContext, signal: AbortSignal): Promise<Probe> {
+  const probe = await patientProbe(context, signal);
   const statements = ruleHolds('holes-are-closed-before-promotion') ? closeBatchHoles(probe) : [];
   if (statements.length === 0) return probe;
   const close = (): Promise<unknown> => context.admin.work(statements, STATEMENT_MS_MAX);
@@ -117,6 +116,17 @@ async function probeWithoutHoles(context: AgentContext): Promise<Probe> {
   // write.
   await close().catch(close).catch(asUnsafe('close the holes in gtid_executed'));
   return probe;
+}
+
+/** A slow mysqld gets as long for a probe as for a statement, because killing it would cause the next failover. */
+async function patientProbe({ watch, clock }: AgentContext, signal: AbortSignal): Promise<Probe> {
+  const end = clock.now() + STATEMENT_MS_MAX;
+  do {
+    const probe = await watch.probeNow();
+    if (probe !== null) return probe;
+    await delay(clock, POLL_MS);
+  } while (!signal.aborted && clock.now() < end);
+  throw new MysqldUnsafeError('mysqld does not answer');
 }
 
 /** Runs the second half of a promotion. It also finishes one that the previous agent died in. */
@@ -176,11 +186,11 @@ async function waitForSync(context: AgentContext, epoch: number, signal: AbortSi
       throw error;
     }
     stopIf(signal);
-    const { semiSync } = await probeOf(context);
+    const { semiSync } = await patientProbe(context, signal);
     if (semiSync.on && semiSync.clients === 1) return;
     seen = `semi-sync is ${semiSync.on ? 'on' : 'off'} with ${semiSync.clients} clients`;
     context.say(`elected master; ${seen}`);
-    await delay(clock, ATTACH_POLL_MS);
+    await delay(clock, POLL_MS);
     stopIf(signal);
   }
   throw new GivenUp(`${seen} after ${ATTACH_MS_MAX} ms`);
