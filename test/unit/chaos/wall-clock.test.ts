@@ -12,11 +12,15 @@ const HOUR_MS = 3_600_000;
 /** The child and this process do not read their clocks at the same moment. */
 const SLACK_MS = 60_000;
 
-/** This program prints its clocks for each input line. Atomics.wait exercises a wait with a deadline. */
+/**
+ * This program prints its clocks for each input line. Atomics.wait exercises a wait with a deadline. The process may lose
+ * its processor between two clocks, so it reads the monotonic one before and after the wall clock.
+ */
 const PROGRAM = `require('node:readline').createInterface({ input: process.stdin }).on('line', () => {
   const before = performance.now();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);
-  console.log(JSON.stringify({ wall: Date.now(), waitedMs: performance.now() - before, upMs: performance.now() }));
+  const [from, wall, to] = [performance.now(), Date.now(), performance.now()];
+  console.log(JSON.stringify({ wall, waitedMs: from - before, from, to }));
 });`;
 
 describe.skipIf(library === null)('a wall clock that can be moved (needs a C compiler)', () => {
@@ -27,7 +31,7 @@ describe.skipIf(library === null)('a wall clock that can be moved (needs a C com
     const env = { ...process.env, ...WallClock.env(library ?? '', clock.dir) };
     const child = spawn(process.execPath, ['-e', PROGRAM], { env, stdio: ['pipe', 'pipe', 'inherit'] });
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-    const look = async (): Promise<{ wall: number; waitedMs: number; upMs: number }> => {
+    const look = async (): Promise<{ wall: number; waitedMs: number; from: number; to: number }> => {
       child.stdin.write('look\n');
       return JSON.parse((await lines.next()).value as string);
     };
@@ -36,8 +40,9 @@ describe.skipIf(library === null)('a wall clock that can be moved (needs a C com
       expect(Math.abs(before.wall - Date.now())).toBeLessThan(SLACK_MS);
       clock.set(offsetMs);
       const moved = await look();
-      const stepped = moved.wall - before.wall - (moved.upMs - before.upMs);
-      expect(Math.abs(stepped - offsetMs)).toBeLessThan(5);
+      const passedMs = moved.wall - before.wall - offsetMs;
+      expect(passedMs).toBeGreaterThan(moved.from - before.to - 2);
+      expect(passedMs).toBeLessThan(moved.to - before.from + 2);
       expect(moved.waitedMs).toBeGreaterThanOrEqual(29);
       expect(moved.waitedMs).toBeLessThan(SLACK_MS);
       clock.set(0);
