@@ -10,10 +10,12 @@ import {
   differenceOfReplicas,
   withBacklog,
 } from '../../support/differential/copies.ts';
-import { FULL } from '../../support/tier.ts';
+import { count } from '../../support/tier.ts';
 
 const SESSIONS = 8;
-const TRANSACTIONS = FULL ? 5_000 : 300;
+const TRANSACTIONS = 300;
+/** There are several short backlogs, because the supervisor restarts a binlogsvr that has been stopped for ten seconds. */
+const BACKLOGS = count(17, 1);
 /** Few enough that the sessions keep meeting each other's rows. */
 const KEYS = 60;
 /** Duplicate keys, deadlocks and refusals by a foreign key are part of the workload. */
@@ -94,8 +96,8 @@ test('a replica applies merged statements on all kinds of tables', async () => {
   const before = await statementsAt(replica!.id);
 
   let changing = 0;
-  const session = async (index: number) => {
-    const random = new Prng(index + 1);
+  const session = async (index: number, backlog: number) => {
+    const random = new Prng(backlog * SESSIONS + index + 1);
     const connection = await cluster.admin(master.id);
     // InnoDB does not detect a deadlock that runs through FLUSH TABLES.
     await connection.query('USE m; SET innodb_lock_wait_timeout = 1');
@@ -114,7 +116,10 @@ test('a replica applies merged statements on all kinds of tables', async () => {
     }
     connection.destroy();
   };
-  await withBacklog(cluster, () => Promise.all(Array.from({ length: SESSIONS }, (_, index) => session(index))));
+  for (let backlog = 0; backlog < BACKLOGS; backlog += 1) {
+    await cluster.converged();
+    await withBacklog(cluster, () => Promise.all(Array.from({ length: SESSIONS }, (_, i) => session(i, backlog))));
+  }
 
   await expectSameRowsWithoutErrors('m');
   expect((await statementsAt(replica!.id)) - before).toBeLessThan(changing * 0.75);
