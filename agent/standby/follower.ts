@@ -27,7 +27,6 @@ import {
 } from '../mysqld/source-channel.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
-import { probeOf } from '../roles/demotion.ts';
 import { openStatements } from '../roles/promotion.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
@@ -184,7 +183,8 @@ export class SourceFollower {
   /** `skip` is the number of addresses to move on by. */
   async #connect(source: Source, skip: number, signal: AbortSignal): Promise<void> {
     const { clock, log, options, watch } = this.#context;
-    const probe = await probeOf(this.#context);
+    const probe = await watch.probeNow();
+    if (probe === null) return; // mysqld may only be slow, so the next step asks again.
     if (probe.logsReplicated !== true || watch.unsynced) {
       throw new MysqldUnsafeError('mysqld would not log and sync what the source sends');
     }
@@ -242,8 +242,7 @@ export class SourceFollower {
     // Removing a channel can take a second, so clients do not wait for the rest.
     await this.#run([FORGET_CHANNEL], STOP_MS_MAX, signal);
     // The channel counts as foreign from here on. A probe that cannot read the channels keeps the last answer.
-    await probeOf(context);
-    if (watch.channel !== null) return;
+    if ((await watch.probeNow()) === null || watch.channel !== null) return;
     watch.setStandby(false);
     // From a fresh binlog file on, this master is like any other, and need not sync.
     await this.#run(FRESH_FILE, STOP_MS_MAX, signal);

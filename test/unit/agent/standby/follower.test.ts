@@ -12,7 +12,8 @@ test('a promotion stops the channel, records the end, opens writes, and only the
   const watch = {
     standby: true,
     channel: {} as object | null,
-    probeNow: async () => probe(),
+    isSlow: false,
+    probeNow: async () => (watch.isSlow ? null : probe()),
     setStandby: (standby: boolean) => Object.assign(watch, { standby }),
   };
   const work = async (statements: readonly string[]): Promise<never[]> => {
@@ -42,6 +43,36 @@ test('a promotion stops the channel, records the end, opens writes, and only the
   // The last probe still shows the channel, which would get an ordinary master killed.
   expect([follower.report, watch.standby]).toEqual([null, true]);
   watch.channel = null;
+  // A probe that is not answered in time decides nothing, and is no reason to kill mysqld.
+  watch.isSlow = true;
+  await step();
+  expect(watch.standby).toBe(true);
+  watch.isSlow = false;
   await step();
   expect([steps.at(-1), watch.standby]).toEqual(['FLUSH LOCAL BINARY LOGS', false]);
+});
+
+test('a standby master that misses a probe is not killed, and connects to its source at the next step', async () => {
+  const statements: string[] = [];
+  const answers = [null, { ...probe(), logsReplicated: true }];
+  const work = async (sqls: readonly string[]): Promise<never[][]> => {
+    statements.push(...sqls);
+    return sqls.map(() => []);
+  };
+  const follower = new SourceFollower({
+    admin: { work },
+    clock: systemClock,
+    log: { event: () => {}, info: () => {} },
+    options: { security: { clusterSecret: 'secret' } },
+    server: { standby: { unseal: () => ({ password: 'password', isCurrent: true }), fromLog: async () => '' } },
+    views: { view: { source: encodeSource({ ...SOURCE, promoting: false }) } },
+    watch: { standby: true, probeNow: async () => answers.shift() },
+  } as unknown as AgentContext);
+  const starts = async (): Promise<number> => {
+    await follower.step(new AbortController().signal);
+    return statements.filter((sql) => sql.startsWith('START REPLICA')).length;
+  };
+
+  expect([await starts(), await starts()]).toEqual([0, 1]);
+  expect(follower.warnings).toEqual([]);
 });
