@@ -33,7 +33,7 @@ export const BACKGROUND_RUNTIME: Runtime = {
 /** The binlog that it reads and writes under load is in the young generation too. */
 export const BINLOGSVR_RUNTIME: Runtime = {
   flags: [
-    young(8),
+    ...fixedYoung(8),
     // Once V8 has seen the objects from one place in the code survive, it allocates them in the old generation. They
     // then keep their binlog buffers alive until the next full collection, and up to 64 MiB of those pile up.
     '--no-allocation-site-pretenuring',
