@@ -81,6 +81,7 @@ const unit = {
 
 const e2e = {
   globalSetup: 'test/support/build.ts',
+  setupFiles: ['test/support/on-failure.ts'],
   testTimeout: full ? 3_600_000 : 300_000,
   hookTimeout: 300_000,
 };
@@ -101,7 +102,9 @@ export default defineConfig({
           name: 'e2e',
           sequence: { groupOrder: 1 },
           include: include(SIDE_BY_SIDE),
-          ...(full ? { fileParallelism: false } : { maxWorkers: 2, setupFiles: ['test/support/port-range.ts'] }),
+          ...(full
+            ? { fileParallelism: false }
+            : { maxWorkers: 2, setupFiles: ['test/support/port-range.ts', ...e2e.setupFiles] }),
         },
       },
       {

@@ -19,6 +19,7 @@ import type { CheckStatus } from '../../node/status/check-status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.ts';
+import { nodeLogs, TEST_ROOT_PASSWORD } from './node-logs.ts';
 import { eventually } from './wait.ts';
 
 const run = promisify(execFile);
@@ -96,7 +97,8 @@ export class TestCluster implements AsyncDisposable {
   private constructor(dir: string, offset: number) {
     this.dir = dir;
     this.offset = offset;
-    this.#env = { ...process.env, PHXSQL_ROOT_PASSWORD: 'test root password', PHXSQL_CHECK_PAUSE_MS: '2000' };
+    nodeLogs.watch(dir);
+    this.#env = { ...process.env, PHXSQL_ROOT_PASSWORD: TEST_ROOT_PASSWORD, PHXSQL_CHECK_PAUSE_MS: '2000' };
   }
 
   /**
@@ -106,7 +108,6 @@ export class TestCluster implements AsyncDisposable {
   static async start(
     options: Readonly<{
       nodes?: 3 | 5;
-      keepOnFailure?: boolean;
       config?: string;
       /** Leaves `pause_ms` of the background check to the configuration. */
       defaultCheck?: boolean;
@@ -248,7 +249,7 @@ export class TestCluster implements AsyncDisposable {
   async connect(
     at: HostPort,
     database?: string,
-    user: Readonly<{ user: string; password: string }> = { user: 'root', password: 'test root password' },
+    user: Readonly<{ user: string; password: string }> = { user: 'root', password: TEST_ROOT_PASSWORD },
   ): Promise<Connection> {
     return createConnection({
       host: at.host,
@@ -487,6 +488,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   async #remove(): Promise<void> {
+    nodeLogs.release(this.dir);
     if (process.env['PHXSQL_TEST_KEEP']) {
       await this.cli(['cluster', 'stop']);
       console.log(`kept ${this.dir}`);

@@ -11,6 +11,7 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { dockerCompose } from '../../deploy/docker-compose.ts';
 import type { Place } from '../chaos/docker/network.ts';
+import { nodeLogs } from './node-logs.ts';
 import { eventually } from './wait.ts';
 
 const run = promisify(execFile);
@@ -77,6 +78,7 @@ export class ComposeCluster implements AsyncDisposable {
     this.nodes = Array.from({ length: nodes }, (_, i) => i + 1);
     this.#command = command;
     this.#dir = dir;
+    nodeLogs.watch(dir);
     const override = join(dir, 'ports.yaml');
     writeFileSync(override, portsOverride(this.nodes));
     const own = ['deploy/compose.yaml', ...(nodes === 5 ? ['deploy/compose.five.yaml'] : [])].map((file) =>
@@ -121,6 +123,8 @@ export class ComposeCluster implements AsyncDisposable {
   /** Removes the cluster's containers, network and volumes. */
   async down(): Promise<void> {
     if (this.#gone) return;
+    writeFileSync(join(this.#dir, 'output.log'), await this.compose(['logs', '--no-color']).catch(String));
+    nodeLogs.release(this.#dir);
     await this.compose(['down', '--volumes', '--timeout', '1', '--remove-orphans']);
     this.#gone = true;
     await run('docker', ['image', 'rm', '--force', `${this.project}:next`]).catch(() => {});

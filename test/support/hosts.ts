@@ -18,6 +18,7 @@ import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';
+import { nodeLogs } from './node-logs.ts';
 import { eventually } from './wait.ts';
 
 /** Each host has its own copy of these directories. It shares the rest of this machine's file system. */
@@ -58,6 +59,7 @@ export class Hosts implements Disposable {
   /** `hosts` maps names to addresses. */
   static async start(hosts: Readonly<Record<string, string>>): Promise<Hosts> {
     const made = new Hosts();
+    nodeLogs.watch(made.dir);
     try {
       cpSync(TOOLS, join(made.dir, 'bin'), { recursive: true });
       made.#provideNode();
@@ -134,6 +136,7 @@ export class Hosts implements Disposable {
 
   [Symbol.dispose](): void {
     for (const child of this.#processes) child.kill('SIGKILL'); // This also kills everything that ran on the host.
+    nodeLogs.release(this.dir);
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 50, retryDelay: 100 });
   }
 

@@ -25,6 +25,7 @@ import { mysqldCommand, mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import { renderMyCnf, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 import { findMysqld } from '../../node/install/mysql-provision.ts';
+import { nodeLogs } from './node-logs.ts';
 import { eventually } from './wait.ts';
 
 export const TEST_AGENT_PASSWORD = 'test agent password';
@@ -113,6 +114,7 @@ export class TestMysqld implements AsyncDisposable {
   /** Use startTestMysqld. */
   constructor(dir: string, port: number, options: TestMysqldOptions) {
     this.dir = dir;
+    nodeLogs.watch(dir);
     this.datadir = join(dir, 'data');
     this.socket = join(dir, 's.sock');
     this.port = port;
@@ -213,6 +215,7 @@ export class TestMysqld implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#end('SIGKILL');
+    nodeLogs.release(this.dir);
     rmSync(this.dir, { recursive: true, force: true });
   }
 

@@ -18,6 +18,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type NodePaths, nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
+import { nodeLogs } from '../../support/node-logs.ts';
 import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
 import { eventually } from '../../support/wait.ts';
 import { FakeBinlogsvr } from './fake-binlogsvr.ts';
@@ -54,6 +55,7 @@ export class TestNode implements AsyncDisposable {
     this.store = store;
     this.address = address;
     this.#dump = server;
+    nodeLogs.watch(this.dir);
     writeFileSync(join(this.dir, 'root.password'), `${ROOT_PASSWORD}\n`);
   }
 
@@ -268,6 +270,7 @@ export class TestNode implements AsyncDisposable {
       await eventually('mysqld is reaped', 10_000, () => host.current() === null);
     }
     this.#disk?.[Symbol.dispose]();
+    nodeLogs.release(this.dir);
     if (!process.env['PHXSQL_TEST_KEEP']) rmSync(this.dir, { recursive: true, force: true });
   }
 

@@ -8,6 +8,7 @@ import { createConnection } from 'mysql2/promise';
 import { afterAll, expect, test } from 'vitest';
 import { WITH_MACHINE_CODE } from '../../../deploy/machine-code.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
+import { nodeLogs } from '../../support/node-logs.ts';
 import { FULL } from '../../support/tier.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -92,6 +93,7 @@ test.runIf(FULL).each(INSTALLS)(
 
     const command = join(prefix, global ? 'bin' : 'node_modules/.bin', 'phxsql');
     const phxsql = (...args: string[]) => run(dir, command, ...args, '--dir', join(dir, 'data'));
+    nodeLogs.watch(join(dir, 'data'));
     try {
       await phxsql('cluster', 'start', '--detach', '--port-offset', String(PORT_OFFSET));
       const status = JSON.parse(await phxsql('status', '--json')) as ClusterStatus;
@@ -107,6 +109,7 @@ test.runIf(FULL).each(INSTALLS)(
       expect(links.length).toBeGreaterThan(2);
       for (const [, path] of links) expect((await fetch(site + path)).status, path).toBe(200);
     } finally {
+      nodeLogs.release(join(dir, 'data'));
       if (existsSync(join(dir, 'data', 'cluster.json'))) await phxsql('cluster', 'destroy', '--yes');
     }
   },
