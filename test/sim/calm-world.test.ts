@@ -1,5 +1,5 @@
 /**
- * These tests check what docs/ARCHITECTURE.md says an append costs. The counts are approximate, because lease
+ * These tests check what sync/DESIGN.md says an append costs. The counts are approximate, because lease
  * renewals and hints are sent besides the appends.
  */
 import { expect, test } from 'vitest';
