@@ -191,7 +191,7 @@ class AgentRunner implements Agent {
     this.#disk = new DiskProbe(
       () => server.probeDisk(),
       clock,
-      () => server.diskWrites?.() ?? Promise.resolve(null),
+      () => server.diskWrites(),
     );
     const [slowdown, { stalls }] = [this.#slowdown, options];
     this.#stalls = stalls && slowdown ? new StallWatch(this.#context, this.#disk, slowdown, stalls) : null;
@@ -218,7 +218,7 @@ class AgentRunner implements Agent {
     const { server, watch, log } = this.#context;
     try {
       await this.#recloner?.load();
-      await server.skipped?.load();
+      await server.skipped.load();
     } catch (error) {
       this.#failure = reasonOf(error);
       this.#become('failed', this.#failure);
@@ -273,7 +273,7 @@ class AgentRunner implements Agent {
       ...this.#tasks.housekeeping.findings,
       applierError: this.#applierStop.error,
       repairs: this.#repair.request,
-      skipped: this.#context.server.skipped?.gtids ?? '',
+      skipped: this.#context.server.skipped.gtids,
       stopping: this.#stopping,
       slow: (this.#slowdown?.factor ?? 1) > 1 || this.#keeper.unhealthy?.isSlow === true,
       readersWait: this.#tasks.batchedApply.readersWait,

@@ -40,7 +40,7 @@ export interface LocalBinlog {
 /** `serverUuid` replaces the server's present one. */
 export type StartOptions = Readonly<{ logsReplicated: boolean; serverUuid?: string }>;
 
-/** The skipped transactions whose changes the data does not contain (applier/skips.ts). */
+/** The skipped transactions whose changes the data does not contain (recovery/skips.ts). */
 export interface SkippedNote {
   /** As last loaded or saved. */
   readonly gtids: string;
@@ -99,15 +99,14 @@ export interface MysqldServer {
   readonly admin: MysqldAdmin;
   readonly processes: MysqldProcesses;
   readonly binlog: LocalBinlog;
-  readonly startup?: MysqldStartup;
-  /** Absent: this server cannot be the master of a standby cluster. */
-  readonly standby?: StandbyHost;
+  readonly startup: MysqldStartup;
+  readonly standby: StandbyHost;
   /** Where clients of this host (sync, proxy) reach mysqld. */
   readonly socket: string;
   /** The path of mysqld's error log, for messages. */
   readonly errorLog: string;
   /** Returns the first error of mysqld's last start, or ''. */
-  complaint?(): Promise<string>;
+  complaint(): Promise<string>;
 
   /** Creates a data directory if there is none, and calls `creating` before it does. */
   ensureDatadir(creating: () => void): Promise<void>;
@@ -123,7 +122,7 @@ export interface MysqldServer {
    * Starts and stops mysqld with the same settings and an empty data directory, to tell whether the data is what keeps
    * it from starting. Rejects with the reason if that start fails too.
    */
-  tryEmpty?(): Promise<void>;
+  tryEmpty(): Promise<void>;
 
   /** Returns the epoch in which this process was opened for writes, or 0. The record outlives the agent, not mysqld. */
   openedFor(pid: number): Promise<number>;
@@ -134,33 +133,30 @@ export interface MysqldServer {
    * Saves and reads, in the data directory, the GTIDs that the data holds durably. A restarted mysqld forgets some of
    * them (prefix-holes.ts), and the log cannot tell which once it has purged them.
    */
-  note?(gtids: string): Promise<void>;
-  noted?(): Promise<string>;
+  note(gtids: string): Promise<void>;
+  noted(): Promise<string>;
 
-  /** Absent: this server never loses the GTID of a commit. */
-  readonly lastCommit?: LastCommitNote;
-
-  /** Absent: this server cannot follow a skip. */
-  readonly skipped?: SkippedNote;
+  readonly lastCommit: LastCommitNote;
+  readonly skipped: SkippedNote;
 
   /** Records that something was written without going through the log, for as long as that data exists. */
-  unlogged?: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;
+  unlogged: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;
 
   /** The record that this version of MySQL has opened all objects of the data (tasks/object-check.ts). */
-  checkedVersion?: Readonly<{ isCurrent: () => Promise<boolean>; save: () => Promise<void> }>;
+  checkedVersion: Readonly<{ isCurrent: () => Promise<boolean>; save: () => Promise<void> }>;
 
-  /** Returns the rows of OVERDUE_SQL (tasks/event-states.ts). Absent: this server has no scheduled events. */
-  overdueEvents?(): Promise<readonly Row[]>;
+  /** Returns the rows of OVERDUE_SQL (objects/event-states.ts). */
+  overdueEvents(): Promise<readonly Row[]>;
 
   /** Whether an operator has asked for this data to be replaced (`phxsql node restart --new-data`). */
-  unwanted?(): Promise<boolean>;
+  unwanted(): Promise<boolean>;
 
   /** Writes one fresh block to the disk of the data directory and syncs it. */
   probeDisk(): Promise<void>;
   /** Returns a counter that grows with every write to that disk, or null if there is none. */
-  diskWrites?(): Promise<number | null>;
+  diskWrites(): Promise<number | null>;
   /** Returns a digest of mysqld's certificate files, or '' if mysqld generates its own. */
-  certificateStamp?(): Promise<string>;
+  certificateStamp(): Promise<string>;
   /** Describes what was stored with SET PERSIST, which is never loaded (docs/SCHEDULES.md 9.15); '' if nothing was. */
   ignoredSettings(): Promise<string>;
   /** What root@'%' gets on the first master. Throws CONFIG_INVALID. */

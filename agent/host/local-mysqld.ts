@@ -85,8 +85,8 @@ export type LocalMysqldOptions = Readonly<{
 export class LocalMysqld implements MysqldServer {
   readonly admin: SqlMysqldAdmin;
   readonly processes: MysqldProcesses;
-  readonly unlogged: NonNullable<MysqldServer['unlogged']>;
-  readonly checkedVersion: NonNullable<MysqldServer['checkedVersion']>;
+  readonly unlogged: MysqldServer['unlogged'];
+  readonly checkedVersion: MysqldServer['checkedVersion'];
   readonly binlog: LocalBinlog;
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedFile;
@@ -366,7 +366,7 @@ async function holdsSomething(path: string): Promise<boolean> {
 }
 
 /** The file that names the version of MySQL which has last opened all objects of a node's data. */
-function checkedVersion(paths: NodePaths, version: string): NonNullable<MysqldServer['checkedVersion']> {
+function checkedVersion(paths: NodePaths, version: string): MysqldServer['checkedVersion'] {
   const text = `${version}\n`;
   return {
     isCurrent: async () => {

@@ -67,5 +67,5 @@ export function addToExecuted(holes: string, probe: Probe): string {
 async function purgedAndNoted({ views, server }: AgentContext, executed: GtidSet): Promise<GtidSet> {
   const purged = GtidSet.parse(views.view?.purged ?? '').subtract(executed);
   if (purged.isEmpty) return purged;
-  return purged.isSubsetOf(GtidSet.parse((await server.noted?.()) ?? '')) ? purged : GtidSet.EMPTY;
+  return purged.isSubsetOf(GtidSet.parse(await server.noted())) ? purged : GtidSet.EMPTY;
 }

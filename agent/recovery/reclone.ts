@@ -266,7 +266,6 @@ export class Recloner {
    */
   async #replaceUnstartable(context: AgentContext, ended: string): Promise<string> {
     const { server } = context;
-    if (server.tryEmpty === undefined) return '';
     const reason = `mysqld does not start with this data directory, ${this.#starts} times in a row`;
     if (this.#policy.mode === 'off') return `${reason}: it has to be cloned, and recovery.reprovision is off`;
     if (isPaused(context)) return `${reason}: ${PAUSED}`;
@@ -395,8 +394,8 @@ export class Recloner {
     this.#starts = 0;
     this.#copyFailure = '';
     // The copy holds all these GTIDs, but its mysqld will not list the XA PREPAREs that the donor had only in memory.
-    await server.note?.(donor.gtidExecuted);
-    await server.skipped?.save(donor.skipped);
+    await server.note(donor.gtidExecuted);
+    await server.skipped.save(donor.skipped);
     this.#copiedFromMaster = donor.master;
     await this.#write({ ...begun, step: 'settle', donor: donor.node, base: donor.gtidExecuted, attempts });
     log.event('reprovision', 'cloned', { donor: donor.node, tookMs: Math.round(clock.now() - began) });

@@ -75,7 +75,7 @@ export async function recover(
   await noteLastCommit(context);
   // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.
   await truncateTail(context);
-  await server.standby?.forgetFromLog();
+  await server.standby.forgetFromLog();
   await discardUnsyncedBinlog(context);
   const mysqld = await startMysqld(context, logsReplicated);
   watch.begin(mysqld.pid, 0);
@@ -138,7 +138,7 @@ async function truncateTail(context: AgentContext): Promise<void> {
   const { binlog } = context.server;
   await binlog.finishTruncation();
   context.say('comparing the local binlog with the log');
-  const fromLog = (await context.server.standby?.fromLog()) ?? null;
+  const fromLog = await context.server.standby.fromLog();
   let settledAt = 0;
   const store = {
     compareTail: async (transactions: Iterable<TailTransaction>): Promise<TailReply> => {
@@ -213,7 +213,7 @@ export async function startMysqld(context: AgentContext, logsReplicated = false)
   try {
     const mysqld = await server.start();
     await untilItAnswers(context, mysqld, exits);
-    await server.startup?.finish(isStandby(context));
+    await server.startup.finish(isStandby(context));
     log.info('mysqld answers', { mysqld: mysqld.pid, tookMs: Math.round(clock.now() - began) });
     return mysqld;
   } finally {
@@ -230,13 +230,13 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
     if (context.stopping()) throw new RetryLaterError('the node is being stopped');
     if (server.processes.current()?.pid !== pid) {
       const exit = exits.find((each) => each.pid === pid);
-      throw new EndedAtStart(server.errorLog, exit, await server.complaint?.());
+      throw new EndedAtStart(server.errorLog, exit, await server.complaint());
     }
     try {
       return await admin.connect();
     } catch (error) {
       admin.reset();
-      server.startup?.loginFailed(error, isStandby(context));
+      server.startup.loginFailed(error, isStandby(context));
       if (error instanceof PhxError && error.code === 'MYSQL_AUTH') {
         throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reclone');
       }
@@ -258,7 +258,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   const probe = await watch.probeNow();
   if (probe === null) throw new RetryLaterError('mysqld does not answer');
   if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait for an ack');
-  if (await context.server.unwanted?.()) {
+  if (await context.server.unwanted()) {
     throw new NeedsRepairError(NEW_DATA_WANTED, 'reclone');
   }
   let view = await views.refresh().catch((error: unknown) => {

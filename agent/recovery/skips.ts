@@ -17,7 +17,6 @@ const STOP_MS_MAX = 30_000;
  * @throws NeedsRepairError, RetryLaterError, MysqldUnsafeError
  */
 export async function followSkips({ server, admin, watch, log }: AgentContext, skipped: string): Promise<void> {
-  if (server.skipped === undefined) return;
   const known = GtidSet.parse(await server.skipped.load());
   const fresh = GtidSet.parse(skipped).subtract(known);
   if (fresh.isEmpty) return;
@@ -38,6 +37,6 @@ export async function followSkips({ server, admin, watch, log }: AgentContext, s
 /** The log has skipped a transaction that followSkips has not dealt with yet. */
 export function hasNewSkips({ server, views }: Pick<AgentContext, 'server' | 'views'>): boolean {
   const skipped = views.view?.skipped ?? '';
-  if (server.skipped === undefined || skipped === '' || skipped === server.skipped.gtids) return false;
+  if (skipped === '' || skipped === server.skipped.gtids) return false;
   return !GtidSet.parse(skipped).isSubsetOf(GtidSet.parse(server.skipped.gtids));
 }

@@ -26,7 +26,7 @@ const ADD_MS_MAX = 30_000;
 /** Runs while mysqld is dead, before a truncation or the discarding of the binlog changes its server_uuid. */
 export async function noteLastCommit({ server }: AgentContext): Promise<void> {
   if (!(await server.binlog.isUnsynced()) || !ruleHolds('crash-at-rotation-is-doubted')) return;
-  await server.lastCommit?.note();
+  await server.lastCommit.note();
 }
 
 /**
@@ -36,8 +36,8 @@ export async function noteLastCommit({ server }: AgentContext): Promise<void> {
 export async function checkLastCommit(context: AgentContext, probe: Probe, view: View): Promise<boolean> {
   const { server, admin, options, log } = context;
   const { lastCommit } = server;
-  const gtid = (await lastCommit?.noted()) ?? '';
-  if (lastCommit === undefined || gtid === '') return false;
+  const gtid = await lastCommit.noted();
+  if (gtid === '') return false;
   const { uuid, gno } = parseGtid(gtid);
   const isLost = (GtidSet.parse(probe.gtidExecuted).intervalsOf(uuid).at(-1) ?? 0) < gno;
   if (isLost) {

@@ -159,9 +159,9 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
 }
 
 async function open({ admin, server, options, watch, log }: AgentContext): Promise<void> {
-  const { writes, clients } = openStatements(watch.standby, server.startup?.masterSettings);
+  const { writes, clients } = openStatements(watch.standby, server.startup.masterSettings);
   const missing = await missingAccounts(server);
-  const overdue = watch.standby ? [] : overdueStates((await server.overdueEvents?.()) ?? []);
+  const overdue = watch.standby ? [] : overdueStates(await server.overdueEvents());
   if (missing.length === 0 && overdue.length === 0) {
     await admin.work([...writes, ...clients], STATEMENT_MS_MAX);
     return;

@@ -2,7 +2,7 @@
 
 import { unlessAborted } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { InvariantError, invariant } from '../../base/invariant.ts';
+import { InvariantError } from '../../base/invariant.ts';
 import { addressText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
@@ -232,9 +232,9 @@ export class SourceFollower {
   async #openForWrites(signal: AbortSignal): Promise<void> {
     const context = this.#context;
     const { log, server, views, watch } = context;
-    const { writes, clients } = openStatements(false, server.startup?.masterSettings);
+    const { writes, clients } = openStatements(false, server.startup.masterSettings);
     const run: RunStatements = (statements) => this.#run(statements, STATEMENT_MS_MAX, signal);
-    await setEventStates(overdueStates((await server.overdueEvents?.()) ?? []), run, log);
+    await setEventStates(overdueStates(await server.overdueEvents()), run, log);
     await run([...writes, ...clients]).catch(asUnsafe('open mysqld for writes'));
     this.#isOpen = true;
     log.event('role', 'the standby cluster accepts writes now', {});
@@ -250,9 +250,7 @@ export class SourceFollower {
   }
 
   get #host(): StandbyHost {
-    const { standby } = this.#context.server;
-    invariant(standby !== undefined, 'this server cannot follow a source');
-    return standby;
+    return this.#context.server.standby;
   }
 
   #run(statements: readonly string[], ms: number, signal: AbortSignal): ReturnType<AgentContext['admin']['work']> {

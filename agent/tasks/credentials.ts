@@ -54,7 +54,7 @@ export class CertificateReload implements Task {
 
   async #poll(): Promise<void> {
     const { admin, log, server } = this.#context;
-    const stamp = (await server.certificateStamp?.()) ?? '';
+    const stamp = await server.certificateStamp();
     const read = `${server.processes.current()?.pid} ${stamp}`;
     if (stamp === '' || read === this.#read) return;
     // mysqld refuses a bad certificate and keeps using the old one.

@@ -35,7 +35,7 @@ export class ExecutedNote implements Task {
     this.#executed = { pid: watch.pid ?? 0, gtids: watch.probe?.gtidExecuted ?? '' };
     const note = `${before.pid} ${before.gtids}`;
     if (before.gtids === '' || before.pid !== this.#executed.pid || note === this.#noted) return;
-    await server.note?.(before.gtids);
+    await server.note(before.gtids);
     this.#noted = note;
   }
 }

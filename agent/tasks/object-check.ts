@@ -32,8 +32,8 @@ export class ObjectCheck {
   }
 
   get isRunning(): boolean {
-    const { server, watch } = this.#context;
-    return server.checkedVersion !== undefined && (this.#pid !== watch.pid || this.#waiting?.length !== 0);
+    const { watch } = this.#context;
+    return this.#pid !== watch.pid || this.#waiting?.length !== 0;
   }
 
   /** Each entry names an object and MySQL's error. They stay while mysqld restarts. */
@@ -46,8 +46,7 @@ export class ObjectCheck {
 
   /** Returns the work that is due now, or null. */
   due(): (() => Promise<void>) | null {
-    const { clock, server, watch } = this.#context;
-    if (server.checkedVersion === undefined) return null;
+    const { clock, watch } = this.#context;
     if (this.#pid !== watch.pid) [this.#pid, this.#waiting, this.#isDone] = [watch.pid, null, false];
     return this.#isDone || clock.now() < this.#due ? null : () => this.#step();
   }
@@ -59,7 +58,7 @@ export class ObjectCheck {
     const query: Query = async (sql) => (await connection.run([sql], STATEMENT_MS_MAX))[0] ?? [];
     let hasMore = false;
     try {
-      if (this.#waiting === null && (await server.checkedVersion?.isCurrent())) this.#waiting = [];
+      if (this.#waiting === null && (await server.checkedVersion.isCurrent())) this.#waiting = [];
       await query('SET SESSION lock_wait_timeout = 1');
       this.#waiting ??= [...(await listObjects(query))];
       // When all have been opened, those that failed are tried again, because somebody may have mended them.
@@ -70,7 +69,7 @@ export class ObjectCheck {
       this.#due = clock.now() + (hasMore ? 0 : AGAIN_MS);
     }
     if (this.#waiting.length > 0 || this.#found.size > 0) return;
-    await server.checkedVersion?.save();
+    await server.checkedVersion.save();
     this.#isDone = true;
   }
 

@@ -18,7 +18,7 @@ export class SetupWarnings implements Task {
   due(): Work | null {
     return this.#interval.due(async () => {
       const { startup, lastCommit } = this.#server;
-      this.warnings = [...((await startup?.warnings()) ?? []), (await lastCommit?.warning()) ?? ''];
+      this.warnings = [...(await startup.warnings()), await lastCommit.warning()];
     });
   }
 }

@@ -80,11 +80,10 @@ export class UnloggedWatch implements Task {
     const found = this.#writes.update(rows, watch.pid);
     if (found !== '' && found !== this.#lastFound) {
       log.event('recovery', 'writes may have gone around the log', { found });
-      await server.unlogged?.write(found);
+      await server.unlogged.write(found);
     }
     this.#lastFound = found;
-    const kept = (await server.unlogged?.read()) ?? found;
-    const remedy = server.unlogged === undefined ? '' : `; if they are equal, remove ${server.unlogged.file}`;
-    this.warnings = kept === '' ? [] : [`${kept}${remedy}`];
+    const kept = await server.unlogged.read();
+    this.warnings = kept === '' ? [] : [`${kept}; if they are equal, remove ${server.unlogged.file}`];
   }
 }

@@ -161,7 +161,7 @@ export async function makeAccounts(
   const query: Query = async (sql) => (await server.admin.work([sql], STATEMENT_MS_MAX))[0] ?? [];
   const { marked, restricted } = grantModeIn(await query(GRANT_MODE_SQL));
   // An adopted server that uses partial revokes keeps them.
-  const marks = missing.includes(FIRST_SETUP) && !marked && !restricted && server.startup?.partialRevokes !== true;
+  const marks = missing.includes(FIRST_SETUP) && !marked && !restricted && !server.startup.partialRevokes;
   const wildcards = marked || marks;
   await oneByOne(query, [...(marks ? [CREATE_WILDCARD_MARKER] : []), SET_PARTIAL_REVOKES]);
   if (missing.includes('root')) {

@@ -11,6 +11,7 @@ import type { TruncationPlan } from '../../mysqld/datadir/binlog-truncation.ts';
 import type { MysqldAdmin, Probe } from '../../mysqld/mysqld-admin.ts';
 import type { MysqldProcess } from '../../mysqld/mysqld-host.ts';
 import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../mysqld/mysqld-server.ts';
+import { type NoteName, PlainServer } from '../sim/mysqld/plain-server.ts';
 
 const FILE = readFileSync(join(fileURLToPath(new URL('../../mysql/testdata', import.meta.url)), 'binlog.000001'));
 const scanner = new BinlogFileScanner();
@@ -41,7 +42,7 @@ export function logged({ gtid, crc, bytes }: Transaction): AppendItem {
  * A mysqld as the agent sees it: a real binlog file of which some transactions are written, of which some are committed.
  * A start commits what is in the binlog, as crash recovery does.
  */
-export class ScriptedMysqld implements MysqldServer {
+export class ScriptedMysqld extends PlainServer implements MysqldServer {
   /** In the binlog file, oldest first. */
   written: Transaction[] = [];
   committed = new Set<string>();
@@ -71,10 +72,24 @@ export class ScriptedMysqld implements MysqldServer {
   readonly socket = '/script/mysqld.sock';
   readonly errorLog = '/script/error.log';
   readonly #clock: Clock;
+  readonly #notes = new Map<NoteName, string>();
   #pids = 1000;
 
   constructor(clock: Clock) {
+    super();
     this.#clock = clock;
+  }
+
+  protected async readNote(name: NoteName): Promise<string> {
+    return this.#notes.get(name) ?? '';
+  }
+
+  protected async writeNote(name: NoteName, text: string): Promise<void> {
+    this.#notes.set(name, text);
+  }
+
+  protected async lastCommitInRedoLog(): Promise<string> {
+    return [...this.committed].findLast((gtid) => gtid.startsWith(this.uuid)) ?? '';
   }
 
   /** A commit: into the binlog, waiting for its ack. */
@@ -209,7 +224,7 @@ export class ScriptedMysqld implements MysqldServer {
   refusesEmpty = '';
 
   async ensureDatadir(): Promise<void> {}
-  async tryEmpty(): Promise<void> {
+  override async tryEmpty(): Promise<void> {
     this.journal.push('tries an empty data directory');
     if (this.refusesEmpty !== '') throw new PhxError('MYSQL_DOWN', this.refusesEmpty);
   }

@@ -106,6 +106,20 @@ export class MortalLife {
       probeDisk: this.#still(() => real.probeDisk()),
       ignoredSettings: this.#step('ignoredSettings', false, () => real.ignoredSettings()),
       rootPassword: this.#still(() => real.rootPassword()),
+      startup: real.startup,
+      standby: real.standby,
+      lastCommit: real.lastCommit,
+      skipped: real.skipped,
+      unlogged: real.unlogged,
+      checkedVersion: real.checkedVersion,
+      complaint: this.#still(() => real.complaint()),
+      tryEmpty: this.#still(() => real.tryEmpty()),
+      note: this.#still((gtids) => real.note(gtids)),
+      noted: this.#still(() => real.noted()),
+      overdueEvents: this.#still(() => real.overdueEvents()),
+      unwanted: this.#still(() => real.unwanted()),
+      diskWrites: this.#still(() => real.diskWrites()),
+      certificateStamp: this.#still(() => real.certificateStamp()),
     };
   }
 

@@ -39,7 +39,11 @@ beforeAll(async () => {
   server = await startTestMysqld({ cnfOverrides: ['rpl_semi_sync_source_enabled=OFF'] });
   agent = await createConnection(server.connectionOptions());
   await run(['SET GLOBAL read_only = OFF, offline_mode = OFF', 'CREATE DATABASE d', 'CREATE TABLE d.t (id INT)']);
-  made = { admin: { work: run }, rootPassword: async () => 'pw' } as unknown as MysqldServer;
+  made = {
+    admin: { work: run },
+    startup: { partialRevokes: false },
+    rootPassword: async () => 'pw',
+  } as unknown as MysqldServer;
   await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
   await run(passwordStatements(SECURITY));
   guard = new AccountGuard({

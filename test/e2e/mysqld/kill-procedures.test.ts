@@ -21,7 +21,11 @@ beforeAll(async () => {
     for (const statement of statements) results.push((await admin.query(statement))[0]);
     return results;
   };
-  made = { admin: { work }, rootPassword: async () => 'pw' } as unknown as MysqldServer;
+  made = {
+    admin: { work },
+    startup: { partialRevokes: false },
+    rootPassword: async () => 'pw',
+  } as unknown as MysqldServer;
   await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
 });
 afterAll(async () => {

@@ -32,7 +32,11 @@ describe('the queries of phxsql verify on a real mysqld', () => {
       for (const statement of statements) results.push((await admin.query(statement))[0]);
       return results;
     };
-    const made = { admin: { work }, rootPassword: async () => '' } as unknown as MysqldServer;
+    const made = {
+      admin: { work },
+      startup: { partialRevokes: false },
+      rootPassword: async () => '',
+    } as unknown as MysqldServer;
     await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
     reader = await open(60_000);
   });

@@ -14,6 +14,7 @@ import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../mysqld
 import type { SimProcess } from '../machine/process.ts';
 import { SimAdmin } from './admin.ts';
 import type { MysqldNode } from './node.ts';
+import { type NoteName, PlainServer } from './plain-server.ts';
 import { type CutTransaction, decodeTransaction } from './storage/binlog-bytes.ts';
 import { type MysqldDisk, nameOf } from './storage/disk.ts';
 
@@ -23,7 +24,7 @@ const FLAGS_OFFSET = 4 + 17;
 const FILE_MS = 0.2;
 
 /** Gives the agent access to its node's scripted mysqld. The agent may die at each file operation. */
-export class SimMysqldServer implements MysqldServer {
+export class SimMysqldServer extends PlainServer implements MysqldServer {
   readonly admin: MysqldAdmin;
   readonly processes: MysqldProcesses;
   readonly binlog: LocalBinlog;
@@ -33,6 +34,7 @@ export class SimMysqldServer implements MysqldServer {
   readonly #agent: SimProcess;
 
   constructor(node: MysqldNode, agent: SimProcess, showsWork = false) {
+    super();
     const { disk } = node;
     this.#node = node;
     this.#agent = agent;
@@ -127,8 +129,7 @@ export class SimMysqldServer implements MysqldServer {
   }
 
   probeDisk(): Promise<void> {
-    const { disk, kernel } = this.#node;
-    return this.#agent.io('probe disk', FILE_MS + Math.max(0, disk.stalledUntil - kernel.now), () => {});
+    return this.#synced('probe disk', () => {});
   }
 
   ignoredSettings(): Promise<string> {
@@ -139,6 +140,22 @@ export class SimMysqldServer implements MysqldServer {
 
   rootPassword(): Promise<string> {
     return this.#do('read password', () => 'password of root');
+  }
+
+  protected readNote(name: NoteName): Promise<string> {
+    return this.#do(`read the note "${name}"`, () => this.#node.disk.notes.get(name) ?? '');
+  }
+
+  protected writeNote(name: NoteName, text: string): Promise<void> {
+    return this.#synced(`write the note "${name}"`, () => this.#node.disk.notes.set(name, text));
+  }
+
+  protected lastCommitInRedoLog(): Promise<string> {
+    return this.#do('read the redo log', () => {
+      const { engine, serverUuid } = this.#node.disk;
+      const last = serverUuid === null ? undefined : engine.gtidSet.intervalsOf(serverUuid).at(-1);
+      return last === undefined ? '' : `${serverUuid}:${last}`;
+    });
   }
 
   async *#read(index: BinlogIndex, line: string): AsyncGenerator<Buffer, void, void> {
@@ -187,11 +204,15 @@ export class SimMysqldServer implements MysqldServer {
   }
 
   #mark(unsynced: boolean): Promise<void> {
-    const { disk, kernel } = this.#node;
-    const ms = FILE_MS + Math.max(0, disk.stalledUntil - kernel.now);
-    return this.#agent.io(unsynced ? 'write the marker' : 'remove the marker', ms, () => {
-      disk.unsynced = unsynced;
+    return this.#synced(unsynced ? 'write the marker' : 'remove the marker', () => {
+      this.#node.disk.unsynced = unsynced;
     });
+  }
+
+  /** Writes and syncs, and so waits while the disk stalls. */
+  #synced(what: string, effect: () => void): Promise<void> {
+    const { disk, kernel } = this.#node;
+    return this.#agent.io(what, FILE_MS + Math.max(0, disk.stalledUntil - kernel.now), effect);
   }
 
   /** Follows the steps of agent/host/datadir/unsynced-binlog.ts. The agent may die after any of them. */

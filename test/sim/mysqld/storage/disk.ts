@@ -3,6 +3,7 @@
 import type { Random } from '../../../../base/ports.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { TruncationPlan } from '../../../../mysqld/datadir/binlog-truncation.ts';
+import type { NoteName } from '../plain-server.ts';
 import { Engine } from './engine.ts';
 
 /** One binlog file: its bytes, and how many of them an fsync has covered. */
@@ -72,6 +73,7 @@ export class MysqldDisk {
   removedByCuts = GtidSet.EMPTY;
   /** True if the marker file of an unsynced master exists. */
   unsynced = false;
+  notes = new Map<NoteName, string>();
   openedMark: Readonly<{ pid: number; epoch: number }> | null = null;
   /** The pid of the mysqld that holds the lock on ibdata1, or null. */
   holder: number | null = null;
@@ -97,7 +99,7 @@ export class MysqldDisk {
   /** Erases everything. No mysqld may be running. */
   wipe(): void {
     const nothing = { serverUuid: null, index: [], persisted: [], removedByCuts: GtidSet.EMPTY, unsynced: false };
-    this.restore({ ...nothing, files: new Map(), engine: new Engine() });
+    this.restore({ ...nothing, files: new Map(), notes: new Map(), engine: new Engine() });
     this.present = false;
     this.truncationPlan = null;
     this.openedMark = null;
@@ -113,11 +115,12 @@ export class MysqldDisk {
       persisted: [...this.persisted],
       removedByCuts: this.removedByCuts,
       unsynced: this.unsynced,
+      notes: new Map(this.notes),
     };
   }
 
   /** Restores a snapshot. No mysqld may be running. */
-  restore({ serverUuid, index, files, engine, persisted, removedByCuts, unsynced }: DatadirSnapshot): void {
+  restore({ serverUuid, index, files, engine, persisted, removedByCuts, unsynced, notes }: DatadirSnapshot): void {
     if (this.holder !== null) throw new Error(`datadir restored under mysqld ${this.holder}`);
     this.serverUuid = serverUuid;
     this.index = [...index];
@@ -127,6 +130,7 @@ export class MysqldDisk {
     this.persisted = [...persisted];
     this.removedByCuts = removedByCuts;
     this.unsynced = unsynced;
+    this.notes = new Map(notes);
   }
 }
 
@@ -138,6 +142,7 @@ export type DatadirSnapshot = Readonly<{
   persisted: readonly string[];
   removedByCuts: GtidSet;
   unsynced: boolean;
+  notes: ReadonlyMap<NoteName, string>;
 }>;
 
 /** Returns the file name in an index line, which mysqld writes as `./binlog.000001`. */

@@ -59,6 +59,11 @@ describe('the upkeep of an idle master', () => {
       views: { view: { open: true, master: 1, epoch: 3 } },
       watch: { pid: 7, unsynced, probe: { superReadOnly: false, gtidExecuted: EXECUTED } },
       server: {
+        unlogged: { read: async () => '' },
+        startup: { warnings: async () => [] },
+        lastCommit: { warning: async () => '' },
+        checkedVersion: { isCurrent: async () => true, save: async () => {} },
+        certificateStamp: async () => '',
         binlog: { syncNewest: async () => void done.push('sync') },
         note: async (gtids: string) => void done.push(`note ${gtids}`),
         processes: { current: () => null },

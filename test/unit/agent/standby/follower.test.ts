@@ -30,7 +30,7 @@ test('a promotion stops the channel, records the end, opens writes, and only the
     clock: systemClock,
     log: { event: () => {} },
     options: { client: { keepSource }, security: { clusterSecret: 'secret' }, syncMaster: true },
-    server: {},
+    server: { startup: { masterSettings: [] }, overdueEvents: async () => [] },
     views: { view, push: async () => {} },
     watch,
   } as unknown as AgentContext);

@@ -1,0 +1,107 @@
+// The members of MysqldServer that the simulator and the scripts have in common.
+
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import type {
+  LastCommitNote,
+  MysqldServer,
+  MysqldStartup,
+  SkippedNote,
+  StandbyHost,
+} from '../../../mysqld/mysqld-server.ts';
+
+/** The small files that the agent keeps in the data directory. */
+export type NoteName = 'executed' | 'last commit' | 'lost GTIDs' | 'skipped' | 'unlogged';
+
+function noStandby(): never {
+  throw new Error('the scripted mysqld cannot be the master of a standby cluster');
+}
+
+/**
+ * A server with default settings that was never upgraded, and has no certificates, no scheduled events and no source to
+ * follow. The subclass stores the agent's notes.
+ */
+export abstract class PlainServer {
+  /** Returns '' if there is no such note. */
+  protected abstract readNote(name: NoteName): Promise<string>;
+  protected abstract writeNote(name: NoteName, text: string): Promise<void>;
+  /** Returns the newest GTID of the server's own UUID that the redo log shows as committed, or ''. */
+  protected abstract lastCommitInRedoLog(): Promise<string>;
+
+  readonly lastCommit: LastCommitNote = {
+    note: async () => {
+      const gtid = await this.lastCommitInRedoLog();
+      if (gtid !== '') await this.writeNote('last commit', gtid);
+    },
+    noted: () => this.readNote('last commit'),
+    forget: () => this.writeNote('last commit', ''),
+    warn: (text) => this.writeNote('lost GTIDs', text),
+    warning: () => this.readNote('lost GTIDs'),
+  };
+
+  readonly skipped: Omit<SkippedNote, 'gtids'> & { gtids: string } = {
+    gtids: '',
+    load: async () => {
+      this.skipped.gtids = await this.readNote('skipped');
+      return this.skipped.gtids;
+    },
+    save: async (gtids) => {
+      await this.writeNote('skipped', gtids);
+      this.skipped.gtids = gtids;
+    },
+  };
+
+  readonly unlogged: MysqldServer['unlogged'] = {
+    file: '/sim/mysql/unlogged',
+    read: () => this.readNote('unlogged'),
+    write: (found) => this.writeNote('unlogged', found),
+  };
+
+  readonly startup: MysqldStartup = {
+    partialRevokes: false,
+    masterSettings: [],
+    loginFailed: () => {},
+    finish: async () => {},
+    warnings: async () => [],
+  };
+
+  readonly standby: StandbyHost = {
+    fromLog: async () => null,
+    forgetFromLog: async () => {},
+    seal: noStandby,
+    unseal: noStandby,
+    noteFromLog: noStandby,
+    copyRelayLog: noStandby,
+  };
+
+  readonly checkedVersion: MysqldServer['checkedVersion'] = { isCurrent: async () => true, save: async () => {} };
+
+  note(gtids: string): Promise<void> {
+    return this.writeNote('executed', gtids);
+  }
+
+  noted(): Promise<string> {
+    return this.readNote('executed');
+  }
+
+  async complaint(): Promise<string> {
+    return '';
+  }
+
+  async tryEmpty(): Promise<void> {}
+
+  async overdueEvents(): Promise<readonly Row[]> {
+    return [];
+  }
+
+  async unwanted(): Promise<boolean> {
+    return false;
+  }
+
+  async diskWrites(): Promise<number | null> {
+    return null;
+  }
+
+  async certificateStamp(): Promise<string> {
+    return '';
+  }
+}
