@@ -1,15 +1,20 @@
 /*
- * Joins network namespaces by links with a delay, for kernels that lack netem.
+ * Joins network namespaces by links with a delay and a bandwidth, for kernels that lack netem.
  *
  *     delay-line NAMESPACE DEVICE NAMESPACE DEVICE ...
  *
  * It makes a TUN device in each namespace. The first two are the ends of one link, the next two of another, and so on.
- * Each line of its input sets the delay in microseconds, and is answered with a line. It ends when its input ends.
+ * Each line of its input sets up one link, and is answered with a line. It ends when its input ends.
+ *
+ *     LINK DELAY_MICROSECONDS BITS_PER_SECOND IS_CUT
+ *
+ * Links count from 0. The values hold for each direction, and a bandwidth of 0 is unlimited.
  * The compiler is given the MTU of the devices.
  */
 #define _GNU_SOURCE
 #include <err.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <linux/if_tun.h>
 #include <net/if.h>
 #include <poll.h>
@@ -22,17 +27,24 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { ENDS_MAX = 6, SLOTS = 4096, NS_PER_SECOND = 1000000000 };
+enum { ENDS_MAX = 6, SLOTS = 4096, NS_PER_SECOND = 1000000000, QUEUE_NS_MIN = 20000000 };
 
-/* The packets on their way, oldest first. While the ring is full, further ones wait in their devices. */
-static struct slot {
-  int64_t due_ns;
-  int device;
-  ssize_t length;
-  char packet[MTU];
-} ring[SLOTS];
-static int oldest, used;
-static int64_t delay_ns;
+static struct link {
+  int64_t delay_ns, bits_per_second;
+  int is_cut;
+} links[ENDS_MAX / 2];
+
+/* The packets on their way from one end, oldest first. While the ring is full, further ones wait in their device. */
+static struct direction {
+  struct slot {
+    int64_t due_ns;
+    ssize_t length;
+    char packet[MTU];
+  } ring[SLOTS];
+  int oldest, used;
+  /* The time at which the last packet of the queue will have been sent. */
+  int64_t idle_at_ns;
+} directions[ENDS_MAX];
 
 static int64_t now_ns(void) {
   struct timespec time;
@@ -50,29 +62,43 @@ static int make_device(const char *namespace, const char *name) {
   return device;
 }
 
-/* A packet is lost if its device is not up yet. */
-static void deliver_what_is_due(void) {
-  for (; used > 0 && ring[oldest].due_ns <= now_ns(); oldest = (oldest + 1) % SLOTS, used--) {
-    ssize_t written = write(ring[oldest].device, ring[oldest].packet, ring[oldest].length);
+/* Returns the time at which the next packet is due. A packet is lost if its device is not up yet. */
+static int64_t deliver_what_is_due(struct direction *way, int device) {
+  for (; way->used > 0; way->oldest = (way->oldest + 1) % SLOTS, way->used--) {
+    const struct slot *slot = &way->ring[way->oldest];
+    if (slot->due_ns > now_ns()) return slot->due_ns;
+    ssize_t written = write(device, slot->packet, slot->length);
     (void)written;
   }
   /* The first slots are likely to be in the processor's cache. */
-  if (used == 0) oldest = 0;
+  way->oldest = 0;
+  return INT64_MAX;
 }
 
-static void take_packet(int from, int to) {
-  if (used == SLOTS) return;
-  struct slot *slot = &ring[(oldest + used) % SLOTS];
-  slot->length = read(from, slot->packet, MTU);
-  slot->device = to;
-  slot->due_ns = now_ns() + delay_ns;
-  if (slot->length > 0) used++;
+/* As is usual for a router, the queue holds what the link sends in one round trip. Further packets are dropped. */
+static void take_packet(struct direction *way, const struct link *link, int device) {
+  struct slot *slot = &way->ring[(way->oldest + way->used) % SLOTS];
+  slot->length = read(device, slot->packet, MTU);
+  if (slot->length <= 0 || link->is_cut) return;
+  int64_t sent_ns = now_ns();
+  if (link->bits_per_second > 0) {
+    int64_t queued_ns = way->idle_at_ns > sent_ns ? way->idle_at_ns - sent_ns : 0;
+    if (queued_ns > QUEUE_NS_MIN && queued_ns > 2 * link->delay_ns) return;
+    sent_ns += queued_ns + (int64_t)slot->length * 8 * NS_PER_SECOND / link->bits_per_second;
+    way->idle_at_ns = sent_ns;
+  }
+  slot->due_ns = sent_ns + link->delay_ns;
+  way->used++;
 }
 
-static void take_delay(void) {
-  char line[32];
+static void take_settings(int link_count) {
+  char line[96];
   if (fgets(line, sizeof line, stdin) == NULL) exit(0);
-  delay_ns = strtoll(line, NULL, 10) * 1000;
+  int index, is_cut;
+  int64_t delay_us, bits_per_second;
+  int fields = sscanf(line, "%d %" SCNd64 " %" SCNd64 " %d", &index, &delay_us, &bits_per_second, &is_cut);
+  if (fields != 4 || index < 0 || index >= link_count) errx(2, "this line does not describe a link: %s", line);
+  links[index] = (struct link){delay_us * 1000, bits_per_second, is_cut};
   puts("set");
   fflush(stdout);
 }
@@ -89,17 +115,23 @@ int main(int argc, char **argv) {
     warn("no real-time priority, so busy processors will lengthen the delay");
     prctl(PR_SET_TIMERSLACK, 1);
   }
+  /* ppoll would not see a line that waits in a buffer. */
+  setvbuf(stdin, NULL, _IONBF, 0);
   for (;;) {
-    deliver_what_is_due();
-    int64_t wait_ns = used == 0 ? NS_PER_SECOND : ring[oldest].due_ns - now_ns();
+    int64_t wake_ns = now_ns() + NS_PER_SECOND;
+    for (int i = 0; i < ends; i++) {
+      int64_t due_ns = deliver_what_is_due(&directions[i], devices[i ^ 1].fd);
+      if (due_ns < wake_ns) wake_ns = due_ns;
+      devices[i].events = directions[i].used == SLOTS ? 0 : POLLIN;
+    }
+    int64_t wait_ns = wake_ns - now_ns();
     if (wait_ns < 0) wait_ns = 0;
     struct timespec timeout = {wait_ns / NS_PER_SECOND, wait_ns % NS_PER_SECOND};
-    int watched = used == SLOTS ? 0 : ends;
-    if (ppoll(inputs, 1 + watched, &timeout, NULL) <= 0) continue;
-    if (inputs[0].revents != 0) take_delay();
-    for (int i = 0; i < watched; i++) {
+    if (ppoll(inputs, 1 + ends, &timeout, NULL) <= 0) continue;
+    if (inputs[0].revents != 0) take_settings(ends / 2);
+    for (int i = 0; i < ends; i++) {
       if (devices[i].revents & POLLERR) errx(1, "the device %s is gone", argv[2 + 2 * i]);
-      if (devices[i].revents & POLLIN) take_packet(devices[i].fd, devices[i ^ 1].fd);
+      if (devices[i].revents & POLLIN) take_packet(&directions[i], &links[i / 2], devices[i].fd);
     }
   }
 }

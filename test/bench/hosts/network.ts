@@ -8,7 +8,15 @@ import { fileURLToPath } from 'node:url';
 import { hasNetem } from '../../chaos/docker/netem.ts';
 import { whenInterrupted } from '../interrupt.ts';
 import { Host, linesOf, loopbackTrio, type Trio } from './host.ts';
-import { type Delay, linkDirectly, linkWithDelayLine, linkWithNetem } from './links.ts';
+import {
+  JUMBO_MTU,
+  type LinkShape,
+  linkDirectly,
+  linkWithDelayLine,
+  linkWithNetem,
+  type Pair,
+  type Shaper,
+} from './links.ts';
 
 const PING = fileURLToPath(new URL('ping.ts', import.meta.url));
 /** RFC 2544 reserves 198.18.0.0/15 for benchmarks. Each address gets a route of its own, so no other is affected. */
@@ -39,16 +47,17 @@ export class Network implements AsyncDisposable {
   readonly #dir = mkdtempSync(join(tmpdir(), 'phx-bench-'));
   readonly #here = new Host(`${SUBNET}.254`, this.#dir);
   #hosts: Trio = loopbackTrio(this.#dir);
-  #delay: Delay | null = null;
+  #shaper: Shaper | null = null;
+  #pairs: readonly Pair[] = [];
   /** The kernel removes the links of an ended namespace too, but only after a while. */
   readonly #unlinks: (() => void)[] = [];
   #closing: Promise<void> | undefined;
 
-  static async start(kind: NetworkKind): Promise<Network> {
+  static async start(kind: NetworkKind, mtu: number = JUMBO_MTU): Promise<Network> {
     const network = new Network();
     whenInterrupted(() => network[Symbol.asyncDispose]());
     try {
-      if (kind !== 'loopback') await network.#build(kind);
+      if (kind !== 'loopback') await network.#build(kind, mtu);
       return network;
     } catch (error) {
       await network[Symbol.asyncDispose]();
@@ -62,7 +71,14 @@ export class Network implements AsyncDisposable {
 
   /** Takes effect at once, also on open connections. Loopback has no delay to set. */
   async setRoundTrip(ms: number): Promise<void> {
-    await this.#delay?.(ms / 2);
+    await this.shape({ roundTripMs: ms });
+  }
+
+  /** Changes all links, or those of one host, or the one between two hosts. */
+  async shape(shape: LinkShape, ...ends: readonly Host[]): Promise<void> {
+    for (const pair of this.#pairs) {
+      if (ends.every((host) => pair.includes(host))) await this.#shaper?.(pair, shape);
+    }
   }
 
   /** Returns the median round trip between two hosts in ms. It includes the time that the machine itself takes. */
@@ -86,12 +102,13 @@ export class Network implements AsyncDisposable {
     rmSync(this.#dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
   }
 
-  async #build(kind: NetworkKind): Promise<void> {
+  async #build(kind: NetworkKind, mtu: number): Promise<void> {
     this.#hosts = await Promise.all([this.#newHost(1), this.#newHost(2), this.#newHost(3)]);
     const [a, b, c] = this.#hosts;
-    for (const host of this.#hosts) this.#unlinks.push(linkDirectly([this.#here, host]));
+    for (const host of this.#hosts) this.#unlinks.push(linkDirectly([this.#here, host], mtu));
     const pairs = [[a, b] as const, [a, c] as const, [b, c] as const];
-    this.#delay = kind === 'netem' ? linkWithNetem(pairs) : await linkWithDelayLine(pairs, this.#here);
+    this.#pairs = pairs;
+    this.#shaper = kind === 'netem' ? linkWithNetem(pairs, mtu) : await linkWithDelayLine(pairs, mtu, this.#here);
   }
 
   async #newHost(id: number): Promise<Host> {

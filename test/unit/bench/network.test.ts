@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { type Host, linesOf } from '../../bench/hosts/host.ts';
+import { bytesCarried } from '../../bench/hosts/links.ts';
 import { Network, networkObstacle } from '../../bench/hosts/network.ts';
 import { hasNetem } from '../../chaos/docker/netem.ts';
 import { statFieldsOf } from '../../support/process-stat.ts';
@@ -53,5 +54,37 @@ describe.each(['netem', 'delay line'] as const)('hosts that are linked by %s', (
     await network[Symbol.asyncDispose]();
     expect(made).toHaveLength(3);
     expect(devices()).toEqual([]);
+  });
+});
+
+describe.runIf(networkObstacle() === null && existsSync('/dev/net/tun'))('one link of the delay line', () => {
+  /** Sends datagrams that are 1,000 bytes long with their headers. */
+  const send = (from: Host, to: Host, count: number): Promise<unknown> => {
+    const script = `const socket = dgram.createSocket('udp4').unref();
+      for (let i = 0; i < ${count}; i++) socket.send(Buffer.alloc(972), 7000, '${to.address}');`;
+    return once(node(from, script), 'exit');
+  };
+  /** The kernel sends a few small packets of its own. */
+  const arrived = (from: Host, to: Host): number => Math.floor(bytesCarried([from, to]) / 1000);
+
+  test('can be cut while the others carry everything', async () => {
+    await using network = await Network.start('delay line');
+    const [a, b, c] = network.hosts;
+    await network.shape({ roundTripMs: 0, isCut: true }, a, b);
+    await send(a, b, 100);
+    await send(a, c, 100);
+    await expect.poll(() => arrived(a, c)).toBe(100);
+    expect(arrived(a, b)).toBe(0);
+  });
+
+  test('drops what does not fit into the queue before its limited bandwidth', async () => {
+    await using network = await Network.start('delay line');
+    const [a, b] = network.hosts;
+    await network.shape({ roundTripMs: 200, mbitPerSecond: 0.2 }, b);
+    await send(a, b, 300);
+    // The pings arrive after everything that was queued.
+    await network.setRoundTrip(0);
+    await network.measureRoundTrip();
+    expect(arrived(a, b)).toSatisfy((count: number) => count >= 5 && count < 150);
   });
 });
