@@ -1,4 +1,4 @@
-// Puts processes under memory pressure, or slows their disk, with control groups of version 1. It needs root.
+// Puts processes under memory pressure, or limits their disk or CPU, with control groups of version 1. It needs root.
 
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
@@ -9,12 +9,16 @@ import { eventually } from '../wait.ts';
 /** Memory that a process has already stays with its old group, so this limits what it may get on top, page cache included. */
 const MEMORY_BYTES = 4 * 1024 * 1024;
 const WRITES_PER_SECOND = 20;
+/** The default period of a CPU limit, in the kernel and in Kubernetes. */
+const CPU_PERIOD_US = 100_000;
 
-type Controller = 'memory' | 'blkio';
+type Controller = 'memory' | 'blkio' | 'cpu';
 type End = () => Promise<void>;
 
 function ownGroup(controller: Controller): string {
-  const path = new RegExp(`^\\d+:${controller}:(.*)$`, 'm').exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
+  const path = new RegExp(`^\\d+:(?:\\w+,)*${controller}(?:,\\w+)*:(.*)$`, 'm').exec(
+    readFileSync('/proc/self/cgroup', 'utf8'),
+  )?.[1];
   return join('/sys/fs/cgroup', controller, path ?? 'none');
 }
 
@@ -29,6 +33,10 @@ export const limitMemory = (pids: readonly number[]): End =>
     ['memory.oom_control', '1', '1'],
     ['memory.limit_in_bytes', String(MEMORY_BYTES), '-1'],
   ]);
+
+/** The processes share this many cores, as those of a pod with a CPU limit do. */
+export const limitCpu = (pids: readonly number[], cores: number): End =>
+  confine('cpu', pids, [['cpu.cfs_quota_us', String(Math.round(cores * CPU_PERIOD_US)), '-1']]);
 
 /** `path` is any file on the disk. */
 export function throttleDisk(pids: readonly number[], path: string): End {
