@@ -135,6 +135,7 @@ export const RULES = {
     'a mysqld that logs what it replicates starts with a server_uuid that the log has never seen',
   'logging-replica-rotates-before-marker':
     'a mysqld that logs what it replicates begins a new binlog file before it is marked as an unsynced master',
+  'promotion-begins-its-epoch': 'a mysqld is promoted only if the first append of its epoch came from that promotion',
   'only-a-candidate-promotes':
     'a node releases an epoch that its current mysqld did not campaign for, or whose election was chosen late',
   'bootstrap-node-is-empty':

@@ -71,7 +71,7 @@ export type SwitchoverOutcome = Message<Wire.SwitchoverOutcome>;
 
 export type SyncStatus = Message<
   Wire.SyncStatus,
-  'ackedMs' | 'delayMs' | 'largeEventSteps',
+  'ackedMs' | 'delayMs' | 'largeEventSteps' | 'continuesEpoch',
   {
     state: 'detached' | 'connecting' | 'attached';
   }

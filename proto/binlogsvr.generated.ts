@@ -862,6 +862,10 @@ export interface SyncStatus {
    * It grows while an event of many MiB arrives, of which nothing can be appended yet. Older builds omit this.
    */
   'largeEventSteps': (number);
+  /**
+   * The log already had an append of `epoch` when sync began its present stream. Older builds omit this.
+   */
+  'continuesEpoch': (boolean);
 }
 
 export interface TableRepair {

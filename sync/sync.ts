@@ -106,7 +106,8 @@ export class Sync {
         // Without a majority, settle() may wait for an earlier append until the store closes. The store closes only
         // after sync has stopped, so this wait must be abortable.
         const state = await unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
-        this.#report({ state: 'connecting', reason: 'connecting to mysqld' });
+        const continuesEpoch = state.file?.epoch === target.epoch;
+        this.#report({ state: 'connecting', reason: 'connecting to mysqld', continuesEpoch });
         const connection = await this.#spare.take(signal);
         await this.#runStream(connection, target, state, signal).finally(() => {
           this.meters.reader = null;
@@ -121,7 +122,7 @@ export class Sync {
       }
       await delay(clock, Math.max(RETRY_MS, nextStreamAt - clock.now()), signal).catch(() => {});
     }
-    this.#report({ state: 'detached', epoch: 0, reason: 'not the master' });
+    this.#report({ state: 'detached', epoch: 0, reason: 'not the master', continuesEpoch: false });
   }
 
   /** Runs one stream from the dump command to its end. The promise always rejects. */

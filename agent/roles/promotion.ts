@@ -6,6 +6,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { makeAccounts, missingAccounts } from '../../mysqld/accounts/accounts.ts';
 import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { overdueStates, setEventStates } from '../../mysqld/objects/event-states.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
 import { closeBatchHoles } from '../applier/batched-apply.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
@@ -179,13 +180,14 @@ async function waitForSync(context: AgentContext, epoch: number, signal: AbortSi
   let seen = 'sync has not attached';
   while (clock.now() < end) {
     try {
-      const attached = (view: Parameters<typeof syncAttached>[0]): boolean => syncAttached(view, epoch);
+      const attached = (view: View | null): boolean => syncAttached(view, epoch) || wasBegun(view, epoch);
       await views.until('sync attaches', attached, end - clock.now(), signal);
     } catch (error) {
       if (error instanceof PhxError && error.code === 'TIMEOUT') break;
       throw error;
     }
     stopIf(signal);
+    if (wasBegun(views.lastView, epoch)) throw new GivenUp('an earlier mysqld may have been the master of this term');
     const { semiSync } = await patientProbe(context, signal);
     if (semiSync.on && semiSync.clients === 1) return;
     seen = `semi-sync is ${semiSync.on ? 'on' : 'off'} with ${semiSync.clients} clients`;
@@ -194,6 +196,14 @@ async function waitForSync(context: AgentContext, epoch: number, signal: AbortSi
     stopIf(signal);
   }
   throw new GivenUp(`${seen} after ${ATTACH_MS_MAX} ms`);
+}
+
+/**
+ * After a power cut, a node can learn again of an election that its previous mysqld won, and take it for a new one. It
+ * may not know yet what that mysqld committed, so the comparison of the GTIDs proves nothing (docs/SCHEDULES.md 29).
+ */
+function wasBegun(view: View | null, epoch: number): boolean {
+  return view?.sync?.epoch === epoch && view.sync.continuesEpoch === true && ruleHolds('promotion-begins-its-epoch');
 }
 
 function stopIf(signal: AbortSignal): void {

@@ -9,7 +9,7 @@ import type { LeaseTimes } from '../../base/topology.ts';
 import { leaseKeyOf } from '../../binlogsvr/election/lease-clock.ts';
 import { NodeServices } from '../../binlogsvr/node-services.ts';
 import { DEFAULT_BOUNDS } from '../../binlogsvr/paxos/bounds.ts';
-import { valueBytesOf } from '../../binlogsvr/peers/peer-transport.ts';
+import { type PeerMessage, valueBytesOf } from '../../binlogsvr/peers/peer-transport.ts';
 import type { ReplicatedLog, ReplicatedLogOptions } from '../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../binlogsvr/state/state-types.ts';
 import { type Check, checkOf } from './checkers/check.ts';
@@ -82,6 +82,8 @@ export class SimNode {
    * Decides, before each I/O operation, call or message of this node's processes, whether the process crashes there.
    */
   fate: SimProcess['fate'] = null;
+  /** Decides which of this node's messages are lost, besides those that the network loses at random. */
+  loses: ((to: NodeId, message: PeerMessage) => boolean) | null = null;
   /** Called when the power is cut, after the processes died. */
   onPowerCut: (() => void) | null = null;
   /** Called when the node's disks are wiped, with the power off. */
@@ -224,7 +226,7 @@ export class SimNode {
     const { store, report } = await this.disk.open(process);
     const peers = new SimPeers(network, process, this.id, nodes);
     this.#peers = peers;
-    watchMessages(peers, this.#context, life);
+    watchMessages(this, peers, this.#context, life);
     const opening = NodeServices.open(
       {
         self: this.id,
@@ -285,11 +287,16 @@ export class SimNode {
 }
 
 /** Shows each proposal to the log's checker, and checks that no promise exceeds its limit. */
-function watchMessages(peers: SimPeers, { kernel, log, tally, upkeep }: NodeContext, life: string): void {
+function watchMessages(
+  node: SimNode,
+  peers: SimPeers,
+  { kernel, log, tally, upkeep }: NodeContext,
+  life: string,
+): void {
   const { promiseBytes } = upkeep?.bounds ?? DEFAULT_BOUNDS;
   const send = peers.send.bind(peers);
   const watched: SimPeers['send'] = (to, message) => {
-    send(to, message);
+    if (node.loses?.(to, message) !== true) send(to, message);
     try {
       if (message.kind === 'accept') {
         for (const { instance, value } of message.entries) log.proposed(life, message.ballot, instance, value);

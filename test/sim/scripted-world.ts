@@ -5,6 +5,7 @@ import { type NodeId, nodeId } from '../../base/brands.ts';
 import { FullWorld } from './full-world.ts';
 
 const STEP_MS = 10;
+const WAIT_MS_MAX = 8000;
 
 export class ScriptedWorld extends FullWorld {
   async begin(): Promise<this> {
@@ -17,6 +18,15 @@ export class ScriptedWorld extends FullWorld {
 
   get master(): NodeId {
     return nodeId(this.newest()?.master ?? 0);
+  }
+
+  async until(what: string, holds: () => boolean): Promise<void> {
+    const { kernel } = this;
+    const end = kernel.now + WAIT_MS_MAX;
+    while (!holds()) {
+      expect(kernel.now, what).toBeLessThan(end);
+      await kernel.runUntil(kernel.now + STEP_MS);
+    }
   }
 
   /** Runs for `ms`, and returns the longest time in which no client's write was acknowledged. */

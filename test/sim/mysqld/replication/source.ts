@@ -161,6 +161,8 @@ class DumpThread {
     const start = file === '' ? binlog.startFor(has) : file;
     if (!purged.isSubsetOf(has) || start === null) {
       this.#refuse('the source has purged what the replica needs');
+    } else if (!this.#mysqld.disk.files.has(start)) {
+      this.#refuse('Could not find first log file name in binary log index file');
     } else if (!unknown.isEmpty) {
       this.#refuse(`the replica has more GTIDs than the source has: ${unknown.toString()}`);
     } else {
