@@ -11,10 +11,8 @@ import { ApplierCrashes } from './applier/applier-crashes.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
 import { ReplicaRepair } from './applier/replica-repair.ts';
 import { type Action, decide, type Observation } from './decide.ts';
-import { BackOff } from './health/back-off.ts';
 import { DiskProbe } from './health/disk-probe.ts';
-import { healthOf, type Patience } from './health/health.ts';
-import { SignsOfLife } from './health/signs-of-life.ts';
+import { healthOf } from './health/health.ts';
 import { Slowdown } from './health/slowdown.ts';
 import { SuspendDetector } from './health/suspend-detector.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
@@ -108,9 +106,6 @@ class AgentRunner implements Agent {
   readonly #stalls: StallWatch | null;
   readonly #suspend: SuspendDetector;
   readonly #slowdown: Slowdown | null;
-  readonly #life: SignsOfLife;
-  readonly #backOff: BackOff;
-  readonly #overdue: ConditionTimer;
   readonly #rest: LoopTimer;
   readonly #takeOver = new TakeOver();
   readonly #incarnation: number;
@@ -156,10 +151,7 @@ class AgentRunner implements Agent {
     this.#rest = new LoopTimer(clock);
     this.#emptyLog = new ConditionTimer(clock);
     this.#wanted = new ConditionTimer(clock);
-    this.#overdue = new ConditionTimer(clock);
     this.#slowdown = options.waitedMs === undefined ? null : new Slowdown(clock, options.waitedMs);
-    this.#life = new SignsOfLife(clock, server.processes.workDone);
-    this.#backOff = new BackOff(clock);
     // A deposed master is closed or killed within the usual time, however slow its host is.
     admin.allowFor?.(() => (this.#role === 'demoting' ? 1 : (this.#slowdown?.factor ?? 1)));
     const watch = new MysqldWatch({ admin, clock, log, changed: () => this.#onProbe() });
@@ -201,7 +193,7 @@ class AgentRunner implements Agent {
       clock,
       log,
       lease,
-      health: () => healthOf(watch, this.#disk, views.view, this.#patience),
+      health: () => healthOf(watch, this.#disk, views.view),
       lost: (epoch, reason) => this.#onLost(epoch, reason),
     });
     this.#orders = options.reclone === undefined ? null : new RepairOrders(this.#context, options.reclone);
@@ -278,10 +270,6 @@ class AgentRunner implements Agent {
       slow: (this.#slowdown?.factor ?? 1) > 1 || this.#keeper.unhealthy?.isSlow === true,
       readersWait: this.#tasks.batchedApply.readersWait,
     });
-  }
-
-  get #patience(): Patience {
-    return { slowdown: this.#slowdown?.factor ?? 1, backOff: this.#backOff.factor, idleMs: this.#life.idleMs };
   }
 
   #shownReason(): string {
@@ -365,10 +353,8 @@ class AgentRunner implements Agent {
     const now = clock.now();
     const mysqld = watch.facts(view === null ? null : storeSetOf(this.#options, view), views.asOf, view?.xa);
     watch.tune(watchMode(this.#role, view, this.#masterEpoch, views.calm));
-    this.#life.update(watch.pid, watch.silentMs);
     return {
-      ...this.#patience,
-      overdueMs: this.#overdue.update(view?.takeoverDue === true),
+      slowdown: this.#slowdown?.factor ?? 1,
       paused: isPaused(this.#context),
       self: this.#options.self.id,
       logReplicaUpdates: this.#options.logReplicaUpdates === true,
@@ -615,7 +601,6 @@ class AgentRunner implements Agent {
     const held = this.#masterEpoch;
     const stillOurs = view === null || (view.open && view.epoch === held && view.master === this.#options.self.id);
     if (view !== null) this.#context.timeline.saw(view);
-    if (view !== null) this.#backOff.saw(view);
     if (held > 0 && !stillOurs && view !== null && view.epoch >= held) this.#action.abort();
     if (!turn) return;
     if (view?.baseline && !view.open && this.#role === 'replica') this.#context.timeline.closed();

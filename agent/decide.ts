@@ -11,7 +11,7 @@ import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { RecloneFacts, RecloneKind } from '../mysqld/clone/reclone-plan.ts';
 import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
 import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
-import type { Patience } from './health/health.ts';
+import { SERVING_SILENT_MS_MAX } from './health/health.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import { SOURCE_CHANNEL } from './mysqld/source-channel.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './mysqld/xa.ts';
@@ -19,12 +19,11 @@ import { NEW_DATA_WANTED, type Remedy } from './shared/errors.ts';
 import { syncAttached } from './shared/view-keeper.ts';
 import { unloggedAsMaster } from './standby/candidate.ts';
 
-/** A mysqld that neither answers nor runs for this long is killed. A replica has no lease that would expire first. */
+/**
+ * A mysqld that has not even answered a ping for this long is killed. Clients do not wait for that: a master has lost
+ * its lease long before, and a replica is out of service.
+ */
 export const SILENT_MS_MAX = 10_000;
-/** A mysqld that runs but does not answer is killed after this long, because a hung one can use a processor too. */
-export const SLOW_MS_MAX = 600_000;
-/** A node waits at most this much longer than the lease before it takes over from a slow master. */
-export const OVERDUE_MS_MAX = 60_000;
 /** If logins hang and commits wait for this long while sync is away, it is the ACL lock of docs/SCHEDULES.md 13. */
 export const LOGIN_BLOCKED_MS_MAX = 1_000;
 /** While there is no master, readers are killed once the appliers have waited this long for a lock. */
@@ -97,12 +96,11 @@ export type Observation = Readonly<{
   /** This node's place among the configured ones, from 0. */
   index: number;
   lease: LeaseTimes;
-  /** How long another node's lease has been over. */
-  overdueMs?: number;
+  /** The factor by which an overloaded host postpones the killing of mysqld (health/slowdown.ts). */
+  slowdown?: number;
   /** An operator has paused automatic failover, by the last view. */
   paused?: boolean;
-}> &
-  Patience;
+}>;
 
 export type Action =
   /** Nothing to do but wait; mysqld stays as it is. */
@@ -190,9 +188,9 @@ const ownsOpenEpoch = (o: Observation): boolean => o.view?.open === true && o.vi
 
 const slowed = ({ slowdown = 1 }: Observation, ms: number): number => ms * slowdown;
 
-/** A silent mysqld is dead if it has not been seen running for `limitMs` either. While paused, an operator decides. */
-function isDead(o: Observation, { silentMs }: Running, limitMs: number): boolean {
-  return !o.paused && (Math.min(silentMs, o.idleMs ?? silentMs) > slowed(o, limitMs) || silentMs > SLOW_MS_MAX);
+/** While automatic failover is paused, an operator decides what happens to a silent mysqld. */
+function isDead(o: Observation, { silentMs }: Running): boolean {
+  return !o.paused && silentMs > slowed(o, SILENT_MS_MAX);
 }
 
 /** A new agent adopts a mysqld that outlived the last one without a restart, if its state is right. */
@@ -205,8 +203,7 @@ function decideAdoption(o: Observation): Action {
     if (mysqld.openedFor > 0 && over) {
       return kill(`the adopted mysqld was the master in a term that has ended; ${whoIsMaster(view)}`, true);
     }
-    if (isDead(o, mysqld, SILENT_MS_MAX))
-      return kill(`the adopted mysqld has not answered for ${seconds(mysqld.silentMs)}`);
+    if (isDead(o, mysqld)) return kill(`the adopted mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return wait('waiting for an answer from the mysqld that outlived the last agent');
   }
   if (mysqld.probe.superReadOnly) return decideSettle(o, mysqld);
@@ -222,7 +219,7 @@ function decideAdoption(o: Observation): Action {
 /** Decides whether a recovered or adopted mysqld may become a replica. */
 function decideSettle(o: Observation, mysqld: Running): Action {
   if (mysqld.probe === null) {
-    if (isDead(o, mysqld, SILENT_MS_MAX)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
+    if (isDead(o, mysqld)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return wait('mysqld does not answer yet');
   }
   if (!mysqld.probe.superReadOnly) return kill('mysqld accepts writes although this node is not the master');
@@ -274,7 +271,7 @@ function decideReplica(o: Observation): Action {
   const unlogged = unloggedAsMaster(mysqld.probe, view);
   if (view.open) {
     if (!view.takeoverDue) return decideFollower(o, mysqld.probe, view, obstacle === null ? unlogged : null);
-    const reluctance = obstacle ?? pausedFor(o, view) ?? patienceWithMaster(o, view);
+    const reluctance = obstacle ?? pausedFor(o, view);
     if (reluctance !== null) return wait(`the lease of node ${view.master} is over; ${reluctance}`);
     return { do: 'fence', epoch: view.epoch, reason: `the lease of node ${view.master} is over` };
   }
@@ -283,7 +280,7 @@ function decideReplica(o: Observation): Action {
   if (mysqld.relation !== 'equal') {
     const stalledMs = mysqld.stalledMs ?? 0;
     const lock = mysqld.channel?.blocked ?? '';
-    if (stalledMs <= slowed(o, lock === '' ? STALLED_MS_MAX : BLOCKED_MS_MAX)) {
+    if (stalledMs <= (lock === '' ? STALLED_MS_MAX : BLOCKED_MS_MAX)) {
       return wait('no master; applying the rest of the log before campaigning');
     }
     const why = lock === '' ? '' : ` (${lock})`;
@@ -298,20 +295,6 @@ function decideReplica(o: Observation): Action {
 
 function pausedFor(o: Observation, { master }: View): string | null {
   return o.paused && master !== o.self ? `automatic failover is paused, so only node ${master} can be elected` : null;
-}
-
-/**
- * A failover helps only if this node is in better shape than the master. So an overloaded node gives the master as much
- * more time as it would need itself. If the master says that it is overloaded, recent failovers add to that, because
- * the load would follow it here.
- */
-function patienceWithMaster(o: Observation, view: View): string | null {
-  const { slowdown = 1, backOff = 1, overdueMs = 0 } = o;
-  const times = slowdown * (view.masterIsSlow ? backOff : 1);
-  if (overdueMs >= Math.min(OVERDUE_MS_MAX, o.lease.takeoverMs * (times - 1))) return null;
-  return slowdown > 1
-    ? 'this host is overloaded, so the master gets more time'
-    : 'the master is overloaded and the last failover did not help, so it gets more time';
 }
 
 /** Another node is master and holds its lease. `unlogged` is set if this node must restart before it can take over. */
@@ -345,7 +328,7 @@ function restartToLog(o: Observation, why: string, turnMs: number, when: string)
 export function troubleOfReplica(o: Observation): Action | null {
   const { mysqld } = o;
   if (mysqld.state === 'none' || mysqld.condemned) return kill('mysqld ended');
-  if (isDead(o, mysqld, SILENT_MS_MAX)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
+  if (isDead(o, mysqld)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
   const probe = mysqld.probe;
   if (probe === null) return null;
   // The appliers, STOP REPLICA and KILL all hang behind such a statement, which has not committed (docs/SCHEDULES.md
@@ -421,7 +404,9 @@ function decideBaseline(o: Observation, probe: Probe, view: View): Action {
 export function electable(o: Observation, mysqld: Running, view: View): string | null {
   if (!view.voting) return view.votingReason === '' ? 'this store does not vote' : view.votingReason;
   if (!view.quorum) return 'waiting for a majority of nodes';
-  if (mysqld.silentMs > slowed(o, PROBE_AGE_MS_MAX)) return `mysqld has not answered for ${seconds(mysqld.silentMs)}`;
+  const { probeAgeMs = mysqld.silentMs } = mysqld;
+  if (probeAgeMs > Math.min(slowed(o, PROBE_AGE_MS_MAX), SERVING_SILENT_MS_MAX))
+    return `mysqld has not answered for ${seconds(probeAgeMs)}`;
   if (mysqld.waitingMs > 0) return 'commits wait on the local mysqld';
   if (o.suspended) return 'the machine was suspended a moment ago';
   if (mysqld.xa?.difference && ruleHolds('xa-prepared-as-logged')) return mysqld.xa.difference.words;
@@ -453,8 +438,8 @@ function decideMaster(o: Observation): Action {
   if (inbound?.foreign && !isSource) return kill(`a replication channel '${inbound.foreign}' that is not ours`);
   if (inbound && (inbound.receiver !== 'OFF' || inbound.applier))
     return kill('a replication channel is running on the master');
-  if (isDead(o, mysqld, o.lease.leaseMs)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
-  // A slow master only stops renewing its lease. It is killed if another node is then fit enough to take over.
+  if (isDead(o, mysqld)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
+  // A slow master only stops renewing its lease. It goes on as master unless another node takes over.
   if (o.unhealthy !== null && !o.unhealthy.isSlow && !o.paused && o.unhealthy.sinceMs > slowed(o, o.lease.leaseMs)) {
     return kill(o.unhealthy.reason, true);
   }

@@ -1,6 +1,7 @@
 // Builds the report that the agent sends to its binlogsvr.
 
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
+import { SERVING_SILENT_MS_MAX } from './health/health.ts';
 import type { AgentContext, Exposure } from './shared/context.ts';
 
 /** The parts of the report that only agent.ts knows. */
@@ -13,6 +14,7 @@ export type OwnFacts = Omit<AgentReport, SeenByAll> &
 
 type SeenByAll =
   | 'role'
+  | 'silent'
   | 'servingReads'
   | 'servingWrites'
   | 'attachEpoch'
@@ -37,10 +39,13 @@ export function composeReport(
   const removed = views.view?.membership?.kind === 'removed';
   // The applier runs briefly at each retry. That must not make the node look like a healthy replica or donor.
   const follows = applying && watch.refusals === 0;
+  const silent = now === 'replica' && watch.silentMs > SERVING_SILENT_MS_MAX;
   return {
     ...own,
+    silent,
+    reason: silent ? 'its mysqld does not answer' : own.reason,
     role: now,
-    servingReads: now === 'replica' && follows && probe !== null && !probe.offlineMode && !removed,
+    servingReads: now === 'replica' && follows && probe !== null && !probe.offlineMode && !removed && !silent,
     servingWrites: now === 'master' && exposure.servingWrites,
     attachEpoch: exposure.attachEpoch,
     mysqlSocket: watch.pid !== null && exposure.reachable ? server.socket : '',

@@ -8,7 +8,6 @@ export function watchMode(role: AgentRole, view: View | null, masterEpoch: numbe
   return {
     calm,
     channel: role === 'replica' || role === 'recovering' || role === 'master',
-    pings: role === 'master',
     logins: role === 'master' && !syncAttached(view, masterEpoch),
     hurried:
       role === 'promoting' ||

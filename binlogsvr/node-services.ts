@@ -215,7 +215,6 @@ export class NodeServices {
           replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
       repair: this.check.order,
-      masterIsSlow: this.#candidates.masterIsSlow,
       pause: pauseAt(replicatedLog.state, this.#clock.wall()),
       nowMs: this.#clock.now(),
     });
@@ -347,7 +346,7 @@ export class NodeServices {
     this.#succession.reported();
     this.#preparedXa.poll();
     this.check.reported(report);
-    this.#candidates.reported(report.slow);
+    this.#candidates.reported();
     this.feed.touch();
     return this.view();
   }

@@ -169,8 +169,6 @@ export interface MysqldProcesses {
   current(): MysqldProcess | null;
   /** Calls `listener` at each exit of a child, and returns a function that removes it. */
   onExit(listener: (exit: MysqldExit) => void): () => void;
-  /** Returns a counter that grows while the process runs, or null if it is gone. */
-  workDone?(pid: number): Promise<number | null>;
   /** Signals the child. */
   signal(pid: number, signal: 'SIGKILL' | 'SIGTERM'): void;
   /** Whether `pid` is a mysqld that was started with this node's option file. */

@@ -105,6 +105,7 @@ export type AgentReport = Message<
   | 'checksObjects'
   | 'stopping'
   | 'slow'
+  | 'silent'
   | 'dataBytes',
   {
     role: AgentRole;
@@ -147,7 +148,7 @@ export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 
 export type View = Message<
   Wire.View,
-  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing' | 'masterIsSlow',
+  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing',
   {
     membership?: MembershipView | null;
     members?: readonly MemberStatus[];

@@ -119,6 +119,10 @@ export interface AgentReport {
    * What the master's mysqld is doing.
    */
   'activity': (ActivityNote)[];
+  /**
+   * True while a replica's mysqld answers nothing. The other fields then say what it answered last.
+   */
+  'silent': (boolean);
 }
 
 export interface Answer {
@@ -1026,10 +1030,6 @@ export interface View {
    * The repair that this node's agent is to begin.
    */
   'repair': (RepairOrder | null);
-  /**
-   * True if the master has lately said that it is slow.
-   */
-  'masterIsSlow': (boolean);
   /**
    * Absent unless an operator has paused automatic failover.
    */

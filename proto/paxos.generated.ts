@@ -215,7 +215,6 @@ export interface Progress {
   'refusal': (string);
   'readersWait': (boolean);
   'heldUp': (boolean);
-  'slow': (boolean);
 }
 
 export interface Promise {

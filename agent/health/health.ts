@@ -4,7 +4,7 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 import type { MysqldWatch } from '../mysqld/mysqld-watch.ts';
 import type { DiskProbe } from './disk-probe.ts';
 
-/** The lease is renewed only if mysqld and its disk have answered within this time. */
+/** A renewal needs an answer from mysqld and its disk within this time, or since the last renewal. */
 export const HEALTH_AGE_MS_MAX = 1_000;
 /**
  * A disk that is busy writing may take this long for the probe's block, which queues behind a large transaction (1 GiB
@@ -13,6 +13,11 @@ export const HEALTH_AGE_MS_MAX = 1_000;
 export const DISK_BUSY_MS_MAX = 10_000;
 /** While there is a majority, waiting commits must make progress within this time (docs/SCHEDULES.md 13). */
 export const PROGRESS_MS_MAX = 3_000;
+
+/** A renewal that is asked for this long after commits began to wait comes after their appends in the log. */
+const APPENDED_MS = 1_000;
+/** A replica whose mysqld has answered nothing for this long serves no reads, and cannot become master. */
+export const SERVING_SILENT_MS_MAX = 3_000;
 
 export type Health = Readonly<{
   /** The time since mysqld last answered a read. */
@@ -26,49 +31,40 @@ export type Health = Readonly<{
   waiting: boolean;
   stuckMs: number;
   quorum: boolean;
-}> &
-  Patience;
-
-/** What makes the limits longer. Without these fields they are as stated. */
-export type Patience = Readonly<{
-  /** How much slower than usual the host is (slowdown.ts). */
-  slowdown?: number;
-  /** The factor for recent failovers (health/back-off.ts). It applies only to what is slow but working. */
-  backOff?: number;
-  /** The time since a silent mysqld was last seen using a processor (health/signs-of-life.ts). */
-  idleMs?: number;
 }>;
 
-/** `isSlow` is true if what is late is evidently still working, so that killing mysqld would not help. */
+/** How long ago the last renewal was asked for, and how long ago the last one was asked for that the log accepted. */
+export type RenewalAges = Readonly<{ askedMs: number; acceptedMs: number }>;
+
+/** `isSlow` is true if what is late may still be working, so that it is no reason to kill mysqld. */
 export type Objection = Readonly<{ reason: string; isSlow: boolean }>;
 
 /**
- * Returns why the lease must not be renewed now, or null. A master that runs but does not commit must lose its lease.
- * One without a majority must keep it, because no other node could do better.
+ * Returns why the lease must not be renewed now, or null. Each answer of mysqld earns a renewal, however late it comes.
+ * So a slow master keeps its lease for as long as it works, and a silent one gets no extra time.
  */
-export function objection(health: Health): Objection | null {
-  const { slowdown = 1, backOff = 1, idleMs = Number.POSITIVE_INFINITY } = health;
-  const ageMax = HEALTH_AGE_MS_MAX * slowdown;
-  const works = idleMs <= ageMax;
-  if (health.silentMs > ageMax * (works ? backOff : 1)) {
-    return { reason: `mysqld has not answered a read for ${Math.round(health.silentMs)} ms`, isSlow: works };
+export function objection(health: Health, renewal: RenewalAges): Objection | null {
+  const ageMax = Math.max(HEALTH_AGE_MS_MAX, renewal.askedMs);
+  if (health.silentMs > ageMax) {
+    return { reason: `mysqld has not answered a read for ${Math.round(health.silentMs)} ms`, isSlow: true };
   }
   const busy = health.diskError === '' && health.diskWritesMs <= ageMax;
-  if (health.diskMs > (busy ? DISK_BUSY_MS_MAX * slowdown * backOff : ageMax)) {
+  if (health.diskMs > Math.max(ageMax, busy ? DISK_BUSY_MS_MAX : 0)) {
     const why = health.diskError === '' ? '' : ` (${health.diskError})`;
     const reason = `no write to the data directory has succeeded for ${Math.round(health.diskMs)} ms${why}`;
     return { reason, isSlow: busy };
   }
-  if (health.waiting && health.quorum && health.stuckMs > PROGRESS_MS_MAX * slowdown) {
+  // If renewals do not get through either, the commits wait for the network or the voters, and mysqld is not at fault.
+  const logWorks = health.quorum && health.stuckMs - renewal.acceptedMs > APPENDED_MS;
+  if (health.waiting && logWorks && health.stuckMs > PROGRESS_MS_MAX) {
     const reason = `commits have been waiting for ${Math.round(health.stuckMs)} ms without any progress`;
     return { reason, isSlow: false };
   }
   return null;
 }
 
-export function healthOf(watch: MysqldWatch, disk: DiskProbe, view: View | null, patience: Patience): Health {
+export function healthOf(watch: MysqldWatch, disk: DiskProbe, view: View | null): Health {
   return {
-    ...patience,
     silentMs: watch.silentMs,
     diskMs: disk.okAgeMs,
     diskError: disk.error,

@@ -1,4 +1,4 @@
-// Notices that the host is overloaded or was paused, so that the agent's time limits can allow for that.
+// Notices that the host is overloaded or was paused, so that the agent does not kill a mysqld for being slow.
 
 import type { Clock } from '../../base/ports.ts';
 
@@ -45,7 +45,10 @@ export class Slowdown {
     this.#schedule();
   }
 
-  /** Time limits are multiplied by this. It is exactly 1 unless the host is overloaded. */
+  /**
+   * The time limits that end in the killing of mysqld are multiplied by this. It never delays a failover. It is exactly 1
+   * unless the host is overloaded.
+   */
   get factor(): number {
     // After a pause, other timers may fire before this one.
     if (this.#clock.now() - this.#last.at > PAUSE_MS_MIN) this.#measure();

@@ -51,7 +51,6 @@ import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from '
 import { sectorsWritten } from './disk-writes.ts';
 import { LocalStartup } from './mysqld-startup.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
-import { workDone } from './processor-time.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
 import { localStandby } from './standby/local-standby.ts';
 
@@ -118,7 +117,6 @@ export class LocalMysqld implements MysqldServer {
       current: () => host.current(),
       onExit: (listener) => host.onExit(listener),
       signal: (pid, signal) => host.signal(pid, signal),
-      workDone,
       isOurs: (pid) => runsWith(pid, paths.myCnf),
       find: () => findMysqlds(paths.myCnf),
       kill,

@@ -26,10 +26,12 @@ import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { stretched } from '../health/slowdown.ts';
 import { SOURCE_CHANNEL } from '../mysqld/source-channel.ts';
 
-/** A probe answers within a few ms; one that takes this long counts as no answer. */
-const PROBE_MS_MAX = 800;
+/** A probe usually answers within a few ms. A busy replica takes much longer, and must still be able to campaign. */
+const PROBE_MS_MAX = 3_000;
+/** A probe goes on with the channel's last known state after this long. */
+const CHANNEL_MS_MAX = 800;
 /** A ping may be slow, because even a late answer shows that mysqld is alive. */
-const PING_MS_MAX = 3_000;
+const PING_MS_MAX = 10_000;
 /** How often to check whether a busy connection is free, when no other can be opened. */
 const BORROW_POLL_MS = 5;
 /** Each refused client briefly holds the connection that is reserved for administrators, so the agent retries fast. */
@@ -203,7 +205,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   async channel(): Promise<Channel | null> {
-    return this.#channelIn(await this.#run(this.#channel, this.#channelSql, PROBE_MS_MAX));
+    return this.#channelIn(await this.#run(this.#channel, this.#channelSql, CHANNEL_MS_MAX));
   }
 
   async channelForWork(deadlineMs: number): Promise<Channel | null> {

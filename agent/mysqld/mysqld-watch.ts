@@ -25,8 +25,10 @@ export type MysqldFacts =
       /** The last answer of this very process. */
       probe: Probe | null;
       channel: Channel | null;
-      /** The time since it last answered a probe, or since its start. On a master a ping counts too. */
+      /** The time since it last answered a probe or a ping, or since its start. */
       silentMs: number;
+      /** The same time without the pings. */
+      probeAgeMs?: number;
       relation: Relation;
       /** The GTIDs behind `relation: 'extra'`, else ''. */
       extra: string;
@@ -65,7 +67,7 @@ const SHUTDOWN_SUSPECTED_MS = 400;
  * transactions, its applier evidently works, so the channel is read only this often.
  */
 export const CHANNEL_EVERY_MS = 750;
-/** A master whose probe is this late is pinged, before its renewals would stop (health.ts). */
+/** A mysqld whose probe is this late is pinged, before a master's renewals would stop (health.ts). */
 const OVERDUE_MS = 600;
 /**
  * Pings stand in for probes for at most this long. mysqld's status is a sum over all sessions, and with hundreds of
@@ -79,7 +81,6 @@ const ER_SERVER_SHUTDOWN = 1053;
 /** What to check in addition to the probe. The agent sets it from its role. */
 export type WatchMode = Readonly<{
   channel: boolean;
-  pings: boolean;
   logins: boolean;
   hurried: boolean;
   calm: boolean;
@@ -122,7 +123,7 @@ export class MysqldWatch {
   readonly #log: Logger;
   readonly #changed: () => void;
   #watched: Watched | null = null;
-  #mode: WatchMode = { channel: false, pings: false, logins: false, hurried: false, calm: false };
+  #mode: WatchMode = { channel: false, logins: false, hurried: false, calm: false };
   #cancelTimer: () => void = () => {};
   #cancelPing: () => void = () => {};
   #unsubscribe: (() => void) | undefined;
@@ -270,7 +271,7 @@ export class MysqldWatch {
 
   get silentMs(): number {
     if (this.#watched === null) return 0;
-    return this.#clock.now() - (this.#mode.pings ? this.#watched.lastHeard : this.#watched.lastAnswer);
+    return this.#clock.now() - this.#watched.lastHeard;
   }
 
   /** How long commits have waited without an ack or a change of `syncSteps`, which counts appends and parts of events. */
@@ -303,6 +304,7 @@ export class MysqldWatch {
       probe,
       channel: watched.channel,
       silentMs: this.silentMs,
+      probeAgeMs: now - watched.lastAnswer,
       relation,
       extra,
       judged,
@@ -391,7 +393,7 @@ export class MysqldWatch {
   #pingIn(ms: number, watched: Watched): void {
     if (watched !== this.#watched) return;
     this.#cancelPing();
-    if (!this.#mode.pings || this.#clock.now() - watched.lastAnswer > BUSY_MS_MAX) return;
+    if (this.#clock.now() - watched.lastAnswer > BUSY_MS_MAX) return;
     this.#cancelPing = this.#clock.after(ms, () => {
       this.#pingIn(PROBE_EVERY_MS, watched);
       this.#admin.ping().then(

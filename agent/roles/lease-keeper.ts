@@ -28,6 +28,8 @@ export class LeaseKeeper {
   /** When the log last accepted a renewal or the election. `#failure` is why it last refused one. */
   #renewedAt: MonoMs;
   #failure = '';
+  /** When the last renewal was asked for, and when the last one was asked for that the log accepted. */
+  #askedAt = { last: 0, accepted: 0 };
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
@@ -57,6 +59,7 @@ export class LeaseKeeper {
     this.drop();
     this.#epoch = epoch;
     this.#renewedAt = this.#options.clock.now();
+    this.#askedAt = { last: this.#renewedAt, accepted: this.#renewedAt };
     this.#failure = '';
     this.#tick(this.#generation);
   }
@@ -72,7 +75,10 @@ export class LeaseKeeper {
     if (generation !== this.#generation) return;
     const { clock, lease, log } = this.#options;
     clock.after(lease.renewMs, () => this.#tick(generation));
-    const found = objection(this.#options.health());
+    const found = objection(this.#options.health(), {
+      askedMs: clock.now() - this.#askedAt.last,
+      acceptedMs: clock.now() - this.#askedAt.accepted,
+    });
     if (found !== null) {
       if (this.#unhealthySince === null) log.warn('lease not renewed', { epoch: this.#epoch, reason: found.reason });
       this.#unhealthySince ??= clock.now();
@@ -87,10 +93,12 @@ export class LeaseKeeper {
   async #renew(epoch: number, generation: number): Promise<void> {
     const { client, lease, log, lost } = this.#options;
     this.#asking = true;
+    this.#askedAt.last = this.#options.clock.now();
     try {
       const outcome = await client.renew(epoch, lease.leaseMs);
       if (generation !== this.#generation) return;
       if (outcome.accepted) {
+        this.#askedAt.accepted = this.#askedAt.last;
         this.#renewedAt = this.#options.clock.now();
         return;
       }

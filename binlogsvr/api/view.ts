@@ -38,7 +38,6 @@ export type ViewFacts = Readonly<{
   purged?: GtidSet;
   membership?: MembershipView;
   repair?: RepairOrder | null;
-  masterIsSlow?: boolean;
   pause?: Pause | null;
   nowMs: number;
 }>;
@@ -79,7 +78,6 @@ export function buildView(facts: ViewFacts): View {
     logVersion: state.logVersion,
     differing: differingNodes(state),
     repair: facts.repair ?? null,
-    masterIsSlow: facts.masterIsSlow ?? false,
     pause: facts.pause ?? null,
   };
 }

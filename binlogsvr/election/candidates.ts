@@ -12,8 +12,6 @@ import { ExcusedLag } from './excused-lag.ts';
 
 /** Older progress reports are ignored. One comes with every report of an agent (200 ms). */
 export const PROGRESS_MS_MAX = 2_000;
-/** A master that has not said for this long that it is slow is either well again or gone. */
-const SLOW_MS_MAX = 10_000;
 /** A lagging node that has finished no transaction for this long is in one whose end cannot be predicted. */
 const LONG_TRANSACTION_MS = 1_000;
 /**
@@ -54,6 +52,7 @@ export function candidacy(view: View): string {
   if (!voting) return 'its store does not vote';
   if (agent === null || !agentAlive) return 'its agent does not report';
   if (agent.role !== 'replica') return `it is ${agent.role}`;
+  if (agent.silent) return agent.reason;
   if (needsClone !== '') return needsClone;
   if (!agent.ioRunning || !agent.sqlRunning) return 'its replication is not running';
   return membership?.standRefusal ?? '';
@@ -84,17 +83,10 @@ export class Candidates {
   }
 
   /** The agent of this node reported. */
-  reported(slow = false): void {
+  reported(): void {
     const { self, send, state, own } = this.#p;
-    const { master, members } = state();
+    const { master } = state();
     if (master !== 0 && master !== self) send(master as NodeId, { kind: 'progress', ...own() });
-    if (master !== self || !slow) return;
-    for (const { node } of members) if (node !== self) send(node, { kind: 'progress', ...own(), slow });
-  }
-
-  get masterIsSlow(): boolean {
-    const heard = this.#heard.get(this.#p.state().master as NodeId);
-    return heard?.progress.slow === true && this.#p.clock.now() - heard.at < SLOW_MS_MAX;
   }
 
   heard(from: NodeId, progress: Progress): void {

@@ -93,8 +93,8 @@ export function toWire(message: PeerMessage): WireMessage {
       return { successorSays: { epoch, executed, lagMs, refusal } };
     }
     case 'progress': {
-      const { executed, refusal, readersWait = false, heldUp = false, slow = false } = message;
-      return { progress: { executed, refusal, readersWait, heldUp, slow } };
+      const { executed, refusal, readersWait = false, heldUp = false } = message;
+      return { progress: { executed, refusal, readersWait, heldUp } };
     }
     case 'recall':
       return { recall: { instance: message.instance } };
@@ -217,14 +217,13 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
       return { kind, epoch, executed: instanceIn(body.executed), lagMs, refusal };
     }
     case 'progress': {
-      const { refusal, readersWait, heldUp, slow } = body;
+      const { refusal, readersWait, heldUp } = body;
       return {
         kind,
         executed: instanceIn(body.executed),
         refusal,
         ...(readersWait ? { readersWait } : {}),
         ...(heldUp ? { heldUp } : {}),
-        ...(slow ? { slow } : {}),
       };
     }
     case 'recall':

@@ -71,8 +71,6 @@ export type Progress = Readonly<{
   readersWait?: boolean;
   /** True if the sender's applier is running a long DDL or has stopped at an error (excused-lag.ts). */
   heldUp?: boolean;
-  /** Only a slow master sends this, to all other members, so that they can tell it from a dead one. */
-  slow?: boolean;
 }>;
 
 /**

@@ -49,7 +49,7 @@ async function commandLine(pid: number): Promise<readonly string[]> {
 }
 
 /** Returns the fields of proc_pid_stat(5) that follow the name, which may hold blanks, or null if `pid` is gone. */
-export async function statFields(pid: number): Promise<readonly string[] | null> {
+async function statFields(pid: number): Promise<readonly string[] | null> {
   const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => null);
   return text?.slice(text.lastIndexOf(')') + 2).split(' ') ?? null;
 }

@@ -34,6 +34,19 @@ class OverloadedWorld extends ScriptedWorld {
     return this.sides.get(id)?.mysqld.child?.pid;
   }
 
+  /** Returns a set that from now on collects the masters whose term has ended. */
+  watchDeposed(): ReadonlySet<number> {
+    const deposed = new Set<number>();
+    const poll = (master: number, epoch: number): void => {
+      if (this.epoch > epoch) deposed.add(master);
+      const next =
+        this.epoch > epoch ? ([this.newest()?.master ?? 0, this.epoch] as const) : ([master, epoch] as const);
+      this.kernel.post(50, () => poll(...next));
+    };
+    poll(this.master, this.epoch);
+    return deposed;
+  }
+
   takeTurns(node: SimNode, turns: Turns): void {
     const { kernel, random } = this;
     this.#isOverloaded = true;
@@ -71,12 +84,12 @@ const OVERLOADS: readonly [string, (world: OverloadedWorld, node: SimNode) => vo
 
 describe.each(OVERLOADS)('%s', (_, overload) => {
   describe.each(['a replica', 'the master', 'all nodes'])('on %s', (where) => {
-    test.each(SEEDS)('kills no replica and changes the master at most once (seed %i)', async (seed) => {
+    test.each(SEEDS)('kills no mysqld but that of a deposed master (seed %i)', async (seed) => {
       const world = await new OverloadedWorld({ seed, nodes: 3, noticesOverload: true }).begin();
       const { master, epoch, voters } = world;
       const replicas = voters.filter(({ id }) => id !== master);
-      const pids = replicas.map(({ id }) => world.pidOf(id));
-      const masterPid = world.pidOf(master);
+      const pids = new Map(voters.map(({ id }) => [id, world.pidOf(id)]));
+      const deposed = world.watchDeposed();
       const victims =
         where === 'a replica'
           ? replicas.slice(0, 1)
@@ -87,10 +100,9 @@ describe.each(OVERLOADS)('%s', (_, overload) => {
       await world.longestGapMs(RECOVERY_MS);
 
       expect(await world.longestGapMs(3000)).toBeLessThan(LEASE_MS / 2);
-      expect(world.epoch - epoch).toBeLessThanOrEqual(where === 'a replica' ? 0 : 1);
-      expect(replicas.map(({ id }) => world.pidOf(id))).toEqual(pids);
+      if (where !== 'all nodes') expect(world.epoch - epoch).toBeLessThanOrEqual(where === 'a replica' ? 0 : 1);
       // The mysqld of a master that lost its lease is killed if commits were waiting on it.
-      if (world.epoch === epoch) expect(world.pidOf(master)).toBe(masterPid);
+      for (const [id, pid] of pids) if (!deposed.has(id)) expect(world.pidOf(id)).toBe(pid);
       if (where === 'a replica') expect(gapMs).toBeLessThan(LEASE_MS);
     });
   });

@@ -94,7 +94,7 @@ export class MysqlSide {
       self: addressOf(node.id),
       nodes: nodes.map(addressOf),
       client: new SimBinlogsvrClient(kernel, process, () => node.server, rpc, tally),
-      server: new SimMysqldServer(this.mysqld, process, noticesOverload),
+      server: new SimMysqldServer(this.mysqld, process),
       // Late timers show all of the lost time here.
       ...(noticesOverload ? { waitedMs: () => 0 } : {}),
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },

@@ -33,7 +33,7 @@ export class SimMysqldServer extends PlainServer implements MysqldServer {
   readonly #node: MysqldNode;
   readonly #agent: SimProcess;
 
-  constructor(node: MysqldNode, agent: SimProcess, showsWork = false) {
+  constructor(node: MysqldNode, agent: SimProcess) {
     super();
     const { disk } = node;
     this.#node = node;
@@ -50,9 +50,6 @@ export class SimMysqldServer extends PlainServer implements MysqldServer {
       find: () => this.#do('find mysqlds', () => [...node.alive.keys()]),
       kill: (pid) => node.signal(pid, 'SIGKILL'),
       lockHolders: () => this.#do('look at locks', () => (disk.holder === null ? [] : [disk.holder])),
-      ...(showsWork
-        ? { workDone: (pid) => this.#do('read processor time', () => node.alive.get(pid)?.process.eventsRun ?? null) }
-        : {}),
     };
     this.binlog = {
       truncatedDir: '/sim/cut',

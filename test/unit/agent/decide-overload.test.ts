@@ -1,35 +1,40 @@
 // Tests the agent's decisions on an overloaded host and in a paused cluster.
 
-import { SLOW_MS_MAX } from '../../../agent/decide.ts';
 import { NEW_DATA_WANTED } from '../../../agent/shared/errors.ts';
 import { asMaster, closed, ME, observe, running, table, view, writable } from './decide-cases.ts';
 
-const silentMaster = { mysqld: writable({ silentMs: 8_000 }) };
+const silentMaster = { mysqld: writable({ silentMs: 11_000 }) };
 const silentReplica = { mysqld: running({ silentMs: 30_000 }) };
 const late = { reason: 'it is late', sinceMs: 7_000 };
-const overdue = { view: view({ takeoverDue: true }), overdueMs: 5_000 };
-const ofSlowMaster = { view: view({ takeoverDue: true, masterIsSlow: true }), overdueMs: 5_000 };
+const overdue = { view: view({ takeoverDue: true }) };
 const reclone = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as const;
 const failed = { role: 'failed', failure: 'it has diverged', remedy: 'reclone', reclone } as const;
 
 table('an overloaded host', [
-  ['A silent master that does not run is killed.', asMaster(silentMaster), 'recover', /8.0 s/],
-  ['A silent master that runs is not killed.', asMaster({ ...silentMaster, idleMs: 200 }), 'wait', null],
+  ['A silent master is killed in the end.', asMaster(silentMaster), 'recover', /11.0 s/],
   ['A silent master is not killed by a starved agent.', asMaster({ ...silentMaster, slowdown: 5 }), 'wait', null],
   ['A master with a slow disk is not killed.', asMaster({ unhealthy: { ...late, isSlow: true } }), 'wait', /late/],
-  ['A master with a hung disk is killed.', asMaster({ unhealthy: late, backOff: 8 }), 'recover', /late/],
-  ['A slow replica is not killed.', observe({ ...silentReplica, idleMs: 200 }), 'wait', null],
+  ['A master with a hung disk is killed.', asMaster({ unhealthy: late }), 'recover', /late/],
   [
-    'A replica that runs without ever answering is killed in the end.',
-    observe({ mysqld: running({ silentMs: SLOW_MS_MAX + 1 }), idleMs: 200 }),
-    'recover',
+    'A replica that answers only pings is not killed.',
+    observe({ mysqld: running({ probeAgeMs: 20_000 }) }),
+    'wait',
     null,
   ],
-  ['A starved node gives the master more time.', observe({ ...overdue, slowdown: 5 }), 'wait', /overloaded/],
-  ['A starved node takes over in the end.', observe({ ...overdue, slowdown: 20, overdueMs: 60_000 }), 'fence', null],
-  ['A fit node takes over from a slow master.', observe(ofSlowMaster), 'fence', null],
-  ['It waits if failovers have not helped.', observe({ ...ofSlowMaster, backOff: 4 }), 'wait', /did not help/],
-  ['It does not wait for a dead master.', observe({ ...overdue, backOff: 8 }), 'fence', null],
+  ['A replica that answers nothing is killed.', observe(silentReplica), 'recover', /30.0 s/],
+  ['A starved node takes over as soon as the lease is over.', observe({ ...overdue, slowdown: 20 }), 'fence', null],
+  [
+    'A starved node with a slow mysqld takes over.',
+    observe({ ...overdue, slowdown: 20, mysqld: running({ probeAgeMs: 2_000 }) }),
+    'fence',
+    null,
+  ],
+  [
+    'A starved node with a hung mysqld does not take over.',
+    observe({ ...overdue, slowdown: 20, mysqld: running({ probeAgeMs: 4_000 }) }),
+    'wait',
+    /not answered/,
+  ],
 ]);
 
 table('a paused cluster', [

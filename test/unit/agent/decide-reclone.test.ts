@@ -173,7 +173,7 @@ test('applier errors are counted while nothing is executed, and the replica gets
   const { pid } = await mysqld.start();
   context.watch.begin(pid, 0);
   context.become('replica', 'follows');
-  context.watch.tune({ channel: true, pings: false, logins: false, hurried: false, calm: false });
+  context.watch.tune({ channel: true, logins: false, hurried: false, calm: false });
   await world.done(context.watch.probeNow());
   mysqld.sessions = true;
   const refusal = 'applier error 1064: syntax';

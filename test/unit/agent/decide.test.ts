@@ -239,7 +239,8 @@ table('master', [
   ['binlogsvr away', asMaster({ view: null }), 'wait', /does not answer/],
   ['no majority: nobody could do better', asMaster({ view: mine({ quorum: false }) }), 'wait', null],
   ['mysqld silent, lease runs', asMaster({ mysqld: writable({ silentMs: 2_000 }) }), 'wait', null],
-  ['mysqld silent beyond the lease', asMaster({ mysqld: writable({ silentMs: 3_100 }) }), 'recover', /3.1 s/],
+  ['mysqld silent beyond the lease', asMaster({ mysqld: writable({ silentMs: 3_100 }) }), 'wait', null],
+  ['mysqld silent for long', asMaster({ mysqld: writable({ silentMs: 10_100 }) }), 'recover', /10.1 s/],
   [
     'disk stalls',
     asMaster({ unhealthy: { reason: 'the datadir has not taken a write', sinceMs: 500 } }),

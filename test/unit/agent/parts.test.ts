@@ -66,10 +66,15 @@ describe('lease keeper', () => {
   test.each([
     ['all well', {}, null],
     ['mysqld silent', { silentMs: 1_500 }, /not answered a read/],
-    ['mysqld silent on an overloaded host', { silentMs: 4_000, slowdown: 5 }, null],
-    ['mysqld silent but running, after failovers', { silentMs: 3_000, idleMs: 100, backOff: 4 }, null],
-    ['mysqld frozen, after failovers', { silentMs: 1_500, backOff: 4 }, /not answered a read/],
-    ['disk stalled, after failovers', { diskMs: 1_500, backOff: 4 }, /no write to the data directory/],
+    ['mysqld slow, but it has answered since the last renewal', { silentMs: 1_500, askedMs: 2_000 }, null],
+    ['mysqld silent since before the last renewal', { silentMs: 2_500, askedMs: 2_000 }, /not answered a read/],
+    ['disk slow, but it has answered since the last renewal', { diskMs: 1_500, askedMs: 2_000 }, null],
+    ['commits are stuck, and so are the renewals', { waiting: true, stuckMs: 9_000, acceptedMs: 9_200 }, null],
+    [
+      'commits are stuck, and renewing has stopped for that',
+      { waiting: true, stuckMs: 9_000, acceptedMs: 6_200 },
+      /9000 ms/,
+    ],
     ['disk stalled', { diskMs: 1_500 }, /no write to the data directory/],
     ['disk full', { diskMs: 1_500, diskError: 'ENOSPC' }, /ENOSPC/],
     ['disk full, and busy', { diskMs: 1_500, diskError: 'ENOSPC', diskWritesMs: 100 }, /ENOSPC/],
@@ -80,7 +85,7 @@ describe('lease keeper', () => {
     ['commits are stuck without a majority', { waiting: true, stuckMs: 3_500, quorum: false }, null],
     ['nothing waits (27: a reader, not a writer, is asked)', { waiting: false, stuckMs: 9_999 }, null],
   ] as const)('%s', (_name, change, expected) => {
-    const reason = objection({ ...well, ...change })?.reason ?? null;
+    const reason = objection({ ...well, ...change }, { askedMs: 500, acceptedMs: 500, ...change })?.reason ?? null;
     if (expected === null) expect(reason).toBeNull();
     else expect(reason).toMatch(expected);
   });

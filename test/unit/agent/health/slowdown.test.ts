@@ -1,14 +1,9 @@
-// Tests how the agent measures an overloaded host, and tells a slow mysqld from a frozen one.
+// Tests how the agent measures an overloaded host.
 
-import { spawn } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { BackOff } from '../../../../agent/health/back-off.ts';
-import { SignsOfLife } from '../../../../agent/health/signs-of-life.ts';
 import { Slowdown, stretched } from '../../../../agent/health/slowdown.ts';
-import { workDone } from '../../../../agent/host/processor-time.ts';
 import type { MonoMs } from '../../../../base/brands.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
-import { eventually } from '../../../support/wait.ts';
 
 test.each([
   [0, 1],
@@ -62,39 +57,4 @@ test('A stretched timer fires as soon as the overload is over.', async () => {
   factor = 1;
   await clock.pass(1000);
   expect(fired).toBe(1);
-});
-
-test('Failovers double the back-off for ten minutes, and switchovers do not.', async () => {
-  const clock = new HandClock();
-  const backOff = new BackOff(clock);
-  for (const [epoch, open] of [
-    [0, false],
-    [1, true],
-    [2, true],
-  ] as const)
-    backOff.saw({ epoch, open });
-  expect(backOff.factor).toBe(1);
-  for (const epoch of [2, 2, 3]) backOff.saw({ epoch, open: false });
-  expect(backOff.factor).toBe(4);
-  await clock.pass(600_001);
-  expect(backOff.factor).toBe(1);
-});
-
-test('A busy process shows signs of life, and a frozen one does not.', async () => {
-  const busy = spawn('bash', ['-c', 'while ((SECONDS < 30)); do :; done']);
-  const pid = busy.pid as number;
-  const clock = new HandClock();
-  const life = new SignsOfLife(clock, workDone);
-  const idleMs = async (): Promise<number> => {
-    life.update(pid, 5000);
-    await clock.pass(100);
-    return life.idleMs;
-  };
-  try {
-    await eventually('a sign of life', 20_000, async () => (await idleMs()) <= 200);
-    busy.kill('SIGSTOP');
-    await eventually('no more of them', 20_000, async () => (await idleMs()) >= 1000);
-  } finally {
-    busy.kill('SIGKILL');
-  }
 });

@@ -105,12 +105,11 @@ test('a master that answers nothing is silent from its last answer on', async ()
   expect(await silence(3000)).toBeGreaterThanOrEqual(3000);
 });
 
-test('only a master is kept alive by pings, so no replica campaigns on an old probe', async () => {
-  const { mysqld, watch, silence } = await watching('master');
+test('pings do not make a probe younger, so no replica campaigns on an old probe', async () => {
+  const { mysqld, watch, silence } = await watching('replica');
   mysqld.probes = false;
-  await silence(2000);
-  watch.tune(watchMode('replica', view(), 0, true));
-  expect(watch.silentMs).toBeGreaterThanOrEqual(2000);
+  expect(await silence(2000)).toBeLessThan(HEALTH_AGE_MS_MAX);
+  expect(watch.facts(null, 0)).toMatchObject({ probeAgeMs: expect.toSatisfy((ms) => ms >= 2000) });
 });
 
 test('a writable mysqld is not judged by its prepared XA transactions', async () => {

@@ -60,7 +60,7 @@ export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'successorSays', epoch: 2, executed: instance, lagMs: 4, refusal: 'no' },
   { kind: 'progress', executed: instance, refusal: 'no' },
   { kind: 'progress', executed: instance, refusal: '' },
-  { kind: 'progress', executed: instance, refusal: '', readersWait: true, heldUp: true, slow: true },
+  { kind: 'progress', executed: instance, refusal: '', readersWait: true, heldUp: true },
   { kind: 'recall', instance },
   { kind: 'recalled', instance, holding: { kind: 'chosen', value } },
   { kind: 'recalled', instance, holding: { kind: 'accepted', ballot: B2, value } },
