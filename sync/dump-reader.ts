@@ -14,8 +14,8 @@ export function samePosition(a: BinlogPosition | null, b: BinlogPosition | null)
   return a !== null && b !== null && a.file === b.file && a.position === b.position;
 }
 
-/** The largest part of a transaction in one item. A larger transaction is split into chunks. */
-export const CHUNK_BYTES = 1024 * 1024;
+/** The largest part of a transaction in one item. It takes 0.2 s at 10 Mbit/s, and a renewal may wait behind it. */
+export const CHUNK_BYTES = 256 * 1024;
 /** The largest append. It is small enough that several can finish between two lease renewals. */
 export const APPEND_BYTES_MAX = 2 * 1024 * 1024;
 /** Sync stops reading from mysqld when this many bytes wait to be appended, and resumes below half of it. */
@@ -99,9 +99,13 @@ export class DumpReader {
     return first ?? null;
   }
 
+  get inFlightBytes(): number {
+    return this.#inFlightBytes;
+  }
+
   /** Tells whether something is pending, and whether it may go in flight beside the batches that are. */
-  canTake(window: number): boolean {
-    return this.#pending.length > 0 && this.#inFlight.length < window && this.#inFlightBytes < APPEND_BYTES_MAX;
+  canTake(window: number, budgetBytes = APPEND_BYTES_MAX): boolean {
+    return this.#pending.length > 0 && this.#inFlight.length < window && this.#inFlightBytes < budgetBytes;
   }
 
   get idle(): boolean {
@@ -136,8 +140,8 @@ export class DumpReader {
     return null;
   }
 
-  /** Returns the next batch, which is in flight from now on. */
-  take(): Batch {
+  /** Returns the next batch, which is in flight from now on. Its last item may exceed the budget. */
+  take(budgetBytes = Number.POSITIVE_INFINITY): Batch {
     const items: StreamItem[] = [];
     let bytes = 0;
     let ackUpTo: BinlogPosition | null = null;
@@ -145,7 +149,8 @@ export class DumpReader {
     const shippedMs: number[] = [];
     while (this.#pending.length > 0) {
       const next = this.#pending[0] as Pending;
-      if (items.length > 0 && bytes + next.bytes > APPEND_BYTES_MAX) break;
+      const isFull = bytes + next.bytes > APPEND_BYTES_MAX || this.#inFlightBytes + bytes >= budgetBytes;
+      if (items.length > 0 && isFull) break;
       this.#pending.shift();
       items.push(next.item);
       bytes += next.bytes;

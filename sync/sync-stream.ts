@@ -6,6 +6,7 @@ import { encodeAck } from '../mysql/protocol/semi-sync.ts';
 import { AckPacer, type FlowOptions } from './ack-pacer.ts';
 import type { AppendStore, StoreState } from './append-store.ts';
 import { AppendWindow } from './append-window.ts';
+import { ByteBudget } from './byte-budget.ts';
 import { type Batch, type BinlogPosition, DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';
 import { replicaVariables, type SourceConnection } from './source-connection.ts';
 import { leaveStandingAcks } from './standing-acks.ts';
@@ -56,8 +57,8 @@ export type StreamOptions = Readonly<{
  * Flow control may then hold the ack back, but never sends one earlier. The standing acks (standing-acks.ts) confirm
  * nothing by themselves.
  *
- * What has arrived is appended at once, while the window has room (append-window.ts). Each append names the number of
- * appends before it, so the log refuses all that follow a lost one. Any error ends the stream.
+ * What has arrived is appended at once, while there is room (append-window.ts, byte-budget.ts). Each append names the
+ * number of appends before it, so the log refuses all that follow a lost one. Any error ends the stream.
  */
 export class SyncStream {
   readonly reader: DumpReader;
@@ -66,6 +67,7 @@ export class SyncStream {
   /** The binlog file that the log is in; '' if this is the first stream of its epoch. */
   readonly #startFile: string;
   readonly #window = new AppendWindow();
+  readonly #budget = new ByteBudget();
   readonly #pacer: AckPacer | null;
   readonly #ended = Promise.withResolvers<never>();
   readonly #firstFile = Promise.withResolvers<string>();
@@ -143,8 +145,9 @@ export class SyncStream {
     // Yielding here lets all packets of one socket read go into a single append.
     await null;
     this.#willAppend = false;
-    while (this.#connection.alive && this.reader.canTake(this.#window.size)) {
-      this.#append(this.reader.take(), this.#appendSeq++).catch((error: unknown) => this.#fail(error));
+    const budget = this.#budget.bytesAt(this.#options.clock.now());
+    while (this.#connection.alive && this.reader.canTake(this.#window.size, budget)) {
+      this.#append(this.reader.take(budget), this.#appendSeq++).catch((error: unknown) => this.#fail(error));
     }
   }
 
@@ -157,6 +160,7 @@ export class SyncStream {
       if (!this.#connection.alive) return;
     }
     const began = clock.now();
+    const { inFlightBytes } = this.reader;
     const result = await store.append(epoch, follows, batch.items);
     if (!this.#connection.alive) return;
     if (!result.accepted) throw new PhxError(result.code ?? 'UNAVAILABLE', `append refused: ${result.reason}`);
@@ -165,6 +169,7 @@ export class SyncStream {
     if (lastCommit !== null) this.#ack(lastCommit);
     const ended = clock.now();
     this.#window.measured(ended - began);
+    this.#budget.measured(inFlightBytes, began, ended);
     events.applied(batch, ended);
     if (this.#isPaused && this.reader.pendingBytes < PENDING_BYTES_MAX / 2) {
       this.#isPaused = false;

@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest';
+import { ByteBudget } from '../../../sync/byte-budget.ts';
+import { APPEND_BYTES_MAX, CHUNK_BYTES } from '../../../sync/dump-reader.ts';
+
+test.each([
+  [20, 10],
+  [80, 50],
+  [200, 20],
+  [400, 10],
+])('At %i ms and %i Mbit/s, the budget never takes much more than half a second to send.', (roundTripMs, mbit) => {
+  const budget = new ByteBudget();
+  for (let now = 0; now < 30_000; ) {
+    const bytes = budget.bytesAt(now);
+    const ms = roundTripMs + bytes / (mbit * 125);
+    expect(ms).toBeLessThan(650);
+    if (now > 20_000) expect(ms).toBeGreaterThan(450);
+    budget.measured(bytes, now, now + ms);
+    now += ms;
+  }
+});
+
+test('One chunk on a fast network lifts the budget, and a pause resets it.', () => {
+  const budget = new ByteBudget();
+  budget.measured(CHUNK_BYTES, 0, 10);
+  expect(budget.bytesAt(10)).toBeGreaterThanOrEqual(APPEND_BYTES_MAX);
+  expect(budget.bytesAt(5000)).toBe(CHUNK_BYTES);
+});
