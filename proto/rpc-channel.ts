@@ -22,7 +22,8 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
   'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
   'grpc.keepalive_time_ms': 1000,
-  'grpc.keepalive_timeout_ms': 1000,
+  // A ping may wait behind binlog data on a distant link.
+  'grpc.keepalive_timeout_ms': 2000,
   'grpc.keepalive_permit_without_calls': 1,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1000,
@@ -52,7 +53,7 @@ export const SERVER_OPTIONS: ChannelOptions = {
   'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
   'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
   'grpc.keepalive_time_ms': 1000,
-  'grpc.keepalive_timeout_ms': 1000,
+  'grpc.keepalive_timeout_ms': 2000,
   'grpc-node.flow_control_window': 8 * 1024 * 1024,
   'grpc.enable_channelz': 0,
   // A second server on the same port must fail instead of sharing it.

@@ -222,13 +222,15 @@ export class ClusterWatch implements AsyncDisposable {
     const again = (ms: number): void => {
       if (turn === this.#askTurn) this.#cancelAsk = this.#clock.after(ms, () => this.#ask());
     };
-    client.lease(this.#lease.leaseMs / 4).then(
+    client.lease(this.#lease.leaseMs / 2).then(
       (reply) => {
         if (this.#stop.signal.aborted) return;
         this.#learn({ kind: 'lease', askedAt, askedWall, reply });
         const holds = reply.epoch === this.#known.epoch && reply.remainingMs > 0;
         // If the holder's renewals are late, little of its lease is left. The next answer must arrive before that ends.
-        again(holds ? Math.min(this.#lease.leaseMs / 4, reply.remainingMs / 2) : LEASE_RETRY_MS);
+        const tookMs = this.#clock.now() - askedAt;
+        const pauseMs = Math.min(this.#lease.leaseMs / 4, reply.remainingMs / 2) - tookMs;
+        again(holds ? Math.max(0, pauseMs) : LEASE_RETRY_MS);
       },
       () => again(LEASE_RETRY_MS), // The bound expires by itself, and the view then gives the reason.
     );
