@@ -4,10 +4,17 @@ import { type Ballot, type InstanceId, NO_BALLOT, NO_INSTANCE, type NodeId } fro
 import { invariant } from '../../base/invariant.ts';
 import type { Random } from '../../base/ports.ts';
 import { LEARN_RETRY_MS, LEARN_RETRY_MS_MAX, type PaxosBounds } from './bounds.ts';
+import { bytesOf } from './effects.ts';
 import { after, type LogWindow, sameValue } from './log-window.ts';
 import { CHOSEN_BALLOT, type Effects, type Message } from './types.ts';
 
 type Learned = Extract<Message, { kind: 'learned' }>;
+type Accept = Extract<Message, { kind: 'accept' }>;
+
+/** Accepts of fewer bytes than this in one tick do not show that the link is busy. */
+const BUSY_BYTES_MIN = 4096;
+/** After large accepts, the next ones get as long as these would take at 1 Mbit/s, up to a limit. */
+const ACCEPTS_WAIT = { bytesPerMs: 125, msMax: 2000 } as const;
 
 /**
  * The Paxos learner finds out which values were chosen (Paxos Made Simple, 2.3). A leader's `commit` message marks the
@@ -15,7 +22,8 @@ type Learned = Extract<Message, { kind: 'learned' }>;
  * peers that are ahead. It sends one request at a time, and the peer limits the size of each reply.
  *
  * A small `commit` often overtakes the large `accept` that it refers to, so the learner requests a gap only if the gap
- * is still there one tick later. It asks at once if a campaign must catch up or a peer is far ahead.
+ * is still there one tick later. It asks at once if a campaign must catch up or a peer is far ahead. On a thin link the
+ * accepts can be seconds behind. While they keep arriving without a hole, asking would only bring each value twice.
  *
  * A node that is not a voter receives no accepts, so it gets the whole log this way. It avoids asking the leader,
  * because every commit waits for the leader:
@@ -46,6 +54,8 @@ export class Learner {
   /** Set when the last reply brought nothing new. No request is sent before the next tick. */
   #pausedUntilTick = false;
   #now = 0;
+  /** The bytes of the accepts since the last tick that left no hole, and until when more of them are expected. */
+  #accepts = { bytes: 0, until: 0 };
   /**
    * How long a reply may take. On a slow link each reply takes seconds, and asking other peers in the meantime only
    * congests the link.
@@ -72,6 +82,7 @@ export class Learner {
   onCommit(peer: NodeId, ballot: Ballot, upTo: InstanceId, effects: Effects): void {
     this.hear(peer, upTo);
     if (ballot !== NO_BALLOT) {
+      if (peer !== this.#leader) this.stopExpectingAccepts();
       this.#leader = peer;
       this.#settle(ballot, upTo);
     }
@@ -87,8 +98,16 @@ export class Learner {
   }
 
   /** Called after instances were accepted at `ballot`. An earlier commit may already cover them. */
-  onAccepted(ballot: Ballot): void {
+  onAccepted({ ballot, entries }: Accept): void {
     if (ballot === this.#commit.ballot) this.#mark(ballot, this.#commit.upTo);
+    const next = after(this.#window.knownUpTo);
+    const leavesNoHole = (entries[0]?.instance ?? next) < next || this.#window.get(next)?.ballot === ballot;
+    if (leavesNoHole) this.#accepts.bytes += bytesOf(entries);
+  }
+
+  /** No more accepts of the last leader will come. */
+  stopExpectingAccepts(): void {
+    this.#accepts = { bytes: 0, until: 0 };
   }
 
   /**
@@ -138,11 +157,11 @@ export class Learner {
   }
 
   /**
-   * Requests the missing values, unless a request is pending, the last one brought nothing, or too much is still
-   * waiting for the disk.
+   * Requests the missing values, unless a request is pending, the last one brought nothing, accepts are bringing them, or
+   * too much is still waiting for the disk.
    */
   hurry(effects: Effects): void {
-    if (this.#asked !== null || this.#pausedUntilTick) return;
+    if (this.#asked !== null || this.#pausedUntilTick || this.#now < this.#accepts.until) return;
     if (this.#window.unwrittenBytes() > this.#bounds.learnPendingBytes) return;
     const known = this.#window.knownUpTo;
     const sources = this.#sources();
@@ -166,6 +185,7 @@ export class Learner {
 
   /** A new stream to this peer is open. A request that was sent over the old one is lost. */
   onPeerUp(peer: NodeId): void {
+    if (peer === this.#leader) this.stopExpectingAccepts();
     if (this.#asked?.to === peer) this.#asked = null;
     this.#unansweredSince.delete(peer);
   }
@@ -181,6 +201,9 @@ export class Learner {
 
   onTick(now: number, effects: Effects): void {
     this.#now = now;
+    const { bytes, until } = this.#accepts;
+    const waitMs = bytes < BUSY_BYTES_MIN ? 0 : Math.min(ACCEPTS_WAIT.msMax, bytes / ACCEPTS_WAIT.bytesPerMs);
+    this.#accepts = { bytes: 0, until: Math.max(until, now + waitMs) };
     this.#pausedUntilTick = false;
     if (this.#asked !== null && now - this.#asked.at >= this.#timeoutMs) {
       this.#asked = null;

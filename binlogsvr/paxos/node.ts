@@ -215,7 +215,7 @@ export class PaxosNode {
       case 'accept':
         this.#acceptor.onAccept(from, message, this.#proposer.votersSince, effects);
         this.#learner.onCommit(from, message.ballot, message.chosenUpTo, effects);
-        this.#learner.onAccepted(message.ballot);
+        this.#learner.onAccepted(message);
         break;
       case 'accepted':
         this.#proposer.onAccepted(from, message, voter);

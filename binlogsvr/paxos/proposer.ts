@@ -309,6 +309,7 @@ export class Proposer {
     if (this.#state === 'idle' || this.awaitsVoters) return;
     if (this.#state === 'preparing' && this.#isPrepared()) {
       this.#move('catching-up');
+      this.#learner.stopExpectingAccepts();
       this.#catchUp = { mark: -1, since: this.#now };
     }
     if (this.#state === 'catching-up') {

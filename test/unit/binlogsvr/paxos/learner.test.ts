@@ -123,3 +123,25 @@ describe('a node that is no voter', () => {
     expect(asked).toEqual([LEADER]);
   });
 });
+
+test.each([
+  ['does not ask for values that late accepts are bringing', 1, false],
+  ['asks for a value that the accepts have left out', 2, true],
+])('A follower on a thin link %s.', (_, first, asks) => {
+  const window = new LogWindow(at(0), [], DEFAULT_BOUNDS);
+  const learner = new Learner(window, DEFAULT_BOUNDS, { below: () => 0 } as never);
+  const effects = noEffects();
+  learner.onCommit(nodeId(2), ballot(1, 2), at(BEHIND), effects);
+  for (let now = 0; now < 4000; now += TICK_MS) {
+    if (now % 400 === 0) {
+      const next = entry(first + now / 400, ballot(1, 2), 'x'.repeat(256 * 1024));
+      window.record(next.instance, next.ballot, next.value, effects);
+      learner.onAccepted({ kind: 'accept', ballot: next.ballot, entries: [next], chosenUpTo: at(0) });
+    }
+    learner.onTick(now, effects);
+  }
+  expect(effects.sendNow.length > 0).toBe(asks);
+  const later = noEffects();
+  learner.onTick(10_000, later);
+  expect(later.sendNow).toMatchObject([{ message: { kind: 'learn' } }]);
+});
