@@ -6,6 +6,7 @@ import type { Clock } from '../base/ports.ts';
 import type {
   AgentReport,
   CertificateStatus,
+  FlowStatus,
   LeaseReply,
   MemberChange,
   MemberOutcome,
@@ -302,8 +303,18 @@ export class NodeServices {
       certificates: this.#process.certificates?.() ?? [],
       preparedXa: this.#preparedXa.status(),
       preparedXaMore: this.#preparedXa.more,
-      flow: this.#isMaster ? flowStatus(this.#candidates.least(), this.#sync?.delayMs ?? 0, this.#takeoverMs) : null,
+      flow: this.#isMaster ? this.#flowStatus() : null,
     };
+  }
+
+  #flowStatus(): FlowStatus {
+    const { state, roundTripMs } = this.replicatedLog;
+    return flowStatus(this.#candidates.least(), this.#sync?.delayMs ?? 0, {
+      takeoverMs: this.#takeoverMs,
+      roundTripMs,
+      restarts: state.source !== '' || state.xa.prepared.length > 0,
+      paused: pauseAt(state, this.#clock.wall()) !== null,
+    });
   }
 
   /** The lag of the least-lagged candidate that flow control should reduce, or null if there is no candidate. */

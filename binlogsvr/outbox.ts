@@ -16,14 +16,14 @@ import type { LogStore } from './store/store-port.ts';
  * that was applied here is on disk.
  */
 export class Outbox {
-  readonly #transport: PeerTransport;
+  readonly #transport: Pick<PeerTransport, 'send'>;
   readonly #store: LogStore;
   readonly #leases: Leases;
   readonly #notices: CommitNotices;
   readonly #changes: Pick<Voting, 'onceSaved'>;
 
   constructor(
-    transport: PeerTransport,
+    transport: Pick<PeerTransport, 'send'>,
     store: LogStore,
     leases: Leases,
     notices: CommitNotices,

@@ -50,7 +50,7 @@ export class QuorumQuery {
 
 /** The most barriers that may be pending at once. Further barriers are refused. */
 export const BARRIERS_MAX = 64;
-/** After a barrier has waited this long for the log, this node tries to lead and finish the open instances itself. */
+/** After a barrier has waited this long and two round trips, this node tries to lead and finish the open instances. */
 const LEAD_AFTER_MS = 300;
 
 export type BarrierPort = Readonly<{
@@ -63,7 +63,8 @@ export type BarrierPort = Readonly<{
   ownAnswer: () => number | null;
   ask: (node: NodeId, id: number) => void;
   state: () => ReplicatedState;
-  lead: (timeoutMs: number) => Promise<void>;
+  roundTripMs: () => number;
+  lead: (timeoutMs: number, isDone: () => boolean) => Promise<void>;
 }>;
 
 /** Waits until everything chosen anywhere before the call is applied here, without disturbing a working leader. */
@@ -94,11 +95,11 @@ export class ReadBarriers {
   }
 
   async #reach(target: number, deadline: number, timeoutMs: number): Promise<void> {
-    const { clock, conditions, state } = this.#port;
+    const { clock, conditions, state, roundTripMs } = this.#port;
     const reached = (): boolean => state().appliedIndex >= target;
-    if (await conditions.wait(reached, Math.min(deadline, clock.now() + LEAD_AFTER_MS))) return;
+    if (await conditions.wait(reached, Math.min(deadline, clock.now() + LEAD_AFTER_MS + 2 * roundTripMs()))) return;
     // Perhaps only a minority accepted the instance and its proposer is gone. A new proposer will settle it.
-    this.#port.lead(deadline - clock.now()).catch(() => {}); // If this node cannot lead, another one may.
+    this.#port.lead(deadline - clock.now(), reached).catch(() => {}); // If this node cannot lead, another one may.
     if (!(await conditions.wait(reached, deadline))) {
       throw new PhxError('TIMEOUT', `a majority did not answer within ${timeoutMs} ms`);
     }

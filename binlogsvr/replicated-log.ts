@@ -28,6 +28,8 @@ import { CHOSEN_BALLOT, type Chosen, type Effects, type Envelope, type Input } f
 import { PeerRegistry } from './peers/peer-registry.ts';
 import type { PeerHandler, PeerHello, PeerMessage, PeerTransport, Software } from './peers/peer-transport.ts';
 import { PeerWatermarks } from './peers/peer-watermarks.ts';
+import { RepeatFilter } from './peers/repeat-filter.ts';
+import { RoundTrips } from './peers/round-trips.ts';
 import { type Lane, Proposals } from './proposals.ts';
 import { ReadBarriers } from './read-barriers.ts';
 import { LOG_VERSION } from './state/log-version.ts';
@@ -140,6 +142,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly retention: LogRetention;
   readonly #leases: Leases;
   readonly #peers = new PeerRegistry();
+  readonly #roundTrips: RoundTrips;
+  readonly #repeats: RepeatFilter;
   readonly #notices: CommitNotices;
   readonly #outbox: Outbox;
   readonly events = new LogListeners();
@@ -167,8 +171,19 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#state = state;
     this.#leases = new Leases(self, lease, clock, state, report.tail);
     const noticeWaitMs = Math.min(NOTICE_WAIT_MS, options.groupCommitMs ?? NOTICE_WAIT_MS);
-    this.#notices = new CommitNotices((to, message) => transport.send(to, message), clock, noticeWaitMs);
-    this.#outbox = new Outbox(transport, store, this.#leases, this.#notices, voting);
+    // Read barriers use the positive ids.
+    let queryId = 0;
+    this.#repeats = new RepeatFilter(
+      (to, message) => transport.send(to, message),
+      () => --queryId,
+    );
+    const ask = (node: NodeId): number => {
+      transport.send(node, { kind: 'query', id: --queryId });
+      return queryId;
+    };
+    this.#roundTrips = new RoundTrips({ clock, ask, chosenUpTo: () => this.#core.chosenUpTo });
+    this.#notices = new CommitNotices((to, message) => this.#repeats.send(to, message), clock, noticeWaitMs);
+    this.#outbox = new Outbox(this.#repeats, store, this.#leases, this.#notices, voting);
     this.#core = new PaxosNode({
       node: self,
       voters: voting.nodes,
@@ -211,6 +226,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       quorum: () => this.quorum,
       voteless: () => (this.mayVote ? null : this.votingReason),
       takeoverInMs: () => this.takeoverInMs,
+      roundTripMs: (nodes = voting.nodes) => this.#roundTrips.longestMs(nodes),
     };
     this.#campaigner = new Campaigner({
       ...shared,
@@ -225,13 +241,13 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         voting,
         ownAnswer: () => (this.mayVote ? this.#core.highestAccepted : null),
         ask: (node, id) => transport.send(node, { kind: 'query', id }),
-        lead: (timeoutMs) => this.lead(timeoutMs),
+        lead: (timeoutMs, isDone) => this.lead(timeoutMs, isDone),
       },
       random.below(2 ** 31) * 1024,
     );
     this.retention = new LogRetention({
       ...shared,
-      transport,
+      transport: this.#repeats,
       incarnation: watermarks.incarnation,
       upkeep: options,
       applied: () => this.#applied,
@@ -256,8 +272,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       inFlight: () => this.#core.inFlight,
       storeOf: (node) => this.#peers.storeOf(node),
       peerChosen: (node) => this.#peers.chosenUpTo(node),
-      // No barrier uses id 0. This query only asks how much of the log the peer has.
-      ask: (node) => transport.send(node, { kind: 'query', id: 0 }),
+      instancesPerTrip: (node) => this.#roundTrips.instancesPerTrip(node),
+      ask,
       hold: (held) => this.#proposals.hold(held),
       proposeNow: (value) => this.#proposeNow(encodeValue(value), 'lease'),
       submit: (value, deadline) => this.#proposals.submitAlone(encodeValue(value), deadline),
@@ -332,6 +348,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.#leases.remainingMs(this.#state);
   }
 
+  /** The longest round trip to a connected voter. */
+  get roundTripMs(): number {
+    return this.#roundTrips.longestMs(this.#voting.nodes);
+  }
+
   peers(): readonly PeerStatus[] {
     return this.#options.transport.peers().map((link) => ({ ...link, chosenIndex: this.#peers.chosenUpTo(link.node) }));
   }
@@ -346,11 +367,12 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   /**
-   * Campaigns until this node is the proposer, which means that everything chosen before is applied here.
+   * Campaigns until this node is the proposer, which means that everything chosen before is applied here. It also
+   * ends when `isDone` says that another leader has done what the caller wanted.
    * @throws PhxError LEASE_RUNS, NO_QUORUM, TIMEOUT
    */
-  lead(timeoutMs: number): Promise<void> {
-    return this.#campaigner.lead(timeoutMs);
+  lead(timeoutMs: number, isDone?: () => boolean): Promise<void> {
+    return this.#campaigner.lead(timeoutMs, isDone);
   }
 
   /** Resolves when everything chosen anywhere before the call is applied here. @throws PhxError NO_QUORUM, TIMEOUT */
@@ -432,6 +454,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   onPeerUp(hello: PeerHello): void {
     if (this.#stopped) return;
     this.#recordHello(hello);
+    this.#repeats.peerUp(hello.node);
+    this.#roundTrips.peerUp(hello.node);
     this.#step({ kind: 'peerUp', peer: hello.node });
     this.#barriers.peerUp();
     this.retention.repairs.peerUp();
@@ -443,6 +467,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   onPeerDown(node: NodeId): void {
     this.#peers.leave(node);
+    this.#repeats.peerDown(node);
+    this.#roundTrips.peerDown(node);
+    this.#rivalWait.peerDown(node);
     if (!this.#stopped) this.#step({ kind: 'peerDown', peer: node });
     this.events.changed();
   }
@@ -460,6 +487,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         return;
       }
       case 'answer':
+        this.#repeats.answered(from, message.id);
+        this.#roundTrips.answered(from, message.id);
         if (voter) this.#barriers.answer(message.id, from, message.highestAccepted);
         this.#conditions.poke(this.#options.clock.now());
         return;
@@ -480,6 +509,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         return;
       case 'accept':
         for (const entry of message.entries) this.#leases.accepting(entry.value);
+        this.#campaigner.heardAccept(message.ballot);
         break;
       case 'learned':
         this.retention.repairs.learned(from, storeId, message.entries);
@@ -487,7 +517,6 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       case 'prepare':
         // A candidate of an older build would depose one that works through a long tail again and again.
         if (!message.takesParts && (this.#core.campaignsInParts || this.#waitsForRival())) return;
-        this.#campaigner.heardPrepare();
         break;
       case 'nack':
         this.#campaigner.refused(message.reason);
@@ -495,9 +524,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     }
     const leaseRuns = message.kind === 'prepare' && this.#leases.forbids(from, this.#state);
     const [reply] = this.#step({ kind: 'message', from, message, voter, leaseRuns }).sendAfterPersist;
-    if (message.kind === 'prepare' && message.takesParts && reply) {
-      this.#rivalWait.replied(message.from, reply.message, this.#options.clock.now());
-    }
+    if (message.kind !== 'prepare' || reply === undefined) return;
+    this.#campaigner.promised(from, message.ballot);
+    if (message.takesParts) this.#rivalWait.replied(message.from, reply, this.#options.clock.now());
   }
 
   #waitsForRival(): boolean {
@@ -604,6 +633,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#voting.tick(now);
     this.#saver.tick(now);
     this.#barriers.tick(now);
+    this.#roundTrips.tick(now);
     this.#campaigner.tick(now);
     this.membership.tick(now);
     this.retention.tick(now);

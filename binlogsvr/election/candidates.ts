@@ -14,11 +14,21 @@ import { ExcusedLag } from './excused-lag.ts';
 export const PROGRESS_MS_MAX = 2_000;
 /** A lagging node that has finished no transaction for this long is in one whose end cannot be predicted. */
 const LONG_TRANSACTION_MS = 1_000;
+/** The time that a larger transaction takes to apply cannot be predicted either. */
+const LARGE_TRANSACTION_BYTES = 1024 * 1024;
 /**
  * The time from the end of the takeover, with everything executed, until clients write again: the fence, the election,
  * attaching sync and opening mysqld. It allows for a busy machine.
  */
 export const PROMOTION_MS = 1_500;
+
+/** The fence, the election, sync's first append, the proxy's question for the lease, a login and a commit take these. */
+const PROMOTION_ROUND_TRIPS = 10;
+/** The usual time for which a candidate restarts its mysqld, if it has to log what it replicates. */
+const RESTART_MS = 3_000;
+
+/** What a failover would have to wait for, besides the candidate's lag. */
+export type FailoverTerms = Readonly<{ takeoverMs: number; roundTripMs: number; restarts: boolean; paused: boolean }>;
 
 export type CandidatesPort = Readonly<{
   self: NodeId;
@@ -39,10 +49,12 @@ type Heard = Readonly<{ progress: Progress; at: MonoMs; movedAt: MonoMs }>;
  * Predicts the worst case for the status, in which a whole node dies and its lease has to expire. The candidate is
  * taken to need as long as its lag to catch up. A time that is unknown is -1.
  */
-export function flowStatus(candidate: Candidate | null, delayMs: number, takeoverMs: number): FlowStatus {
+export function flowStatus(candidate: Candidate | null, delayMs: number, terms: FailoverTerms): FlowStatus {
   if (candidate === null) return { delayMs, candidate: 0, candidateLagMs: -1, predictedFailoverMs: -1 };
   const { node, lagMs, hasLargeTransaction } = candidate;
-  const predictedFailoverMs = hasLargeTransaction ? -1 : takeoverMs + PROMOTION_MS + lagMs;
+  const { takeoverMs, roundTripMs, restarts, paused } = terms;
+  const promotionMs = PROMOTION_MS + PROMOTION_ROUND_TRIPS * Math.floor(roundTripMs) + (restarts ? RESTART_MS : 0);
+  const predictedFailoverMs = hasLargeTransaction || paused ? -1 : takeoverMs + promotionMs + lagMs;
   return { delayMs, candidate: node, candidateLagMs: lagMs, predictedFailoverMs };
 }
 
@@ -66,8 +78,9 @@ export class Candidates {
   readonly #p: CandidatesPort;
   readonly #times = new AppendTimes();
   readonly #excused = new ExcusedLag();
-  /** The instance in which the last transaction ended that came in chunks. */
+  /** The instance in which the last large transaction ended, and the bytes so far of the newest transaction. */
   #lastLarge = 0;
+  #transactionBytes = 0;
   readonly #heard = new Map<NodeId, Heard>();
 
   constructor(port: CandidatesPort) {
@@ -75,10 +88,12 @@ export class Candidates {
   }
 
   applied({ instance, value, transactions }: Applied): void {
-    if (transactions.length === 0) return;
-    this.#times.applied(instance, this.#p.clock.now());
-    if (value.kind === 'append' && value.items.some((item) => item.kind === 'part' && !item.first)) {
-      this.#lastLarge = instance;
+    if (transactions.length > 0) this.#times.applied(instance, this.#p.clock.now());
+    for (const item of value.kind === 'append' ? value.items : []) {
+      if (item.kind !== 'part') continue;
+      this.#transactionBytes = item.events.length + (item.first ? 0 : this.#transactionBytes);
+      if (item.last && transactions.length > 0 && this.#transactionBytes > LARGE_TRANSACTION_BYTES)
+        this.#lastLarge = instance;
     }
   }
 

@@ -10,7 +10,7 @@ const LEAD_MS = 2000;
 
 export type FallbackCampaignPort = Pick<
   ReplacerPort,
-  'self' | 'state' | 'storeOf' | 'peerChosen' | 'chosenUpTo' | 'leading' | 'log'
+  'self' | 'state' | 'storeOf' | 'peerChosen' | 'chosenUpTo' | 'instancesPerTrip' | 'leading' | 'log'
 > &
   Readonly<{
     random: Random;

@@ -116,7 +116,7 @@ export class LeaseService {
       if (!replicatedLog.state.open) return null;
       // From here on this node states no lease, even if the Fence gets lost: the caller has closed its mysqld.
       if (release) replicatedLog.releaseLease(epoch);
-      await replicatedLog.lead(left());
+      await replicatedLog.lead(left(), () => !replicatedLog.state.open || replicatedLog.state.epoch !== epoch);
       check();
       const { open, renewal } = replicatedLog.state;
       if (!open) return null;

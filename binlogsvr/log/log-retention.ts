@@ -39,7 +39,7 @@ export type LogRetentionPort = Readonly<{
   log: Logger;
   conditions: Conditions;
   store: LogStore;
-  transport: PeerTransport;
+  transport: Pick<PeerTransport, 'send'>;
   upkeep: RetentionOptions;
   state: () => ReplicatedState;
   applied: () => AppliedLog;

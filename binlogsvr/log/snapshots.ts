@@ -12,7 +12,7 @@ export type SnapshotsPort = Readonly<{
   clock: Clock;
   log: Logger;
   store: LogStore;
-  transport: PeerTransport;
+  transport: Pick<PeerTransport, 'send'>;
   appliedIndex: () => InstanceId;
   settled: () => InstanceId;
   peersUp: () => readonly NodeId[];

@@ -10,7 +10,7 @@ import type { LogValue, Member, MembershipValue } from '../state/values.ts';
 import { withoutLost } from './force-quorum.ts';
 import { askUntil, type ReplacerPort } from './store-replacer.ts';
 
-/** The limit for each of the two waits during which proposals are held before the change is proposed. */
+/** The limit for each of the two waits during which proposals are held before the change, on a fast network. */
 const HOLD_MS = 400;
 
 export type VoterChangePort = Omit<ReplacerPort, 'propose'> &
@@ -53,16 +53,17 @@ export class VoterChange {
     const value = build(this.#port.state());
     const voters = this.#votersAfter(value);
     this.#assertWorking(voters);
+    const holdMs = HOLD_MS + 2 * this.#port.roundTripMs(this.#port.state().members.map(({ node }) => node));
     let applied: Applied;
     hold(true);
     try {
-      await conditions.wait(() => inFlight() === 0 || !leading(), until(HOLD_MS));
+      await conditions.wait(() => inFlight() === 0 || !leading(), until(holdMs));
       if (leading() && inFlight() > 0)
         throw new PhxError('BUSY', 'the proposals in flight did not finish in time: try again');
       const upTo = chosenUpTo();
       const lacking = (): readonly Member[] => voters.filter((each) => !this.#holds(each, upTo));
       const holders = (): number => voters.length - lacking().length;
-      await askUntil(this.#port, lacking, () => holders() * 2 > voters.length || !leading(), until(HOLD_MS));
+      await askUntil(this.#port, lacking, () => holders() * 2 > voters.length || !leading(), until(holdMs));
       if (!leading()) throw new PhxError('NOT_LEADER', 'this node lost the leadership before the change was proposed');
       if (holders() * 2 <= voters.length) {
         throw new PhxError('BUSY', `only ${holders()} of the ${voters.length} future voters have caught up`);

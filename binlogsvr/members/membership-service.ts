@@ -16,7 +16,8 @@ import { VoterChange, type VoterChangePort } from './membership-change.ts';
 import { StoreReplacer } from './store-replacer.ts';
 
 /**
- * A new node has caught up when it needs no longer than this to fetch everything that was chosen when a round began.
+ * A new node has caught up when it needs no longer than this and three round trips to fetch everything that was chosen
+ * when a round began.
  */
 const ROUND_MS = 250;
 /** How often a new node is asked for its log position. */
@@ -271,7 +272,7 @@ export class Membership {
         await conditions.wait(() => peerChosen(node) >= target, Math.min(deadline, clock.now() + ASK_MS));
       }
       if (storeOf(node) !== storeId) throw disconnected;
-      if (clock.now() - begun <= ROUND_MS) return;
+      if (clock.now() - begun <= ROUND_MS + 3 * this.#port.roundTripMs([node])) return;
     }
   }
 

@@ -7,11 +7,11 @@ import type { Conditions } from '../conditions.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogValue, Member } from '../state/values.ts';
 
-/** The pipeline is not stopped for a new store that is more than this many instances behind. */
+/** The pipeline is not stopped for a new store that is more than this many instances behind, apart from those on their way. */
 const LAG_MAX = 64;
 /**
- * The limit for draining the pipeline, and again for waiting for the new store. The hold then lasts until the value is
- * applied, for at most RETRY_MS.
+ * The limit for draining the pipeline, and again for waiting for the new store, on a fast network. The hold then lasts
+ * until the value is applied, for at most RETRY_MS.
  */
 const HOLD_MS = 500;
 const RETRY_MS = 2000;
@@ -32,6 +32,10 @@ export type ReplacerPort = Readonly<{
   storeOf: (node: NodeId) => string | null;
   /** Returns the log position that this store has reported as durable. */
   peerChosen: (node: NodeId) => number;
+  /** Returns the longest round trip to any of `nodes`, which are the voters by default. */
+  roundTripMs: (nodes?: readonly NodeId[]) => number;
+  /** Returns how many instances are chosen during one round trip to the peer. */
+  instancesPerTrip: (node: NodeId) => number;
   /** Asks the peer to report its log position. */
   ask: (node: NodeId) => void;
   /** Starts or ends a hold, during which nothing new is proposed. */
@@ -45,13 +49,13 @@ export type ReplacerPort = Readonly<{
  * Returns null if there is none.
  */
 export function waitingStore(
-  port: Pick<ReplacerPort, 'self' | 'state' | 'storeOf' | 'peerChosen' | 'chosenUpTo'>,
+  port: Pick<ReplacerPort, 'self' | 'state' | 'storeOf' | 'peerChosen' | 'chosenUpTo' | 'instancesPerTrip'>,
 ): Readonly<{ member: Member; fresh: string }> | null {
-  const { self, state, storeOf, peerChosen, chosenUpTo } = port;
+  const { self, state, storeOf, peerChosen, chosenUpTo, instancesPerTrip } = port;
   for (const member of state().members) {
     const fresh = storeOf(member.node);
     if (fresh === null || member.node === self || fresh === member.storeId) continue;
-    if (peerChosen(member.node) + LAG_MAX >= chosenUpTo()) return { member, fresh };
+    if (peerChosen(member.node) + LAG_MAX + 2 * instancesPerTrip(member.node) >= chosenUpTo()) return { member, fresh };
   }
   return null;
 }
@@ -111,13 +115,14 @@ export class StoreReplacer {
   async #replace(member: Member, newStoreId: string): Promise<void> {
     const { clock, conditions, state, leading, chosenUpTo, inFlight, storeOf, peerChosen, hold, log } = this.#port;
     const { node, storeId: oldStoreId } = member;
+    const holdMs = HOLD_MS + 2 * this.#port.roundTripMs();
     hold(true);
     try {
-      await conditions.wait(() => inFlight() === 0 || !leading(), clock.now() + HOLD_MS);
+      await conditions.wait(() => inFlight() === 0 || !leading(), clock.now() + holdMs);
       if (inFlight() > 0 || !leading()) return;
       const upTo = chosenUpTo();
       const caughtUp = (): boolean => peerChosen(node) >= upTo;
-      if (!(await askUntil(this.#port, () => [member], caughtUp, clock.now() + HOLD_MS))) return;
+      if (!(await askUntil(this.#port, () => [member], caughtUp, clock.now() + holdMs))) return;
       if (storeOf(node) !== newStoreId || chosenUpTo() !== upTo || inFlight() > 0 || !leading()) return;
       const { configVersion } = state();
       const instance = this.#port.propose({ kind: 'replaceStore', node, oldStoreId, newStoreId, configVersion });

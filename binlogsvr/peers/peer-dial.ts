@@ -58,6 +58,7 @@ export async function dialPeer(
   node: NodeId,
   security: Security,
   signal: AbortSignal,
+  connected: () => void = ignore,
 ): Promise<Link & Readonly<{ reached: Endpoint }>> {
   const addresses = { lookup, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: ADDRESS_MS };
   const tcp = connect({ host, port: rpc, ...addresses, noDelay: true, signal }).on('error', ignore);
@@ -65,6 +66,7 @@ export async function dialPeer(
     // A name with several addresses fails with all their errors and no message of its own.
     throw error instanceof AggregateError ? error.errors[0] : error;
   });
+  connected();
   const reached = { host: tcp.remoteAddress ?? host, rpc };
   try {
     await new Promise((resolve) => tcp.write(Uint8Array.of(PLAIN_MARK), resolve));

@@ -98,7 +98,8 @@ export type PeerMessage =
   | Progress
   | Recall
   | Recalled
-  | Readonly<{ kind: 'query'; id: number }>
+  /** With `behindBulk`, the transport keeps the query behind the bulk messages that were sent before it. */
+  | Readonly<{ kind: 'query'; id: number; behindBulk?: true }>
   | Readonly<{ kind: 'answer'; id: number; highestAccepted: number; chosenUpTo: number }>;
 
 /**
@@ -208,3 +209,6 @@ export function valueBytesOf(message: PeerMessage): number {
   if (message.kind === 'accept' || message.kind === 'learned') return bytesOf(message.entries);
   return message.kind === 'promise' || message.kind === 'promisePart' ? bytesOf(message.accepted) : 0;
 }
+
+export const staysBehindBulk = (message: PeerMessage): boolean =>
+  message.kind === 'query' && message.behindBulk === true;

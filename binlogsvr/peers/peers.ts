@@ -19,15 +19,16 @@ import {
   type PeerLink,
   type PeerMessage,
   type PeerTransport,
+  staysBehindBulk,
   valueBytesOf,
 } from './peer-transport.ts';
 
 const PROTOCOL = '1';
-/** A dial that gets no hello within this time is restarted, because TCP retries an unanswered SYN ever more rarely. */
+/** A dial that has not connected within this time is restarted, because TCP retries an unanswered SYN ever more rarely. */
 const DIAL_MS = 1000;
 /**
- * Every fourth dial may take longer. A dial needs four round trips, or six with an older build, and each can take
- * 300 ms between continents.
+ * The time from the connection to the hello. That takes three round trips, or six with an older build, and each can
+ * take 400 ms between continents. Every fourth dial also gets this long to connect, in case DNS is slow.
  */
 const SLOW_DIAL_MS = 4000;
 const SLOW_DIAL_EVERY = 4;
@@ -133,9 +134,9 @@ export class Peers implements PeerTransport {
     const peer = this.#peers.get(to);
     if (peer === undefined || (peer.out === null && peer.in === null)) return;
     const valueBytes = valueBytesOf(message);
-    const bulk = valueBytes > 0;
+    const bulk = valueBytes > 0 || staysBehindBulk(message);
     const side = bulk ? (peer.in ?? peer.out) : (peer.out ?? peer.in);
-    side?.stream.send(toWire(message), valueBytes, valueBytes > SMALL_BYTES_MAX);
+    side?.stream.send(toWire(message), valueBytes, valueBytes > SMALL_BYTES_MAX || staysBehindBulk(message));
   }
 
   announce(): void {
@@ -244,12 +245,17 @@ export class Peers implements PeerTransport {
     const again = peer.dials % REMEMBERED_DIAL_EVERY === 2 ? peer.remembered : null;
     const dialling = new AbortController();
     peer.dialling = dialling;
-    const dialMs = peer.dials % SLOW_DIAL_EVERY === 0 ? SLOW_DIAL_MS : DIAL_MS;
-    setTimeout(() => {
-      if (peer.dialling === dialling) dialling.abort(`no answer within ${dialMs} ms`);
-    }, dialMs).unref();
+    const abortIn = (ms: number): NodeJS.Timeout =>
+      setTimeout(() => {
+        if (peer.dialling === dialling) dialling.abort(`no answer within ${ms} ms`);
+      }, ms).unref();
+    const connecting = abortIn(peer.dials % SLOW_DIAL_EVERY === 0 ? SLOW_DIAL_MS : DIAL_MS);
+    const connected = (): void => {
+      clearTimeout(connecting);
+      abortIn(SLOW_DIAL_MS);
+    };
     const { signal } = dialling;
-    dialPeer(again ?? address, peer.id, this.#options.security, signal).then(
+    dialPeer(again ?? address, peer.id, this.#options.security, signal, connected).then(
       (link) => this.#greet(peer, link, dialling),
       (error: unknown) => {
         peer.dialling = null;
@@ -346,7 +352,7 @@ export class Peers implements PeerTransport {
       },
     });
     this.#unverified.add(stream);
-    const timer = setTimeout(() => stream.destroy(`no hello within ${DIAL_MS} ms`), DIAL_MS);
+    const timer = setTimeout(() => stream.destroy(`no hello within ${SLOW_DIAL_MS} ms`), SLOW_DIAL_MS);
   }
 
   #peerOf(wire: WireHello, stream: PeerStream): Peer | null {

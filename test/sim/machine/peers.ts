@@ -8,6 +8,7 @@ import {
   type PeerLink,
   type PeerMessage,
   type PeerTransport,
+  staysBehindBulk,
   valueBytesOf,
 } from '../../../binlogsvr/peers/peer-transport.ts';
 import type { ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
@@ -93,7 +94,7 @@ export class SimPeers implements PeerTransport {
   send(to: NodeId, message: PeerMessage): void {
     const peer = this.#peers.get(to);
     if (peer === undefined || !this.#process.alive) return;
-    const bulk = valueBytesOf(message) > 0;
+    const bulk = valueBytesOf(message) > 0 || staysBehindBulk(message);
     const end = bulk ? (peer.in ?? peer.out) : (peer.out ?? peer.in);
     if (end === null) return;
     // The message passes through both toWire and fromWire. Protobuf would only add the name of the field that is set.

@@ -71,7 +71,10 @@ function world(over: Partial<ReplicatedState> = {}) {
   const large = (instance: number): void =>
     candidates.applied({
       instance: instanceId(instance),
-      value: { kind: 'append', items: [{ kind: 'part', first: false, last: true }] },
+      value: {
+        kind: 'append',
+        items: [true, false].map((first) => ({ kind: 'part', first, last: !first, events: Buffer.alloc(600_000) })),
+      },
       transactions: [{}],
     } as unknown as Applied);
   const says = (node: number, executed: number, refusal = ''): void =>
@@ -185,14 +188,22 @@ describe('the predicted failover', () => {
   test("is the takeover time, the promotion and the candidate's lag, or unknown during a large transaction", () => {
     const node = nodeId(2);
     const least = PROMOTION_MS + 3400;
-    expect(flowStatus({ node, lagMs: 0, hasLargeTransaction: false }, 0, 3400).predictedFailoverMs).toBe(least);
-    expect(flowStatus({ node, lagMs: 0, hasLargeTransaction: true }, 0, 3400).predictedFailoverMs).toBe(-1);
-    expect(flowStatus({ node, lagMs: 700, hasLargeTransaction: false }, 9, 3400)).toEqual({
+    const terms = { takeoverMs: 3400, roundTripMs: 0, restarts: false, paused: false };
+    const predicted = (change: object) =>
+      flowStatus({ node, lagMs: 0, hasLargeTransaction: false }, 0, { ...terms, ...change }).predictedFailoverMs;
+    expect([{ roundTripMs: 200 }, { restarts: true }, { paused: true }].map(predicted)).toEqual([
+      least + 2000,
+      least + 3000,
+      -1,
+    ]);
+    expect(flowStatus({ node, lagMs: 0, hasLargeTransaction: false }, 0, terms).predictedFailoverMs).toBe(least);
+    expect(flowStatus({ node, lagMs: 0, hasLargeTransaction: true }, 0, terms).predictedFailoverMs).toBe(-1);
+    expect(flowStatus({ node, lagMs: 700, hasLargeTransaction: false }, 9, terms)).toEqual({
       delayMs: 9,
       candidate: 2,
       candidateLagMs: 700,
       predictedFailoverMs: least + 700,
     });
-    expect(flowStatus(null, 0, 3400)).toMatchObject({ candidate: 0, predictedFailoverMs: -1 });
+    expect(flowStatus(null, 0, terms)).toMatchObject({ candidate: 0, predictedFailoverMs: -1 });
   });
 });

@@ -33,6 +33,8 @@ async function proposedWithDiskOf(diskMs: number): Promise<readonly LogValue[]> 
     ask: () => {
       if (clock.now() >= onDiskAt) said = CHOSEN;
     },
+    roundTripMs: () => 0,
+    instancesPerTrip: () => 0,
     hold: () => {},
     propose: (value) => instanceId(CHOSEN + proposed.push(value)),
   }).tick(clock.now());

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { nodeId } from '../../../../base/brands.ts';
 import { RIVAL_WAIT_MS_MAX, RivalWait } from '../../../../binlogsvr/paxos/rival-wait.ts';
 import { at, ballot, entry } from './paxos-script.ts';
 
@@ -7,7 +8,11 @@ const LARGE = 'x'.repeat(1024 * 1024);
 function sendPart(wait: RivalWait, instance: number, more: boolean, now: number, value = LARGE): void {
   const from = at(instance);
   const accepted = [entry(instance, ballot(1, 1), value)];
-  wait.replied(from, { kind: 'promisePart', ballot: ballot(2, 2), chosenUpTo: at(0), accepted, from, more }, now);
+  wait.replied(
+    from,
+    { to: nodeId(2), message: { kind: 'promisePart', ballot: ballot(2, 2), chosenUpTo: at(0), accepted, from, more } },
+    now,
+  );
 }
 
 test('A node waits while a rival works through a long tail, and campaigns once that is decided.', () => {
@@ -31,5 +36,14 @@ test('A rival that keeps asking for the same part delays a node only once.', () 
 test('A promise with small values delays no campaign.', () => {
   const wait = new RivalWait();
   sendPart(wait, 1, false, 0, 'small');
+  expect(wait.waits(at(0), 1)).toBe(false);
+});
+
+test('A node does not wait for a rival that has disconnected.', () => {
+  const wait = new RivalWait();
+  sendPart(wait, 1, true, 0);
+  wait.peerDown(nodeId(3));
+  expect(wait.waits(at(0), 1)).toBe(true);
+  wait.peerDown(nodeId(2));
   expect(wait.waits(at(0), 1)).toBe(false);
 });
