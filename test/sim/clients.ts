@@ -21,6 +21,9 @@ const KEYS = 4;
 /** A client gives up on a statement after this long. The outcome of the statement is then unknown. */
 const PATIENCE_MS = 4000;
 
+const isExpected = (error: unknown): boolean =>
+  error instanceof LostConnection || error instanceof SqlError || error instanceof PhxError;
+
 type Session = Readonly<{ epoch: number; node: number; session: ClientSession }>;
 
 export type ProxyOptions = Readonly<{
@@ -72,6 +75,23 @@ export class SimRwPort {
     for (let i = 0; i < this.#o.pace.clients; i += 1) void this.#client(`client ${this.#o.node.id}.${i}`);
   }
 
+  /** Starts a client that connects, tries one write and leaves. */
+  tryWrite(): void {
+    this.#o.process.deliver(() => void this.#writeOnce());
+  }
+
+  async #writeOnce(): Promise<void> {
+    let open: Session | null = null;
+    try {
+      open = await this.#connect();
+      if (open !== null) await this.#write(`new client of node ${this.#o.node.id}`, open);
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+    } finally {
+      open?.session.close();
+    }
+  }
+
   async #client(name: string): Promise<void> {
     const { process, random, pace } = this.#o;
     let open: Session | null = null;
@@ -88,7 +108,7 @@ export class SimRwPort {
         if (writes) await this.#write(name, open);
         else await this.#read(name, open);
       } catch (error) {
-        if (!(error instanceof LostConnection || error instanceof SqlError || error instanceof PhxError)) throw error;
+        if (!isExpected(error)) throw error;
         open?.session.close();
         open = null;
       }

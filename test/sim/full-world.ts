@@ -3,6 +3,7 @@
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import { isElectable } from '../../binlogsvr/state/membership.ts';
+import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { ClusterWatch } from '../../proxy/routing/cluster-watch.ts';
 import { type Check, checkOf } from './checkers/check.ts';
@@ -15,7 +16,9 @@ import { MysqlSide } from './mysqld/mysql-side.ts';
 import { decodeTransaction, INSERTED_KEY } from './mysqld/storage/binlog-bytes.ts';
 import { type SimNode, simLogger } from './node.ts';
 import { ELECTABLE_MIN } from './operator.ts';
+import { drawLasting, type LastingPlan } from './plans/lasting-faults.ts';
 import { BURST, DEAF_MASTER, MYSQL_FAULTS, MysqlFaults } from './plans/mysql-faults.ts';
+import { RecoveryTrial } from './recovery-trial.ts';
 import { SimWorld, type WorldOptions } from './world.ts';
 
 /** These times are half of production's. The agent's own intervals for probes and health checks are unchanged. */
@@ -46,6 +49,7 @@ const drawBursts = (seed: number): ReadonlyMap<string, number> =>
 /** Each node runs the production binlogsvr, sync and agent, a scripted mysqld, and clients on its read-write port. */
 export class FullWorld extends SimWorld {
   protected readonly sides = new Map<number, MysqlSide>();
+  readonly #ports = new Map<SimNode, SimRwPort>();
   readonly #mysqlFaults: MysqlFaults;
 
   constructor(options: WorldOptions) {
@@ -57,9 +61,10 @@ export class FullWorld extends SimWorld {
       everyMs: new Map([...drawDeaf(options.seed), ...drawBursts(options.seed)]),
     });
     const { random, kernel, tally } = this;
+    const { stretch } = this.sites;
     const pace = {
-      writeMs: random.pick([60, 200]),
-      readMs: random.pick([60, 150]),
+      writeMs: stretch * random.pick([60, 200]),
+      readMs: stretch * random.pick([60, 150]),
       clients: random.pick([1, 2]),
     };
     const ids = this.nodes.map(({ id }) => id);
@@ -71,11 +76,11 @@ export class FullWorld extends SimWorld {
         node,
         nodes: ids,
         random: kernel.fork(),
-        lease: LEASE,
+        lease: this.leaseTimes,
         rpc: () => this.faults.rpc,
         tally,
         syncMaster,
-        noticesOverload: options.noticesOverload === true,
+        noticesOverload: true,
       });
       this.sides.set(node.id, side);
       node.onPowerCut = side.powerCut.bind(side);
@@ -85,7 +90,8 @@ export class FullWorld extends SimWorld {
     for (const node of this.nodes) this.#addProxy(node, pace);
     const mayLose = (node: SimNode): boolean => this.#electableBeside(node) >= ELECTABLE_MIN;
     const { faults, nodes } = this;
-    this.#mysqlFaults = new MysqlFaults({ kernel, faults, sides: this.sides, nodes, tally, mayLose });
+    const { takeoverMs } = this.leaseTimes;
+    this.#mysqlFaults = new MysqlFaults({ kernel, faults, sides: this.sides, nodes, tally, mayLose, takeoverMs });
   }
 
   #checkCut({ id }: SimNode, taken: readonly Readonly<{ gtid: string; crc: number }>[]): void {
@@ -119,16 +125,19 @@ export class FullWorld extends SimWorld {
             const server = () => this.nodes.find((each) => each.id === id)?.server ?? null;
             const there = () => id === node.id || !network.isBlocked(node.id, id);
             const back = () => id === node.id || !network.isBlocked(id, node.id);
-            return new SimBinlogsvrClient(kernel, process, server, () => this.faults.rpc, tally, { there, back });
+            const path = { there, back, distanceMs: network.distanceMs(node.id, id) };
+            return new SimBinlogsvrClient(kernel, process, server, () => this.faults.rpc, tally, path);
           },
-          lease: LEASE,
+          lease: this.leaseTimes,
           clock: process.clock,
           log: simLogger(kernel, process.name),
         });
         const random = new Prng(kernel.random.next32());
         const unique = (): number => this.unique();
         const told = { kernel, node, process, watch, network, mysqlds, history, random, tally, unique, pace };
-        new SimRwPort({ ...told, quorumReads: readsByQuorum(kernel.seed) }).run();
+        const port = new SimRwPort({ ...told, quorumReads: readsByQuorum(kernel.seed) });
+        this.#ports.set(node, port);
+        port.run();
       },
     });
   }
@@ -181,6 +190,24 @@ export class FullWorld extends SimWorld {
     const node = this.nodes.find((each) => each.id === id);
     const report = node?.server?.services.agentReport;
     return report?.role === 'failed' && !report.servingReads && !report.servingWrites;
+  }
+
+  protected override async afterRecovery(): Promise<void> {
+    const plan = drawLasting(this.kernel.seed, this.sites);
+    if (plan !== null) await this.survive(plan);
+  }
+
+  /** Checks the recovery time under a lasting fault, and that all nodes are healthy again after its end. */
+  async survive(plan: LastingPlan): Promise<void> {
+    const { kernel, network, nodes, sides, history, log, tally } = this;
+    const { leaseMs } = this.leaseTimes;
+    const state = (): ReplicatedState => this.newest() as ReplicatedState;
+    const tryWrite = (node: SimNode): void => this.#ports.get(node)?.tryWrite();
+    await new RecoveryTrial(
+      { kernel, network, nodes, sides, history, log, tally, leaseMs, state, tryWrite },
+      plan,
+    ).run();
+    await this.becomesWell();
   }
 
   /** Stops the clients and checks that every mysqld ends up with exactly the data in the log. */

@@ -18,10 +18,11 @@ export class LogWorld extends SimWorld {
   constructor(options: WorldOptions) {
     super(options, { lease: LEASE, decode: decodeScripted, extraFaults: [], purges: true });
     const { random } = this;
+    const { stretch } = this.sites;
     const pace = {
-      writeMs: random.pick([20, 60, 150]),
-      readMs: random.pick([40, 100]),
-      executeMs: random.pick([20, 80, 300]),
+      writeMs: stretch * random.pick([20, 60, 150]),
+      readMs: stretch * random.pick([40, 100]),
+      executeMs: stretch * random.pick([20, 80, 300]),
     };
     for (const node of this.nodes) if (this.spares.get(node.id) !== 'witness') this.#addMaster(node, pace);
   }
@@ -61,7 +62,7 @@ export class LogWorld extends SimWorld {
           server,
           data,
           history,
-          lease: LEASE,
+          lease: this.leaseTimes,
           random: new Prng(kernel.random.next32()),
           tally,
           unique: () => this.unique(),

@@ -19,10 +19,12 @@ import type { Writes } from './checkers/log.ts';
 import type { Kernel } from './machine/kernel.ts';
 import type { SimProcess } from './machine/process.ts';
 import type { Server, SimBinlogsvrClient } from './machine/rpc.ts';
+import { ScriptedSync } from './scripted-sync.ts';
 import type { Tally } from './tally.ts';
 
 const checkKept: Check = checkOf('kept');
 const KEYS = 3;
+const SESSIONS = 6;
 const READ_BYTES = 64 * 1024;
 const CALL_MS = 1500;
 const REPORT_MS = 300;
@@ -117,9 +119,9 @@ export class ScriptedMaster {
   #epoch = 0;
   /** The last epoch from which it stepped down. */
   #left = 0;
-  /** `#closed` is true while a switchover keeps clients out. `#writing` is true while a write is in flight. */
+  /** True while a switchover keeps clients out. */
   #closed = false;
-  #writing = false;
+  #sync: ScriptedSync | null = null;
   /** The epoch that this process agreed to take over from. If the switchover succeeds, it is master of the next one. */
   #agreed = 0;
   /** The last switchover order, and the reason if it was undone. */
@@ -283,54 +285,27 @@ export class ScriptedMaster {
     }
   }
 
-  /** Writes one transaction at a time. If an append's outcome is unknown, it is resolved before the next append. */
+  /** Plays clients that commit without waiting for each other. */
   async #write(epoch: number): Promise<void> {
-    const { kernel, node, client, process, history, random, unique, data, pace } = this.#o;
-    let follows = -1;
+    const { kernel, node, server, process, history, random, unique, tally, pace } = this.#o;
+    const sync = new ScriptedSync({ process, server, tally, epoch, isMaster: () => this.#epoch === epoch });
+    this.#sync = sync;
     if (random.chance(1, 4)) void this.#zombie(epoch);
-    while (this.#epoch === epoch) {
+    for (;;) {
       await delay(process.clock, random.below(2 * pace.writeMs));
       if (this.#epoch !== epoch) return;
-      if (this.#closed) continue;
-      this.#writing = true;
+      if (this.#closed || sync.waiting >= SESSIONS) continue;
       this.#gno += 1;
       const gtid = `${this.#tenureUuid}:${this.#gno}`;
       const key = `k${random.below(KEYS)}`;
       const value = `v${unique()}`;
-      const events = Buffer.from(`${key}=${value}`);
-      const crc = crc32(events);
       history.invoke({ key, value, by: `node ${node}` }, kernel.now);
-      while (this.#epoch === epoch) {
-        try {
-          if (follows < 0) {
-            const state = await this.#settled(epoch);
-            if (state === null) {
-              await delay(process.clock, 50);
-              continue;
-            }
-            follows = state.appendSeq;
-            if (state.gtidSet.contains(gtid)) {
-              this.#committed(gtid, key, value);
-              break;
-            }
-          }
-          const items = [{ kind: 'part', gtid, first: true, last: true, crc, events } as const];
-          const outcome = await client.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, CALL_MS);
-          if (outcome.accepted) {
-            follows += 1;
-            this.#committed(gtid, key, value);
-            break;
-          }
-          if (outcome.code === 'WRONG_EPOCH' && this.#epoch === epoch) this.#stepDown('append refused');
-        } catch (error) {
-          if (!(error instanceof PhxError)) throw error;
-        }
-        follows = -1;
-        await delay(process.clock, 10);
-      }
-      this.#writing = false;
-      if (data.executed.size > 1_000_000) return;
+      sync.submit(gtid, Buffer.from(`${key}=${value}`), () => this.#committed(gtid, key, value));
     }
+  }
+
+  get #writing(): boolean {
+    return (this.#sync?.waiting ?? 0) > 0;
   }
 
   /** Appends at the right position but with the previous epoch, like a former master. The log must refuse that. */
@@ -346,14 +321,6 @@ export class ScriptedMaster {
     } catch (error) {
       if (!(error instanceof PhxError)) throw error;
     }
-  }
-
-  /** Returns the state once this node's earlier proposals are applied, or null if the epoch is no longer open. */
-  async #settled(epoch: number): Promise<ReplicatedState | null> {
-    const { client, server } = this.#o;
-    await client.barrier(CALL_MS);
-    const state = server()?.services.replicatedLog.state;
-    return state?.epoch === epoch && state.open ? state : null;
   }
 
   /** Commits in the engine and then acknowledges to the client. */

@@ -24,10 +24,10 @@ import type { Server } from './machine/rpc.ts';
 import type { Tally } from './tally.ts';
 
 /**
- * A suspend and a backward jump of the wall clock are kept this far apart, which is more than a lease. Within one lease
+ * A suspend and a backward jump of the wall clock are kept this many leases apart. Within one lease
  * they could cancel out, and no clock would show the suspend.
  */
-const APART_MS = 2000;
+const APART_LEASES = 1.5;
 /** The supervisor restarts a dead process after a delay in this range. */
 const RESTART_MS: readonly [number, number] = [20, 400];
 const check: Check = checkOf('log');
@@ -186,7 +186,7 @@ export class SimNode {
   /** Suspends the machine. Returns false if that is not allowed now. */
   suspend(ms: number): boolean {
     const { now } = this.#context.kernel;
-    if (!this.#powered || now < this.#setBackAt + APART_MS) return false;
+    if (!this.#powered || now < this.#setBackAt + APART_LEASES * this.#context.lease.leaseMs) return false;
     this.#suspendedUntil = Math.max(this.#suspendedUntil, now + ms);
     this.freeze(ms);
     this.machine.suspend(ms);
@@ -196,7 +196,7 @@ export class SimNode {
   /** Makes the wall clock jump. Returns false if that is not allowed now. */
   jumpWall(ms: number): boolean {
     const { now } = this.#context.kernel;
-    if (ms < 0 && now < this.#suspendedUntil + APART_MS) return false;
+    if (ms < 0 && now < this.#suspendedUntil + APART_LEASES * this.#context.lease.leaseMs) return false;
     if (ms < 0) this.#setBackAt = now;
     this.machine.jumpWall(ms);
     return true;

@@ -3,15 +3,21 @@
 import { expect } from 'vitest';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { FullWorld } from './full-world.ts';
+import { ONE_SITE } from './plans/sites-plan.ts';
+import type { WorldOptions } from './world.ts';
 
 const STEP_MS = 10;
 const WAIT_MS_MAX = 8000;
 
 export class ScriptedWorld extends FullWorld {
+  constructor(options: WorldOptions) {
+    super({ sites: ONE_SITE, ...options });
+  }
+
   async begin(): Promise<this> {
     this.faults.heal();
     for (const { id } of this.nodes.filter((node) => this.spares.has(node.id))) this.nodes[id - 1]?.takeOut();
-    await this.longestGapMs(6000);
+    await this.longestGapMs(6000 * this.sites.stretch);
     expect(this.history.acked).toBeGreaterThan(0);
     return this;
   }

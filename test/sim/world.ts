@@ -21,13 +21,15 @@ import { Operator } from './operator.ts';
 import { drawAway, someStayAway } from './plans/away-plan.ts';
 import { drawDrift } from './plans/clock-plan.ts';
 import { drawWorld, type FaultEvent, Faults } from './plans/faults.ts';
+import { LOST_APPEND, losesAppends, lostAppend } from './plans/lost-append.ts';
 import { drawMembers, type MembersPlan, type SpareKind } from './plans/members-plan.ts';
+import { drawSites, type SitesPlan } from './plans/sites-plan.ts';
 import { StoreFaults } from './plans/store-faults.ts';
 import { drawUpkeep, type UpkeepPlan } from './plans/upkeep-plan.ts';
 import { Tally } from './tally.ts';
 
 const CHAOS_MS: readonly [number, number] = [3_000, 9_000];
-/** After the faults end, the cluster must recover within this time. */
+/** After the faults end, the cluster must recover within this time, times the `stretch` of its plan. */
 export const LIVENESS_MS = 15_000;
 const LOOK_MS = 25;
 const READ_BYTES = 64 * 1024;
@@ -38,6 +40,7 @@ export type WorldOptions = Readonly<{
   seed: number;
   /** By default the seed decides. */
   nodes?: 3 | 5;
+  sites?: SitesPlan;
   trace?: boolean;
   drain?: 'checkpoint' | 'turns';
   /** The numbers of the fault events to skip. */
@@ -56,6 +59,7 @@ export type WorldResult = Readonly<{
 
 /** The settings that differ between the kinds of world. */
 export type WorldKind = Readonly<{
+  /** The lease of the seeds that do not draw production's. */
   lease: LeaseTimes;
   decode: (events: Uint8Array) => Writes;
   /** The kinds of faults that it has besides the common ones. */
@@ -83,6 +87,8 @@ export abstract class SimWorld {
   protected readonly spares: ReadonlyMap<number, SpareKind>;
   protected readonly members: MembersPlan;
   protected readonly upkeep: UpkeepPlan;
+  protected readonly sites: SitesPlan;
+  protected readonly leaseTimes: LeaseTimes;
   protected readonly network: SimNetwork;
   protected readonly faults: Faults;
   protected readonly random: Prng;
@@ -111,16 +117,22 @@ export abstract class SimWorld {
     this.upkeep = drawUpkeep(seed, kind.purges);
     this.#someStayAway = someStayAway(seed, kind.purges);
     const { purge, pace, bounds, everyMs: storeFaults } = this.upkeep;
-    const plan = { ...drawnPlan, everyMs: new Map([...drawnPlan.everyMs, ...storeFaults, ...(kind.everyMs ?? [])]) };
+    this.sites = options.sites ?? drawSites(seed);
+    const { links, lease, stretch } = this.sites;
+    this.leaseTimes = lease ?? kind.lease;
+    const kinds = [...drawnPlan.everyMs, ...storeFaults, ...(kind.everyMs ?? [])];
+    if (losesAppends(seed)) kinds.push([LOST_APPEND, 500]);
+    const everyMs = new Map(kinds.map(([name, ms]) => [name, ms * stretch]));
+    const plan = { ...drawnPlan, everyMs, longMs: drawnPlan.longMs * stretch };
     const ids: readonly NodeId[] = Array.from({ length: size }, (_, i) => nodeId(i + 1));
-    this.network = new SimNetwork(kernel, plan.network, this.tally);
+    this.network = new SimNetwork(kernel, plan.network, this.tally, links);
     const context = {
       kernel,
       network: this.network,
       tally: this.tally,
       log: this.log,
       nodes: ids,
-      lease: kind.lease,
+      lease: this.leaseTimes,
       leaseMoves: () => this.#ask(),
       diskProfile: plan.disk,
       driftMax: drawDrift(seed),
@@ -131,11 +143,12 @@ export abstract class SimWorld {
     this.nodes = all.map((id) => new SimNode(context, id));
     this.faults = new Faults(kernel, this.network, this.nodes, plan, this.tally, options.skip);
     new StoreFaults(kernel, this.faults, this.nodes);
-    this.#chaosMs = CHAOS_MS[0] + random.below(CHAOS_MS[1] - CHAOS_MS[0]);
+    this.faults.define(LOST_APPEND, lostAppend(kernel, this.faults, this.leaseTimes.takeoverMs));
+    this.#chaosMs = stretch * (CHAOS_MS[0] + random.below(CHAOS_MS[1] - CHAOS_MS[0]));
     kernel.trace(
       'world',
       () =>
-        `seed ${seed}: ${size} nodes${this.spares.size > 0 ? `, spare ${[...this.spares.values()]}` : ''}, ${JSON.stringify({ ...plan, everyMs: [...plan.everyMs] })}`,
+        `seed ${seed}: ${size} nodes${this.spares.size > 0 ? `, spare ${[...this.spares.values()]}` : ''}, ${JSON.stringify({ ...this.sites, ...plan, everyMs: [...plan.everyMs] })}`,
     );
   }
 
@@ -201,6 +214,9 @@ export abstract class SimWorld {
   /** Subclasses put extra checks here. It is called every LOOK_MS, also while faults happen. */
   protected lookCloser(): void {}
 
+  /** Subclasses put further faults here, for which the cluster has to be healthy. */
+  protected async afterRecovery(): Promise<void> {}
+
   /** Subclasses put final checks here. It is called once the cluster has recovered. */
   protected async verifyEnd(): Promise<void> {}
 
@@ -221,7 +237,8 @@ export abstract class SimWorld {
     this.#leaveAway();
     this.faults.heal();
     try {
-      await this.#becomesWell();
+      await this.becomesWell();
+      await this.afterRecovery();
       await this.#readsAll();
       await this.verifyEnd();
       this.history.verify();
@@ -304,12 +321,13 @@ export abstract class SimWorld {
     this.lease.look(claims);
   }
 
-  async #becomesWell(): Promise<void> {
+  protected async becomesWell(): Promise<void> {
     const { kernel } = this;
     const healedAt = kernel.now;
     const acked = this.history.acked;
+    const limitMs = LIVENESS_MS * this.sites.stretch;
     let why = '';
-    for (let at = healedAt; at <= healedAt + LIVENESS_MS; at += 100) {
+    for (let at = healedAt; at <= healedAt + limitMs; at += 100) {
       await kernel.runUntil(at);
       why = this.illness(acked);
       if (why === '') {
@@ -317,7 +335,7 @@ export abstract class SimWorld {
         return;
       }
     }
-    checkLiveness(false, () => `no progress within ${LIVENESS_MS} ms after everything was healed: ${why}`);
+    checkLiveness(false, () => `no progress within ${limitMs} ms after everything was healed: ${why}`);
   }
 
   /** Checks that every member can read its whole log, whatever was damaged. */

@@ -28,6 +28,7 @@ export class History {
   readonly #reads: Read[] = [];
   readonly #log: LogChecker;
   #acked = 0;
+  #ackedUpTo = 0;
 
   constructor(log: LogChecker) {
     this.#log = log;
@@ -35,6 +36,11 @@ export class History {
 
   get acked(): number {
     return this.#acked;
+  }
+
+  /** The instance of the newest acknowledged write. */
+  get ackedUpTo(): number {
+    return this.#ackedUpTo;
   }
 
   get reads(): number {
@@ -49,9 +55,11 @@ export class History {
   ack(value: string, at: number): void {
     const write = this.#writes.get(value);
     check(write !== undefined, () => `${value} acknowledged, but no client wrote it`);
-    check(this.#log.placeOf(value) !== undefined, () => `${value} acknowledged, but no node has it in its log`);
+    const place = this.#log.placeOf(value);
+    check(place !== undefined, () => `${value} acknowledged, but no node has it in its log`);
     write.ackedAt = Math.min(write.ackedAt, at);
     this.#acked += 1;
+    this.#ackedUpTo = Math.max(this.#ackedUpTo, this.#log.transactions[place]?.instance ?? 0);
   }
 
   read(read: Read): void {

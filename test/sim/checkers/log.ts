@@ -34,6 +34,8 @@ export class LogChecker {
   readonly #decode: (events: Uint8Array) => Writes;
   readonly #elections = new Map<number, number>();
   readonly #newestGnos = new Map<string, number>();
+  /** The parts of the transactions that have not been decoded yet, by GTID. */
+  readonly #parts = new Map<string, Uint8Array[]>();
   #highest = 0;
   #gtidSet = GtidSet.EMPTY;
 
@@ -105,12 +107,14 @@ export class LogChecker {
       this.#highest = instance;
       this.#gtidSet = state.gtidSet;
       if (state.epoch > 0 && !this.#elections.has(state.epoch)) this.#elections.set(state.epoch, instance);
+      if (accepted) this.#collectParts(value);
       for (const { gtid, crc } of transactions) {
         check(!this.#order.has(gtid), () => `transaction ${gtid} is in the log twice`);
         this.#checkAscending(gtid);
         const place = this.#transactions.length;
         this.#order.set(gtid, place);
-        const writes = this.#decode(eventsOf(value, gtid));
+        const writes = this.#decode(Buffer.concat(this.#parts.get(gtid) ?? []));
+        this.#parts.delete(gtid);
         for (const written of Object.values(writes)) this.#values.set(written, place);
         this.#transactions.push({ gtid, crc, instance, writes });
       }
@@ -127,11 +131,20 @@ export class LogChecker {
     if (instance % STATE_EVERY === 0) this.state(life, state);
   }
 
-  /** A master numbers its transactions in the order of its binlog, and the log must keep that order. */
+  #collectParts(value: LogValue): void {
+    if (value.kind !== 'append') return;
+    for (const item of value.items) {
+      if (item.kind !== 'part') continue;
+      if (item.first) this.#parts.set(item.gtid, []);
+      this.#parts.get(item.gtid)?.push(item.events);
+    }
+  }
+
+  /** A master numbers its transactions in the order of its binlog. The log must keep that order and leave none out. */
   #checkAscending(gtid: string): void {
     const { uuid, gno } = parseGtid(gtid);
     const newest = this.#newestGnos.get(uuid) ?? 0;
-    check(gno > newest, () => `transaction ${gtid} is in the log behind number ${newest}`);
+    check(gno === newest + 1, () => `transaction ${gtid} is in the log right behind number ${newest}`);
     this.#newestGnos.set(uuid, gno);
   }
 
@@ -166,14 +179,6 @@ export class LogChecker {
     if (known === undefined) this.#states.set(state.appliedIndex, json);
     else check(known === json, () => `${life} has another state after ${state.appliedIndex}: ${json}, not ${known}`);
   }
-}
-
-/** Returns the events of a transaction. Simulated transactions always fit into one value. */
-function eventsOf(value: LogValue, gtid: string): Uint8Array {
-  if (value.kind !== 'append') return Buffer.alloc(0);
-  return Buffer.concat(
-    value.items.flatMap((item) => (item.kind === 'part' && item.gtid === gtid ? [item.events] : [])),
-  );
 }
 
 /** Gives the same result as comparing by textOf(), but builds no text for appends, which are the most common values. */

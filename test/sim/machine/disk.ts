@@ -67,6 +67,11 @@ export class SimDisk {
     this.#lost = this.memory.identity?.storeId ?? null;
   }
 
+  /** The longest time that a synced write takes on a healthy disk. */
+  get syncMsMax(): number {
+    return this.#profile.syncMs[1];
+  }
+
   /** Records that the open store votes. */
   boundAgain(): void {
     if (this.memory.identity?.storeId === this.#lost) return;

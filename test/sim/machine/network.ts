@@ -16,6 +16,16 @@ export type NetworkProfile = Readonly<{
   lateMsMax: number;
 }>;
 
+/** The links between sites. Their round trip adds to the delays of the profile. */
+export type Links = Readonly<{
+  roundTripMs: number;
+  /** The bandwidth of each connection in each direction. */
+  bytesPerMs: number;
+  /** The one node that is far from the others. If this is null, each node has a site of its own. */
+  onlyOf: number | null;
+}>;
+export const NEAR_LINKS: Links = { roundTripMs: 0, bytesPerMs: Number.POSITIVE_INFINITY, onlyOf: null };
+
 /** A blocked direction buffers this many messages, as TCP does, and delivers them when it opens again. */
 const HELD_MAX = 64;
 /** Each side drops a silent connection after this long, like gRPC's keepalive or frame-socket.ts. */
@@ -35,13 +45,33 @@ export class SimNetwork {
   readonly #blocked = new Map<number, Held[]>();
   /** The arrival time of the last message in each direction. It keeps messages in order unless they are late. */
   readonly #lastAt = new Map<number, number>();
+  readonly #links: Links;
   #profile: NetworkProfile;
 
-  constructor(kernel: Kernel, profile: NetworkProfile, tally: Tally) {
+  constructor(kernel: Kernel, profile: NetworkProfile, tally: Tally, links: Links = NEAR_LINKS) {
+    this.#links = links;
     this.kernel = kernel;
     this.random = kernel.fork();
     this.#profile = profile;
     this.tally = tally;
+  }
+
+  /** The one-way delay that the distance between two nodes adds. */
+  distanceMs(from: NodeId, to: NodeId): number {
+    return this.#linkOf(from, to).roundTripMs / 2;
+  }
+
+  roundTripMsMax(from: NodeId, to: NodeId): number {
+    return 2 * (this.distanceMs(from, to) + this.#profile.delayMs[1]);
+  }
+
+  bytesPerMs(from: NodeId, to: NodeId): number {
+    return this.#linkOf(from, to).bytesPerMs;
+  }
+
+  #linkOf(from: NodeId, to: NodeId): Links {
+    const { onlyOf } = this.#links;
+    return from !== to && (onlyOf === null || onlyOf === from || onlyOf === to) ? this.#links : NEAR_LINKS;
   }
 
   isBlocked(from: NodeId, to: NodeId): boolean {
@@ -105,7 +135,7 @@ export class SimNetwork {
       const late = !reliable && random.below(1000) < p.lateChance;
       if (late) tally.add('message late');
       const delay = this.#between(p.delayMs) + (late ? random.below(p.lateMsMax) : 0);
-      let at = this.kernel.now + delay;
+      let at = this.kernel.now + this.distanceMs(from, to) + delay;
       if (!late) {
         at = Math.max(at, this.#lastAt.get(way) ?? 0);
         this.#lastAt.set(way, at);
@@ -123,7 +153,7 @@ export class SimNetwork {
   /** Tells the other side that a connection ended: soon by a reset, or by a keepalive timeout if no reset arrives. */
   tellEnd(from: NodeId, to: NodeId, silently: boolean, heard: () => void): void {
     const soon = !silently && !this.isBlocked(from, to);
-    this.kernel.post(soon ? this.#between([0.05, RESET_MS_MAX]) : this.#between(KEEPALIVE_MS), heard);
+    this.kernel.post(this.distanceMs(from, to) + this.#between(soon ? [0.05, RESET_MS_MAX] : KEEPALIVE_MS), heard);
   }
 
   #between([from, to]: readonly [number, number]): number {

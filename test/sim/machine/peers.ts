@@ -15,6 +15,7 @@ import type { ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
 import type { StorePosition } from '../../../binlogsvr/store/incarnations.ts';
 import type { SimNetwork } from './network.ts';
 import type { SimProcess } from './process.ts';
+import { ThinLink } from './thin-link.ts';
 
 /** These values mirror those of the production transport. */
 const DIAL_MS = 1000;
@@ -31,6 +32,8 @@ class End {
   open = true;
   /** The other side's hello, once it has been accepted. */
   hello: PeerHello | null = null;
+  /** What waits to be sent, if the bandwidth is limited. */
+  link: ThinLink | null = null;
 
   constructor(owner: SimPeers, peer: NodeId) {
     this.owner = owner;
@@ -103,7 +106,7 @@ export class SimPeers implements PeerTransport {
     const { kernel } = this.#network;
     this.#process.emit('message', message.kind, () => {
       if (kernel.tracing) kernel.trace(`node ${this.node}`, () => `sends to ${to}: ${describeMessage(message)}`);
-      this.#carry(end, false, (other) => other.owner.#onMessage(other, wire));
+      this.#transmit(end, wire, valueBytesOf(message));
     });
   }
 
@@ -373,6 +376,15 @@ export class SimPeers implements PeerTransport {
     this.#network.tellEnd(this.node, end.peer, silently, () => {
       other.owner.#process.deliver(() => other.owner.#end(other, 'closed by the peer', false));
     });
+  }
+
+  #transmit(end: End, wire: WireMessage, valueBytes: number): void {
+    const carry = (left: WireMessage): void => this.#carry(end, false, (other) => other.owner.#onMessage(other, left));
+    const bytesPerMs = this.#network.bytesPerMs(this.node, end.peer);
+    if (Number.isFinite(bytesPerMs)) {
+      end.link ??= new ThinLink(this.#process, bytesPerMs, carry);
+      end.link.send(wire, valueBytes);
+    } else carry(wire);
   }
 
   #carry(end: End, reliable: boolean, deliver: (other: End) => void): void {

@@ -87,6 +87,7 @@ export class SimProcess {
   readonly #kernel: Kernel;
   readonly #deathListeners = new Set<() => void>();
   readonly #startedAt: number;
+  #waitedMs = 0;
   #alive = true;
   /** The true time at which the process thaws. It is frozen only while this is in the future. */
   #frozenUntil = 0;
@@ -186,6 +187,24 @@ export class SimProcess {
     this.#kernel.trace(this.name, () => `frozen for ${Math.round(ms)} ms`);
     this.#frozenUntil = until;
     this.#kernel.post(ms, () => this.#thaw());
+  }
+
+  /** Ends a freeze early, like SIGCONT. */
+  resume(): void {
+    this.#frozenUntil = 0;
+    this.#thaw();
+  }
+
+  /** Keeps the process from running for `ms`. Unlike a freeze, this counts towards `waitedMs`. */
+  waitForProcessor(ms: number): void {
+    if (this.frozen) return;
+    this.#waitedMs += ms;
+    this.freeze(ms);
+  }
+
+  /** The total time for which the process has waited for a processor, as Linux reports it. */
+  get waitedMs(): number {
+    return this.#waitedMs;
   }
 
   /** Calls `listener` at the moment when the process dies. */

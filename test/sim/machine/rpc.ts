@@ -31,9 +31,9 @@ export type Server = Readonly<{ process: SimProcess; services: NodeServices }>;
 /** How the calls of a seed behave. Chances are per thousand calls. */
 export type RpcProfile = Readonly<{ delayMs: readonly [number, number]; requestLost: number; replyLost: number }>;
 
-/** Tells whether requests currently reach the server, and whether responses get back. */
-export type RpcPath = Readonly<{ there: () => boolean; back: () => boolean }>;
-const LOCAL: RpcPath = { there: () => true, back: () => true };
+/** Tells whether requests currently reach the server, and whether responses get back. `distanceMs` delays both. */
+export type RpcPath = Readonly<{ there: () => boolean; back: () => boolean; distanceMs: number }>;
+const LOCAL: RpcPath = { there: () => true, back: () => true, distanceMs: 0 };
 
 /** A call notices within this time that its connection broke. */
 const RESET_MS_MAX = 20;
@@ -252,6 +252,6 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
 
   #delay(): number {
     const [from, to] = this.#profile().delayMs;
-    return from + ((to - from) * this.#random.below(1000)) / 1000;
+    return this.#path.distanceMs + from + ((to - from) * this.#random.below(1000)) / 1000;
   }
 }

@@ -96,7 +96,7 @@ export class MysqlSide {
       client: new SimBinlogsvrClient(kernel, process, () => node.server, rpc, tally),
       server: new SimMysqldServer(this.mysqld, process),
       // Late timers show all of the lost time here.
-      ...(noticesOverload ? { waitedMs: () => 0 } : {}),
+      ...(noticesOverload ? { waitedMs: () => process.waitedMs } : {}),
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },
       lease,
       syncMaster: this.#o.syncMaster?.() ?? false,
@@ -145,7 +145,7 @@ class ServedLog implements LogSource {
 }
 
 /** Counts how often several appends are in flight, and how often one of them then fails. */
-function counted(store: AppendStore, tally: Tally): AppendStore {
+export function counted(store: AppendStore, tally: Tally): AppendStore {
   let inFlight = 0;
   return {
     settle: (epoch) => store.settle(epoch),

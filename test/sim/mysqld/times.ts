@@ -25,6 +25,8 @@ export type MysqldTimes = Readonly<{
   drop: () => boolean;
 }>;
 
+export const APPLY_MS_MAX = 2;
+
 export function usualTimes(random: Random): MysqldTimes {
   const between = (from: number, to: number) => (): number => from + (random.below(1_000) / 1_000) * (to - from);
   return {
@@ -34,7 +36,7 @@ export function usualTimes(random: Random): MysqldTimes {
     flush: between(0.05, 0.2),
     sync: between(0.2, 1),
     commit: () => 0.02,
-    apply: between(0.1, 2),
+    apply: between(0.1, APPLY_MS_MAX),
     kill: between(0.5, 5),
     reap: between(0.5, 3),
     ackPoll: () => (random.below(4) === 0 ? random.below(1_000) : 0.05),

@@ -26,8 +26,8 @@ export const DEAF_MASTER = 'master cut off, its agent frozen';
 /** Enough commits at once that replicas are sent batches. */
 export const BURST = 'burst of commits';
 const BURST_SESSIONS = 12;
-/** These durations are longer than a takeover. */
-const DEAF_MS = [2000, 4000] as const;
+/** The fault outlasts a takeover by a time in this range. */
+const DEAF_MS = [250, 2250] as const;
 
 export type MysqlFaultsOptions = Readonly<{
   kernel: Kernel;
@@ -35,6 +35,7 @@ export type MysqlFaultsOptions = Readonly<{
   sides: ReadonlyMap<number, MysqlSide>;
   nodes: readonly SimNode[];
   tally: Tally;
+  takeoverMs: number;
   /** Tells whether the cluster can lose that node's MySQL for good and still survive the loss of one store. */
   mayLose: (node: SimNode) => boolean;
 }>;
@@ -79,7 +80,7 @@ export class MysqlFaults {
       'stray SHUTDOWN': (node) => this.#shutDown(node),
       'old datadir restored': (node) => this.#restore(node),
       switchover: (node) => this.#switchOver(node),
-      [DEAF_MASTER]: (node) => this.#deafen(node),
+      [DEAF_MASTER]: (node) => this.#deafen(node, options.takeoverMs),
       [BURST]: () => this.#burst(),
     };
     for (const [kind, inject] of Object.entries(kinds)) {
@@ -115,12 +116,12 @@ export class MysqlFaults {
    * Cuts the master off and freezes its agent. Another node takes over, while the old mysqld stays open and the clients
    * of its own proxy still reach it.
    */
-  #deafen(node: SimNode): boolean {
+  #deafen(node: SimNode, takeoverMs: number): boolean {
     const view = node.server?.services.view();
     const agent = node.processes.get('agent');
     if (view === undefined || !view.open || view.master !== node.id || agent === undefined) return false;
     const [least, most] = DEAF_MS;
-    const ms = least + this.#random.below(most - least);
+    const ms = takeoverMs + least + this.#random.below(most - least);
     agent.freeze(ms);
     return this.#faults.cutOff(node, ms);
   }

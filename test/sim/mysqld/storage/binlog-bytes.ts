@@ -44,6 +44,18 @@ export const INSERTED_KEY = 'inserted ';
 /** The table id and the flags of a rows event that ends its statement. The dump server reads the flags. */
 const ROWS_HEAD = Buffer.from([1, 0, 0, 0, 0, 0, 1, 0]);
 
+/** A transaction that writes a number to this key also has that many bytes of rows in a table that nobody reads. */
+export const FILLER_KEY = 'filler';
+const FILLER_TABLE = 2;
+const FILLER_EVENT_BYTES = 64 * 1024;
+
+function fillerEvents(writes: Writes, serverId: number, timestamp: number): readonly Buffer[] {
+  return Array.from({ length: Number(writes[FILLER_KEY] ?? 0) / FILLER_EVENT_BYTES }, () => {
+    const body = Buffer.alloc(FILLER_EVENT_BYTES).fill(FILLER_TABLE, 0, 1);
+    return encodeEvent({ type: EVENT_TYPE.WRITE_ROWS, serverId, timestamp, body });
+  });
+}
+
 /** Encodes a GTID event, BEGIN, a row event with the writes as JSON, and an XID event, for file offset `start`. */
 export function encodeTransaction(
   transaction: Readonly<{
@@ -80,14 +92,15 @@ export function encodeTransaction(
         u32le(90_704),
       ]),
     });
-  const rest = query.length + rows.length + xid.length;
+  const tail = [query, ...fillerEvents(writes, serverId, timestamp), rows, xid];
+  const rest = tail.reduce((sum, { length }) => sum + length, 0);
   // The GTID event holds the transaction's length, and its own size depends on how many bytes that number takes.
   let head = gtid(rest);
   for (let before = 0; before !== head.length; ) {
     before = head.length;
     head = gtid(rest + before);
   }
-  const events = [head, query, rows, xid];
+  const events = [head, ...tail];
   let end = start;
   return Buffer.concat(
     events.map((event) => {
@@ -113,7 +126,7 @@ export function decodeTransaction(events: readonly Buffer[]): LoggedTransaction 
   if (gtid === null) throw new Error('a transaction without GTID');
   const writes: Record<string, string> = {};
   for (const event of events) {
-    if (parseEventHeader(event).type !== EVENT_TYPE.WRITE_ROWS) continue;
+    if (parseEventHeader(event).type !== EVENT_TYPE.WRITE_ROWS || event[EVENT_HEADER_BYTES] === FILLER_TABLE) continue;
     Object.assign(
       writes,
       JSON.parse(event.toString('utf8', EVENT_HEADER_BYTES + ROWS_HEAD.length, event.length - EVENT_CRC_BYTES)),
