@@ -423,6 +423,9 @@ function decideMaster(o: Observation): Action {
   // A shutdown blocks writes for seconds, or forever if a commit never gets its ack (docs/SCHEDULES.md 9.6).
   if (mysqld.shuttingDown) return kill("the master's mysqld is being shut down");
   if (view !== null && !(ownsOpenEpoch(o) && view.epoch === epoch)) {
+    // A demotion needs SQL.
+    if (mysqld.silentMs > slowed(o, o.lease.leaseMs))
+      return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return { do: 'demote', epoch, release: false, reason: `its term as master is over: ${whoIsMaster(view)}` };
   }
   const probe = mysqld.probe;

@@ -13,6 +13,12 @@ const failed = { role: 'failed', failure: 'it has diverged', remedy: 'reclone', 
 table('an overloaded host', [
   ['A silent master is killed in the end.', asMaster(silentMaster), 'recover', /11.0 s/],
   ['A silent master is not killed by a starved agent.', asMaster({ ...silentMaster, slowdown: 5 }), 'wait', null],
+  [
+    'A silent master is killed once it is deposed.',
+    asMaster({ view: closed(), mysqld: writable({ silentMs: 4_000 }) }),
+    'recover',
+    /4.0 s/,
+  ],
   ['A master with a slow disk is not killed.', asMaster({ unhealthy: { ...late, isSlow: true } }), 'wait', /late/],
   ['A master with a hung disk is killed.', asMaster({ unhealthy: late }), 'recover', /late/],
   [
