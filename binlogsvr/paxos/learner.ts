@@ -6,6 +6,7 @@ import type { Random } from '../../base/ports.ts';
 import { LEARN_RETRY_MS, LEARN_RETRY_MS_MAX, type PaxosBounds } from './bounds.ts';
 import { bytesOf } from './effects.ts';
 import { after, type LogWindow, sameValue } from './log-window.ts';
+import { ReplyTimes } from './reply-times.ts';
 import { CHOSEN_BALLOT, type Effects, type Message } from './types.ts';
 
 type Learned = Extract<Message, { kind: 'learned' }>;
@@ -63,6 +64,7 @@ export class Learner {
   #timeoutMs = LEARN_RETRY_MS;
   /** For each peer with an unanswered request, the time at which the oldest one was sent. */
   readonly #unansweredSince = new Map<NodeId, number>();
+  readonly #replyTimes = new ReplyTimes();
 
   constructor(window: LogWindow, bounds: PaxosBounds, random: Random) {
     this.#window = window;
@@ -134,6 +136,7 @@ export class Learner {
     const progress = this.#window.knownUpTo > known;
     const askedAt = this.#unansweredSince.get(from);
     this.#unansweredSince.delete(from);
+    if (askedAt !== undefined) this.#replyTimes.replied(from, askedAt, this.#now);
     if (progress && askedAt !== undefined) {
       this.#timeoutMs = Math.min(LEARN_RETRY_MS_MAX, Math.max(LEARN_RETRY_MS, 2 * (this.#now - askedAt)));
     }
@@ -166,7 +169,11 @@ export class Learner {
     const known = this.#window.knownUpTo;
     const sources = this.#sources();
     if (sources.length === 0) return;
-    const to = this.#next(sources.sort((a, b) => a - b));
+    // After a peer has not replied, any other is better.
+    const timedOut = this.#lastAsked !== null && this.#unansweredSince.has(this.#lastAsked);
+    const to = this.#next(
+      (timedOut ? sources : this.#replyTimes.withoutSlow(sources, this.#now)).sort((a, b) => a - b),
+    );
     this.#asked = { to, from: after(known), at: this.#now };
     this.#lastAsked = to;
     if (!this.#unansweredSince.has(to)) this.#unansweredSince.set(to, this.#now);

@@ -145,3 +145,19 @@ test.each([
   learner.onTick(10_000, later);
   expect(later.sendNow).toMatchObject([{ message: { kind: 'learn' } }]);
 });
+
+test('A node that catches up asks a distant peer only once while a near one replies.', () => {
+  const window = new LogWindow(at(0), [], DEFAULT_BOUNDS);
+  const learner = new Learner(window, DEFAULT_BOUNDS, { below: () => 0 } as never);
+  const effects = noEffects();
+  for (const peer of PEERS) learner.hear(peer, at(BEHIND));
+  learner.hurry(effects);
+  for (let instance = 1, now = 0; instance <= 6; instance += 1) {
+    const { to } = effects.sendNow.at(-1)!;
+    now += to === 3 ? 250 : TICK_MS;
+    learner.onTick(now, effects);
+    const entries = [entry(instance, CHOSEN_BALLOT, 'v')];
+    learner.onLearned(to, { kind: 'learned', entries, chosenUpTo: at(BEHIND) }, effects);
+  }
+  expect(effects.sendNow.map(({ to }) => to)).toEqual([2, 3, 2, 2, 2, 2, 2]);
+});
