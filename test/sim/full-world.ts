@@ -80,7 +80,6 @@ export class FullWorld extends SimWorld {
         rpc: () => this.faults.rpc,
         tally,
         syncMaster,
-        noticesOverload: true,
       });
       this.sides.set(node.id, side);
       node.onPowerCut = side.powerCut.bind(side);

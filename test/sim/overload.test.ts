@@ -85,7 +85,7 @@ const OVERLOADS: readonly [string, (world: OverloadedWorld, node: SimNode) => vo
 describe.each(OVERLOADS)('%s', (_, overload) => {
   describe.each(['a replica', 'the master', 'all nodes'])('on %s', (where) => {
     test.each(SEEDS)('kills no mysqld but that of a deposed master (seed %i)', async (seed) => {
-      const world = await new OverloadedWorld({ seed, nodes: 3, noticesOverload: true }).begin();
+      const world = await new OverloadedWorld({ seed, nodes: 3 }).begin();
       const { master, epoch, voters } = world;
       const replicas = voters.filter(({ id }) => id !== master);
       const pids = new Map(voters.map(({ id }) => [id, world.pidOf(id)]));

@@ -45,8 +45,6 @@ export type WorldOptions = Readonly<{
   drain?: 'checkpoint' | 'turns';
   /** The numbers of the fault events to skip. */
   skip?: ReadonlySet<number>;
-  /** The agents measure how much time they and mysqld get, as on Linux. Without it their time limits never stretch. */
-  noticesOverload?: boolean;
 }>;
 
 export type WorldResult = Readonly<{

@@ -82,8 +82,6 @@ export class SimProcess {
   readonly clock: Clock;
   /** Decides the fate of each operation before it runs. If this is null, no faults are injected. */
   fate: ((what: string, port: Port) => IoFate) | null = null;
-  /** Counts the outside events that the process has handled. It stands for its processor time. */
-  eventsRun = 0;
   readonly #kernel: Kernel;
   readonly #deathListeners = new Set<() => void>();
   readonly #startedAt: number;
@@ -127,7 +125,6 @@ export class SimProcess {
   deliver(fire: () => void): void {
     if (!this.#alive) return;
     if (this.frozen) return void this.#held.push(fire);
-    this.eventsRun += 1;
     fire();
   }
 

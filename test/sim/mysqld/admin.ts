@@ -1,6 +1,8 @@
+import { stretched } from '../../../agent/health/slowdown.ts';
 import { BATCH_USER } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import type { Clock } from '../../../base/ports.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { ADMIN_PROCEDURES } from '../../../mysqld/accounts/admin-procedures.ts';
 import { KILL_PROCEDURES } from '../../../mysqld/accounts/kill-procedures.ts';
@@ -34,15 +36,23 @@ export class SimAdmin implements MysqldAdmin {
   readonly #channel: Lane;
   readonly #work: Lane;
   readonly #aside: Lane;
+  readonly #clock: Clock;
+  #slowdown: () => number = () => 1;
 
   constructor(agent: SimProcess, find: () => ScriptedMysqld | null) {
     this.#agent = agent;
     this.#find = find;
-    this.#probes = [new Lane(agent, find), new Lane(agent, find)];
-    this.#ping = new Lane(agent, find);
-    this.#channel = new Lane(agent, find);
-    this.#work = new Lane(agent, find);
-    this.#aside = new Lane(agent, find);
+    const clock = stretched(agent.clock, () => this.#slowdown());
+    this.#clock = clock;
+    this.#probes = [new Lane(agent, find, clock), new Lane(agent, find, clock)];
+    this.#ping = new Lane(agent, find, clock);
+    this.#channel = new Lane(agent, find, clock);
+    this.#work = new Lane(agent, find, clock);
+    this.#aside = new Lane(agent, find, clock);
+  }
+
+  allowFor(slowdown: () => number): void {
+    this.#slowdown = slowdown;
   }
 
   async connect(): Promise<void> {
@@ -92,7 +102,7 @@ export class SimAdmin implements MysqldAdmin {
   }
 
   async canLogIn(deadlineMs: number): Promise<boolean> {
-    const lane = new Lane(this.#agent, this.#find);
+    const lane = new Lane(this.#agent, this.#find, this.#clock);
     try {
       await lane.connect(deadlineMs);
       return true;
@@ -137,6 +147,7 @@ async function runOn(lane: Lane, statements: readonly string[], deadlineMs: numb
 class Lane {
   readonly #agent: SimProcess;
   readonly #find: () => ScriptedMysqld | null;
+  readonly #clock: Clock;
   /** The session's variables. */
   variables = new Map<string, string>();
   #connection: Connection | null = null;
@@ -144,7 +155,8 @@ class Lane {
   #busy = false;
   #generation = 0;
 
-  constructor(agent: SimProcess, find: () => ScriptedMysqld | null) {
+  constructor(agent: SimProcess, find: () => ScriptedMysqld | null, clock: Clock) {
+    this.#clock = clock;
     this.#agent = agent;
     this.#find = find;
   }
@@ -158,7 +170,7 @@ class Lane {
   }
 
   async connect(deadlineMs = CONNECT_MS_MAX): Promise<void> {
-    await withDeadline(this.#agent.clock, deadlineMs, 'log in to mysqld', this.#open());
+    await withDeadline(this.#clock, deadlineMs, 'log in to mysqld', this.#open());
   }
 
   async run<T>(deadlineMs: number, answer: (connection: Connection) => T | Promise<T>): Promise<T> {
@@ -173,7 +185,7 @@ class Lane {
         if (generation === this.#generation) this.#busy = false;
       }
     };
-    return await withDeadline(this.#agent.clock, deadlineMs, 'ask mysqld', ask());
+    return await withDeadline(this.#clock, deadlineMs, 'ask mysqld', ask());
   }
 
   destroy(): void {

@@ -20,7 +20,6 @@ import type { MysqldTimes } from './times.ts';
 export type MysqlSideOptions = Readonly<{
   kernel: Kernel;
   node: SimNode;
-  noticesOverload?: boolean;
   /** All nodes of the cluster, including this one. */
   nodes: readonly NodeId[];
   /** A random stream that nothing else uses. */
@@ -89,14 +88,13 @@ export class MysqlSide {
   }
 
   async #runAgent(process: SimProcess): Promise<void> {
-    const { kernel, node, nodes, random, lease, rpc, tally, noticesOverload } = this.#o;
+    const { kernel, node, nodes, random, lease, rpc, tally } = this.#o;
     await startAgent({
       self: addressOf(node.id),
       nodes: nodes.map(addressOf),
       client: new SimBinlogsvrClient(kernel, process, () => node.server, rpc, tally),
       server: new SimMysqldServer(this.mysqld, process),
-      // Late timers show all of the lost time here.
-      ...(noticesOverload ? { waitedMs: () => process.waitedMs } : {}),
+      waitedMs: () => process.waitedMs,
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },
       lease,
       syncMaster: this.#o.syncMaster?.() ?? false,
