@@ -1,11 +1,14 @@
 import type { NodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
+import { systemClock } from '../base/system/system-clock.ts';
 import { nodeList, sentence, shellWord } from '../base/text/wording.ts';
 import { readNodeConfig } from '../node/config/config.ts';
 import type { Reply } from '../node/status/reply.ts';
 import type { StatusSource } from '../node/status/status-collector.ts';
-import { whyUnknown } from '../node/status/unasked.ts';
+import { certificateAdvice, whyUnknown } from '../node/status/unasked.ts';
+import { ownCertificateFault } from '../proto/tls-files.ts';
 import { absoluteDir, existingCluster, statusSourceOf } from './local/cluster-dir.ts';
+import { say } from './output.ts';
 import { DEFAULT_DIR } from './program-flags.ts';
 
 // This file finds the cluster that a command is about, and the nodes to ask.
@@ -24,7 +27,23 @@ export function whereFlag({ dir, config }: Where): string {
 
 /** Returns the nodes to ask: those of a cluster on this machine, or those that a configuration lists. */
 export function sourceOf(flags: Where): StatusSource {
-  return { ...nodesToAsk(flags), patienceMs: (flags.timeout ?? PATIENCE_SECONDS) * 1000 };
+  const source = nodesToAsk(flags);
+  warnOfCertificate(source);
+  return { ...source, patienceMs: (flags.timeout ?? PATIENCE_SECONDS) * 1000 };
+}
+
+let hasWarned = false;
+
+/** The command goes on, because some commands can do their work without an answer from any node. */
+function warnOfCertificate({ security }: StatusSource): void {
+  if (hasWarned) return;
+  try {
+    const fault = ownCertificateFault(security.tls, systemClock.wall());
+    hasWarned = fault !== null;
+    if (fault !== null) say(`warning: ${sentence(fault)} ${certificateAdvice(fault)}`);
+  } catch {
+    // The first call to a node reports files that cannot be read.
+  }
 }
 
 function nodesToAsk(flags: Where): StatusSource {

@@ -31,6 +31,7 @@ import { serviceClass } from './loader.ts';
 import { type Answered, type AskCall, type Asked, RequestStream } from './request-stream.ts';
 import { authMetadata, channelCredentials, clientOptions } from './rpc-channel.ts';
 import { fromServiceError } from './rpc-errors.ts';
+import { ownCertificateFault } from './tls-files.ts';
 
 const COMPARE_BATCH = 1000;
 /** A switchover that has started succeeds or fails within this time. */
@@ -49,6 +50,9 @@ type WriteCall = {
   on(event: 'error', listener: (error: Error) => void): unknown;
 };
 
+/** The time since the server last completed a step of setting up a TLS connection. */
+type ConnectionProgress = Readonly<{ msSinceProgress: number }>;
+
 /**
  * Creates a client for one node's binlogsvr, which connects only on the first call. A call fails at once with
  * UNAVAILABLE if the server is down, and with TIMEOUT if it does not answer. If `node` is given, only that node's
@@ -58,7 +62,7 @@ export function createBinlogsvrClient(
   address: string,
   security: Security,
   node: number | null = null,
-): BinlogsvrClient & MembershipClient & NodeToolClient {
+): BinlogsvrClient & MembershipClient & NodeToolClient & ConnectionProgress {
   return new GrpcBinlogsvrClient(address, security, node);
 }
 
@@ -68,12 +72,17 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
   readonly #admin: Raw;
   readonly #metadata: Metadata;
   readonly #requests: RequestStream;
+  readonly #security: Security;
+  #progressAt = Number.NEGATIVE_INFINITY;
   #closed = false;
 
   constructor(address: string, security: Security, node: number | null) {
     this.address = address;
+    this.#security = security;
     const [Binlogsvr, Admin] = [serviceClass('Binlogsvr'), serviceClass('Admin')];
-    const credentials = channelCredentials(security, node);
+    const credentials = channelCredentials(security, node, () => {
+      this.#progressAt = performance.now();
+    });
     const options = clientOptions(address);
     const binlogsvr = new Binlogsvr(address, credentials, options);
     this.#binlogsvr = binlogsvr as unknown as Raw;
@@ -273,6 +282,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     yield* newest.read(signal, () => call.cancel());
   }
 
+  get msSinceProgress(): number {
+    return performance.now() - this.#progressAt;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
     this.#requests.close();
@@ -288,10 +301,16 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return new Promise((resolve, reject) => {
       this.#assertOpen();
       (client[method] as Unary).call(client, request, this.#metadata, deadline(timeoutMs), (error, reply) => {
-        if (error !== null) reject(fromServiceError(error, `${method} at ${this.address}`));
+        if (error !== null) reject(this.#explained(fromServiceError(error, `${method} at ${this.address}`)));
         else resolve(reply as T);
       });
     });
+  }
+
+  /** A server that rejects the caller's certificate closes the connection without giving a reason. */
+  #explained(error: PhxError): PhxError {
+    const fault = error.code === 'UNAVAILABLE' ? ownCertificateFault(this.#security.tls, Date.now()) : null;
+    return fault === null ? error : new PhxError(error.code, `${error.message}; ${fault}`, { cause: error.cause });
   }
 
   #assertOpen(): void {

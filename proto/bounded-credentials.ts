@@ -15,9 +15,12 @@ type Target = Parameters<ChannelCredentials['_createSecureConnector']>[0];
  */
 export class BoundedCredentials extends ChannelCredentials {
   readonly #inner: ChannelCredentials;
+  readonly #onProgress: () => void;
 
-  constructor(inner: ChannelCredentials) {
+  /** `onProgress` is called when the server has accepted a connection, and again when the handshake is complete. */
+  constructor(inner: ChannelCredentials, onProgress = (): void => {}) {
     super();
+    this.#onProgress = onProgress;
     this.#inner = inner;
   }
 
@@ -36,12 +39,16 @@ export class BoundedCredentials extends ChannelCredentials {
   ): experimental.SecureConnector {
     const inner = this.#inner._createSecureConnector(target, options, callCredentials);
     const handshaking = new Set<Socket>();
+    const onProgress = this.#onProgress;
     return {
       async connect(socket) {
+        onProgress();
         handshaking.add(socket);
         const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS);
         try {
-          return await inner.connect(socket);
+          const secured = await inner.connect(socket);
+          onProgress();
+          return secured;
         } finally {
           clearTimeout(timer);
           handshaking.delete(socket);

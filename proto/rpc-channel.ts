@@ -76,11 +76,18 @@ export function serverIdentityCheck(
   };
 }
 
-export function channelCredentials({ tls }: Security, node: number | null = null): ChannelCredentials {
+export function channelCredentials(
+  { tls }: Security,
+  node: number | null = null,
+  onProgress?: () => void,
+): ChannelCredentials {
   if (tls === null) return ChannelCredentials.createInsecure();
   const files = certificateFiles(tls);
   const options = { checkServerIdentity: serverIdentityCheck(tls, node) };
-  return new BoundedCredentials(experimental.createCertificateProviderChannelCredentials(files, files, options));
+  return new BoundedCredentials(
+    experimental.createCertificateProviderChannelCredentials(files, files, options),
+    onProgress,
+  );
 }
 
 /** With TLS, both sides present a certificate from the cluster's CA. */

@@ -21,6 +21,9 @@ export type CertificateFacts = Readonly<{
   notAfterMs: number;
   /** True if no trusted CA outlives the certificate, so that a renewed one would expire just as soon. */
   authorityEnds: boolean;
+  notBeforeMs: number;
+  /** True if a trusted CA has signed the certificate, or an intermediate one that comes with it. */
+  isTrusted: boolean;
   serial: string;
   /** The serial numbers of the trusted CA certificates. */
   trusts: readonly string[];
@@ -179,7 +182,8 @@ const sameBytes = (a: Material, b: Material): boolean =>
   a.ca.equals(b.ca) && a.cert.equals(b.cert) && a.key.equals(b.key);
 
 function factsOf({ ca, cert }: Material): CertificateFacts {
-  const [own] = certificatesIn(cert.toString());
+  const chain = certificatesIn(cert.toString());
+  const [own] = chain;
   const authorities = certificatesIn(ca.toString());
   const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
   // A certificate is valid no longer than its issuer.
@@ -189,10 +193,24 @@ function factsOf({ ca, cert }: Material): CertificateFacts {
   return {
     notAfterMs,
     authorityEnds: Math.max(...authorities.map(endOf)) <= notAfterMs,
+    notBeforeMs: own === undefined ? 0 : Date.parse(own.validFrom),
+    isTrusted: chain.some((each) => authorities.some(({ publicKey }) => each.verify(publicKey))),
     serial: own?.serialNumber ?? '',
     trusts: authorities.map(({ serialNumber }) => serialNumber),
     problem: '',
   };
+}
+
+/** Says why the nodes will reject the certificate that this process presents, or returns null. */
+export function ownCertificateFault(tls: TlsFiles | null, nowWallMs: number): string | null {
+  if (tls === null) return null;
+  const { isTrusted, notBeforeMs, notAfterMs, authorityEnds } = certificateFiles(tls).facts;
+  const certificate = `this host's certificate ${tls.cert}`;
+  if (!isTrusted) return `${certificate} is from another authority than ${tls.ca}`;
+  if (nowWallMs < notBeforeMs)
+    return `${certificate} is not yet valid (it begins at ${new Date(notBeforeMs).toISOString()})`;
+  if (nowWallMs <= notAfterMs) return null;
+  return `${certificate} has expired${authorityEnds ? ' with its authority' : ''} (at ${new Date(notAfterMs).toISOString()})`;
 }
 
 /** Returns the status of every certificate that a process presents. */

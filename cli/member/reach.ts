@@ -51,6 +51,7 @@ export type ReachOptions = Readonly<{
  */
 export async function reach(goal: Goal, { access, clock, deadline, say }: ReachOptions): Promise<Seen> {
   const { what, change } = goal;
+  const failed: NodeId[] = [];
   let why = '';
   let said = '';
   let refusedSince: number | null = null;
@@ -68,7 +69,7 @@ export async function reach(goal: Goal, { access, clock, deadline, say }: ReachO
       const last = why === '' || missing.includes(why) ? missing : `${missing} (last answer: ${why})`;
       throw new PhxError('TIMEOUT', `${what}: timed out: ${last}`, { hint: goal.hint });
     }
-    const target = ask ?? whomToAsk(seen, change === null ? 0 : leavingBy(change));
+    const target = ask ?? whomToAsk(seen, change === null ? 0 : leavingBy(change), failed);
     ask = null;
     if (change === null || target === null) {
       await delay(clock, LOOK_MS);
@@ -90,6 +91,7 @@ export async function reach(goal: Goal, { access, clock, deadline, say }: ReachO
       if (clock.now() - refusedSince > REFUSED_MS) throw new PhxError('MEMBER_REFUSED', `${what}: ${outcome.reason}`);
     } else {
       refusedSince = null;
+      failed.push(target);
       if (outcome.ask > 0) ask = outcome.ask as NodeId;
     }
     await delay(clock, LOOK_MS);

@@ -5,6 +5,7 @@ import type { NodeAddress } from '../../base/topology.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import { membersIn } from '../../node/status/status.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
+import { chooseProposer } from '../proposer.ts';
 
 /** What one poll of the nodes showed about the members. The functions in this file are pure. */
 export type Seen = Readonly<{
@@ -37,16 +38,12 @@ export function isSettled(seen: Seen): boolean {
   return statuses(seen.replies).some(({ view, configVersion }) => view.leader && configVersion === seen.configVersion);
 }
 
-/**
- * Returns the node to ask for a change: the master of the newest epoch, or else a voter that answers. That voter is
- * never `leaves`, which would have to remove itself.
- */
-export function whomToAsk(seen: Seen, leaves = 0): NodeId | null {
+/** Returns the node to ask for a change. If no voter has a majority, any voter is asked, so that it says why. */
+export function whomToAsk(seen: Seen, leaves = 0, failed: readonly number[] = []): NodeId | null {
   const up = statuses(seen.replies).map(({ view }) => view);
-  const newest = up.reduce((epoch, view) => Math.max(epoch, view.epoch), 0);
-  const master = up.find((view) => view.epoch === newest && view.open && view.master === view.node);
-  const others = up.filter((view) => view.node !== leaves);
-  const asked = master ?? others.find((view) => view.leader) ?? others.find((view) => view.voting && view.baseline);
+  const asked =
+    chooseProposer(up, failed, leaves) ??
+    up.find(({ node, voting, baseline }) => voting && baseline && node !== leaves);
   return (asked?.node ?? null) as NodeId | null;
 }
 

@@ -5,6 +5,9 @@ import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { StatusCollector, type StatusSource } from './status-collector.ts';
 
+/** The first call on a connection takes four round trips, and a node may be 400 ms away. */
+const FIRST_CALL_MS = 2_500;
+
 type Client = ReturnType<typeof createBinlogsvrClient>;
 export type Answered<T> = Readonly<{ node: NodeId } & ({ value: T } | { error: string })>;
 
@@ -30,7 +33,7 @@ export class NodeClients implements AsyncDisposable {
       node.id,
       createBinlogsvrClient(rpcAddress(node), source.security),
     ]);
-    return new NodeClients(nodes, new Map(clients), Math.max(timeoutMs, 2 * collector.neededMs));
+    return new NodeClients(nodes, new Map(clients), Math.max(timeoutMs, FIRST_CALL_MS, 2 * collector.neededMs));
   }
 
   get(node: number): Client | undefined {

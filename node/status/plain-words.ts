@@ -6,7 +6,17 @@
 type Rewrite = readonly [pattern: RegExp, replacement: string];
 
 /** Why a node did not answer a call. 'other' means that the node itself gave a reason. */
-export type CallFailure = 'refused' | 'timeout' | 'name' | 'route' | 'tls' | 'secret' | 'dropped' | 'older' | 'other';
+export type CallFailure =
+  | 'refused'
+  | 'timeout'
+  | 'name'
+  | 'route'
+  | 'certificate'
+  | 'tls'
+  | 'secret'
+  | 'dropped'
+  | 'older'
+  | 'other';
 
 /** The first match counts: gRPC wraps the specific error in "No connection established". */
 const CALL_FAILURES: readonly (readonly [RegExp, CallFailure, string])[] = [
@@ -14,7 +24,24 @@ const CALL_FAILURES: readonly (readonly [RegExp, CallFailure, string])[] = [
   [/EHOSTUNREACH|ENETUNREACH/, 'route', 'no route to the host'],
   [/Name resolution failed|ENOTFOUND|EAI_AGAIN/, 'name', 'the host name does not resolve'],
   [/does not hold the secret/, 'secret', 'it has a different cluster secret'],
-  [/No connection established.*certificate has expired/, 'tls', 'a TLS certificate has expired'],
+  [/(this host's certificate [^;\n]*)/, 'certificate', '$1'],
+  [
+    /No connection established.*(?:certificate has expired|CERT_HAS_EXPIRED)/,
+    'certificate',
+    "the node's certificate has expired",
+  ],
+  [
+    /No connection established.*(?:certificate is not yet valid|CERT_NOT_YET_VALID)/,
+    'certificate',
+    "the node's certificate is not yet valid",
+  ],
+  [
+    /No connection established.*(?:self.signed cert|unable.to.(?:verify|get.local.issuer)|signature.failure)/i,
+    'certificate',
+    "the node's certificate is from another authority than this host trusts",
+  ],
+  [/the certificate is (that of .*?, not of .*? of cluster [\w-]+)/, 'certificate', "the node's certificate is $1"],
+  [/the caller's certificate is that of no node/, 'certificate', "this host's certificate belongs to another cluster"],
   [/No connection established.*(certificate|SSL|TLS)/i, 'tls', 'the TLS handshake failed'],
   [/Deadline exceeded|ETIMEDOUT|^status: no answer within/, 'timeout', 'no answer in time'],
   [
@@ -29,7 +56,8 @@ const CALL_FAILURES: readonly (readonly [RegExp, CallFailure, string])[] = [
 /** Classifies the error of a call to a node, and says it in a few words without the address. */
 export function callFailureOf(error: string): Readonly<{ kind: CallFailure; words: string }> {
   const known = CALL_FAILURES.find(([pattern]) => pattern.test(error));
-  if (known !== undefined) return { kind: known[1], words: known[2] };
+  if (known !== undefined)
+    return { kind: known[1], words: known[2].replace('$1', () => known[0].exec(error)?.[1] ?? '') };
   return { kind: 'other', words: error.replace(/^\w+ at \S+:\d+: /, '') };
 }
 

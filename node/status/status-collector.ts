@@ -1,6 +1,6 @@
 import { delay, withDeadline } from '../../base/async.ts';
 import type { NodeId } from '../../base/brands.ts';
-import { reasonOf } from '../../base/errors.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { NodePids } from '../../base/ipc.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
@@ -16,6 +16,8 @@ import { isLate, isWorthRepeating } from './unasked.ts';
 export const STATUS_TIMEOUT_MS = 1000;
 /** Members that are learned from the first replies get at least this long to answer. */
 const ROUND_MS_MIN = 200;
+/** These are the handshakes of TCP and of TLS. */
+const CONNECT_STEPS = 2;
 const AGAIN_MS = 200;
 /** The time for a repeated poll doubles up to this. */
 const POLL_MS_MAX = 20_000;
@@ -94,7 +96,7 @@ export class StatusCollector {
     const replies = new Map<NodeId, Reply>();
     await this.#round(this.#nodes, timeoutMs, replies);
     const nodes = this.#shown(replies);
-    const left = Math.max(ROUND_MS_MIN, end - this.#clock.now());
+    const left = [...replies.values()].some(isLate) ? Math.max(ROUND_MS_MIN, end - this.#clock.now()) : timeoutMs;
     await this.#round(
       nodes.filter(({ id }) => !replies.has(id)),
       left,
@@ -120,18 +122,26 @@ export class StatusCollector {
   }
 
   async #round(nodes: readonly NodeAddress[], timeoutMs: number, replies: Map<NodeId, Reply>): Promise<void> {
-    await Promise.all(
-      nodes.map(async (node) => {
-        try {
-          // The call has its own deadline. This one is for a connection that does not get as far as the call.
-          const call = this.#clientOf(node).status(timeoutMs);
-          const status = await withDeadline(this.#clock, timeoutMs + 100, 'status', call);
-          replies.set(node.id, { status });
-        } catch (error) {
-          replies.set(node.id, { error: reasonOf(error) });
-        }
-      }),
-    );
+    await Promise.all(nodes.map(async (node) => replies.set(node.id, await this.#replyOf(node, timeoutMs))));
+  }
+
+  /**
+   * The first call on a connection takes four round trips. So that a distant node does not count as down, its time
+   * begins again with each step of connecting. A node that is down or frozen makes no such progress.
+   */
+  async #replyOf(node: NodeAddress, timeoutMs: number): Promise<Reply> {
+    let client: Client | undefined;
+    for (let ms = timeoutMs, steps = 0; ; steps += 1) {
+      try {
+        client ??= this.#clientOf(node);
+        // The call has its own deadline. This one is for a connection that does not get as far as the call.
+        return { status: await withDeadline(this.#clock, ms + 100, 'status', client.status(ms)) };
+      } catch (error) {
+        const timedOut = error instanceof PhxError && error.code === 'TIMEOUT';
+        ms = timedOut && client ? Math.floor(Math.min(timeoutMs, STATUS_TIMEOUT_MS) - client.msSinceProgress) : 0;
+        if (ms < ROUND_MS_MIN || steps === CONNECT_STEPS) return { error: reasonOf(error) };
+      }
+    }
   }
 
   #clientOf(address: NodeAddress): Client {

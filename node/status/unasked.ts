@@ -27,6 +27,18 @@ const TROUBLES: Readonly<Partial<Record<CallFailure, Trouble>>> = {
   },
 };
 
+/** Says what to do about a certificate, given the words that describe its fault. */
+export function certificateAdvice(fault: string): string {
+  const where = 'on the machine that created the cluster, and copy the files that it lists to their hosts';
+  if (fault.includes('with its authority'))
+    return `Replace the authority as \`phxsql ca rotate --help\` describes, ${where}.`;
+  if (fault.includes('has expired')) return `Run \`phxsql ca rotate\` ${where}. No restart is needed.`;
+  const check = fault.includes('not yet valid')
+    ? 'the clocks of the hosts'
+    : "that [tls] names this cluster's files on each host";
+  return `Check ${check}. For new certificates, run \`phxsql ca rotate\` ${where}.`;
+}
+
 /** A connection is also dropped if its handshake or a keepalive is late. */
 const LATE: ReadonlySet<CallFailure> = new Set(['timeout', 'dropped']);
 
@@ -45,8 +57,11 @@ export function isWorthRepeating(replies: ReadonlyMap<number, Reply>): boolean {
 
 /** Returns the caller's trouble if that explains why most of these calls failed, and null otherwise. */
 function troubleIn(errors: readonly string[]): Trouble | null {
-  const kinds = errors.map((error) => callFailureOf(error).kind).filter((kind) => kind in TROUBLES);
+  const failures = errors.map(callFailureOf);
+  const kinds = failures.map(({ kind }) => kind).filter((kind) => kind in TROUBLES || kind === 'certificate');
   if (kinds.length * 2 <= errors.length) return null;
+  const fault = failures.find(({ kind }) => kind === 'certificate')?.words;
+  if (fault !== undefined) return { what: fault.replace(/^the node's/, "a node's"), next: certificateAdvice(fault) };
   const [, trouble] = Object.entries(TROUBLES).find(([kind]) => kinds.includes(kind as CallFailure)) ?? [];
   return trouble ?? null;
 }

@@ -6,7 +6,7 @@ import { pauseText } from './pause-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
 import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
 import { type ClusterStatus, hasMajority, type NodeNote, type NodeState } from './status.ts';
-import { saysLate } from './unasked.ts';
+import { certificateAdvice, saysLate } from './unasked.ts';
 import { UNREADABLE_REMEDY, unreadableText } from './upgrade-status.ts';
 
 /**
@@ -165,6 +165,8 @@ function whyUnreachable(node: NodeState, where: string): readonly [what: string,
       return [unreachable, 'Check DNS, and the host name in [[nodes]].'];
     case 'secret':
       return [unreachable, 'Give every node the same secret_file.'];
+    case 'certificate':
+      return [unreachable, certificateAdvice(words)];
     case 'tls':
       return [unreachable, 'Check [tls] on both hosts, and the certificates with `phxsql ca show`.'];
     case 'other':

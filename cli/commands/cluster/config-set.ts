@@ -27,6 +27,7 @@ import { StatusCollector, type StatusSource } from '../../../node/status/status-
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 import { print, printJson, say } from '../../output.ts';
+import { chooseProposer } from '../../proposer.ts';
 import { requireKnown, sourceOf } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { type ConfigOptions, filesOf } from './config.ts';
@@ -82,6 +83,7 @@ class SettingsClient {
   /** Stores the change, unless the settings are as it wants them already. Returns the version that has it. */
   async store(changeOf: (settings: ClusterSettings) => SettingsChange): Promise<number> {
     const began = systemClock.now();
+    const failed: number[] = [];
     let why = '';
     let mayBeStored = false;
     for (;;) {
@@ -89,8 +91,9 @@ class SettingsClient {
       const change = changeOf(settings);
       if (JSON.stringify(afterChange(settings, change).values) === JSON.stringify(settings.values))
         return settings.version;
-      const able = members.filter(({ status }) => status?.view.quorum);
-      const target = able.find(({ status }) => status?.view.leader) ?? able[0];
+      const views = members.flatMap(({ status }) => status?.view ?? []);
+      const proposer = chooseProposer(views, failed);
+      const target = members.find(({ address }) => address.id === proposer?.node);
       if (target === undefined) why = 'a majority of the voters is not reachable';
       else if (!target.status?.settings) {
         throw new PhxError(
@@ -109,6 +112,7 @@ class SettingsClient {
           return { accepted: false, code: error.code, reason: error.message };
         });
         if (outcome.accepted) return change.version + 1;
+        failed.push(target.address.id);
         why = outcome.reason;
         if (outcome.code === 'MEMBER_REFUSED' || outcome.code === 'TOO_LARGE') {
           throw new PhxError(outcome.code, `Nothing was changed: ${why}`);

@@ -25,14 +25,35 @@ export async function skipTransaction(text: string, flags: SkipOptions): Promise
       hint: 'Bring the former master back if you can. Otherwise run the command again with --discard-its-changes.',
     });
   }
-  const view = views.find(({ node, voting }) => voting && nodes.includes(node)) ?? views.find(({ voting }) => voting);
-  const outcome = await clients.get(view?.node ?? 0)?.skipTransactions(gtids.toString(), view?.epoch ?? 0, SKIP_MS);
-  if (outcome?.accepted !== true) {
-    throw new PhxError('MEMBER_REFUSED', `Nothing was skipped: ${outcome?.reason ?? 'no voting node answers'}.`);
-  }
+  const voters = views.filter(({ voting }) => voting);
+  const rank = ({ node, quorum }: View): number => (quorum ? 0 : 2) + (nodes.includes(node) ? 0 : 1);
+  await store(
+    clients,
+    voters.sort((a, b) => rank(a) - rank(b)),
+    gtids,
+  );
   if (flags.json) await printJson({ skipped: gtids.toString() });
   else await print(`Skipped ${gtids}. Run phxsql status to see the new master, or the next transaction that blocks.`);
   process.exit(0);
+}
+
+/** Asks one voter after the other, because a voter whose disk hangs reports its status but stores nothing. */
+async function store(clients: NodeClients, voters: readonly View[], gtids: GtidSet): Promise<void> {
+  let refusal = 'no voting node answers';
+  let unanswered: PhxError | null = null;
+  for (const { node, epoch } of voters) {
+    try {
+      const outcome = await clients.get(node)?.skipTransactions(gtids.toString(), epoch, SKIP_MS);
+      if (outcome?.accepted) return;
+      refusal = outcome?.reason ?? refusal;
+      break;
+    } catch (error) {
+      if (!(error instanceof PhxError) || !error.retryable) throw error;
+      unanswered = error;
+    }
+  }
+  // A call without an answer may have skipped the transactions.
+  throw unanswered ?? new PhxError('MEMBER_REFUSED', `Nothing was skipped: ${refusal}.`);
 }
 
 /** Returns the stopped appliers that skipping `gtids` would free. @throws PhxError MEMBER_REFUSED */

@@ -8,10 +8,11 @@ import { pauseStatusOf, pauseText } from '../../../node/status/pause-status.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
-import type { Pause, PauseRequest } from '../../../proto/binlogsvr-types.ts';
+import type { MemberOutcome, Pause, PauseRequest } from '../../../proto/binlogsvr-types.ts';
 import { isUnimplemented } from '../../../proto/rpc-errors.ts';
 import { operator } from '../../operator.ts';
 import { print, printJson } from '../../output.ts';
+import { chooseProposer } from '../../proposer.ts';
 import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
 
 export type PauseOptions = Where & Readonly<{ for?: number; timeout: number; json?: true }>;
@@ -36,27 +37,33 @@ export async function setPause(on: boolean, flags: PauseOptions): Promise<void> 
 async function store(source: StatusSource, request: PauseRequest, flags: PauseOptions): Promise<Pause | null> {
   const collector = new StatusCollector(source, systemClock);
   const deadline = systemClock.now() + flags.timeout * 1000;
+  const failed: number[] = [];
   let mayBeStored = false;
   for (;;) {
     const { status, replies } = await collector.look();
     const views = [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
-    const able = views.filter(({ quorum, voting }) => quorum && voting);
-    const view = able.find(({ leader }) => leader) ?? able[0];
+    const view = chooseProposer(views, failed);
     const target = status.nodes.find(({ id }) => id === view?.node);
     let why = verdictOf(status, whereFlag(flags)).text;
-    // Resuming a cluster that is not paused stores nothing, because that value would raise the log to version 3.
-    if (!request.on && view?.leader && !view.pause) return null;
     if (target !== undefined) {
       const address = rpcAddress({ host: target.rpc.host, rpc: target.rpc.port });
       await using client = createBinlogsvrClient(address, source.security, target.id);
-      const outcome = await client.setPause(request, CALL_MS).catch((error: unknown) => {
+      // Resuming a cluster that is not paused stores nothing, because that value would raise the log to version 3.
+      // A majority has to confirm that, because this node may have missed the pause.
+      const seemsResumed = !request.on && !view?.pause;
+      const attempt = async (): Promise<Pick<MemberOutcome, 'accepted' | 'code' | 'reason'>> =>
+        seemsResumed && !(await client.barrier(CALL_MS)).pause
+          ? { accepted: true, code: '', reason: '' }
+          : client.setPause(request, CALL_MS);
+      const outcome = await attempt().catch((error: unknown) => {
         if (!(error instanceof PhxError) || !error.retryable) throw error;
         const isOlder = isUnimplemented(error);
         mayBeStored ||= !isOlder;
         if (isOlder) return { accepted: false, code: 'MEMBER_REFUSED', reason: `upgrade node ${target.id} first` };
         return { accepted: false, code: error.code, reason: error.message };
       });
-      if (outcome.accepted) return (await client.status(CALL_MS)).view.pause ?? null;
+      if (outcome.accepted) return request.on ? ((await client.status(CALL_MS)).view.pause ?? null) : null;
+      failed.push(target.id);
       why = `${outcome.reason}.`;
       if (outcome.code === 'MEMBER_REFUSED') throw new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}`);
     }

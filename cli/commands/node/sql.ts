@@ -103,7 +103,9 @@ export function choosePort(status: ClusterStatus, flags: SqlOptions, self: numbe
     if (problem !== undefined) throw new PhxError('UNAVAILABLE', problemText(problem), { hint: problem.next });
   }
   const up = status.nodes.filter(usable);
-  const node = named ?? up.find(({ id }) => id === self) ?? up.find(({ id }) => id === status.master) ?? up[0];
+  // A node that answers but does not serve may be cut off from the master.
+  const preferred = [self, status.master].flatMap((wanted) => up.filter(({ id }) => id === wanted));
+  const node = named ?? [...preferred, ...up].find(({ serving }) => serving) ?? preferred[0] ?? up[0];
   // During a failover the port holds a connection until there is a master. Without a majority none will come.
   const isStopped = status.master === null && status.unknown === undefined;
   const hopeless = !flags.readOnly && isStopped && !hasMajority(status);

@@ -26,6 +26,7 @@ export async function openMasterSession(source: StatusSource, action: string): P
   const { nodes, replies } = await collector.ask(STATUS_MS).finally(() => collector.close());
   const view = [...replies.values()]
     .flatMap((reply) => ('status' in reply ? [reply.status.view] : []))
+    .sort((a, b) => b.epoch - a.epoch) // A former master that hangs may not know of its successor.
     .find(({ open, master, node, agent }) => open && master === node && agent?.servingWrites === true);
   if (view === undefined) {
     requireKnown(replies);

@@ -11,6 +11,9 @@ import type { NodeAddress, Security, TlsFiles } from '../../../base/topology.ts'
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { type Authority, createAuthority, issue, loadAuthority, type Request } from '../../../node/pki/authority.ts';
 import { adminRequest, mysqlRequest, nodeRequest } from '../../../node/pki/certificates.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { verdictOf } from '../../../node/status/verdict.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberChange } from '../../../proto/binlogsvr-types.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
@@ -164,6 +167,31 @@ test("a client refuses a server whose certificate is another node's or has expir
   running.delete(1);
   await start(1, await by({ ...nodeRequest(CLUSTER, 1, '127.0.0.1'), days: 300 }, ours, Date.now() - 365 * DAY_MS));
   expect(await answer(await asAdmin(), 1)).toMatch(/^UNAVAILABLE .*(expired|CERT_HAS_EXPIRED)/i);
+});
+
+function statusAt(node: NodeAddress, security: Security, timeoutMs: number): Promise<ClusterStatus> {
+  const collector = new StatusCollector(
+    { cluster: CLUSTER, nodes: [node], security, nodeDirs: new Map() },
+    systemClock,
+  );
+  return collector.collect(timeoutMs).finally(() => collector.close());
+}
+
+test.each([
+  ['has expired', 'Run `phxsql ca rotate`', -365],
+  ['is not yet valid', 'Check the clocks', 2],
+  ['is from another authority', 'Check that [tls]', 0],
+])('the status names a certificate that %s, and the way out', async (fault, advice, issuedInDays) => {
+  const issuer = issuedInDays === 0 ? await loadAuthority(await createAuthority(CLUSTER, Date.now()), 'theirs') : ours;
+  const faulty = (request: Request) => by({ ...request, days: 300 }, issuer, Date.now() + issuedInDays * DAY_MS);
+  await start(1, await asNode(1));
+  await start(2, await faulty(nodeRequest(CLUSTER, 2, '127.0.0.1')));
+  const admin = await faulty(adminRequest(CLUSTER));
+  const ofAdmin = verdictOf(await statusAt(nodes[0]!, admin, 15_000));
+  const ofNode = verdictOf(await statusAt(nodes[1]!, await asAdmin(), 15_000));
+  expect(ofAdmin.text).toContain(`this host's certificate ${admin.tls?.cert} ${fault}`);
+  expect(ofNode.text).toContain(`node's certificate ${fault}`);
+  for (const { next } of [ofAdmin, ofNode]) expect(next).toContain(advice);
 });
 
 test("only a node's own components may make its internal calls, and only an administrator may change the cluster", async () => {

@@ -121,7 +121,10 @@ describe('the verdict', () => {
     ['status at h:1: Deadline exceeded after 1.001s,LB pick: 0.9s', 'is unreachable at 127.0.0.1:17010 (no answer in'],
     ['status at h:1: Name resolution failed for target dns:h:1', 'the host name does not resolve'],
     ['status at h:1: the caller does not hold the secret of this cluster', 'it has a different cluster secret'],
-    ['status at h:1: No connection established. Last error: Error: unable to verify the first certificate', 'TLS'],
+    [
+      'status at h:1: No connection established. Last error: Error: unable to verify the first certificate',
+      'from another authority',
+    ],
     ['status at h:1: open store: the disk is full', 'Node 2 cannot serve: open store: the disk is full.'],
   ])('explains %s', (error, expected) => {
     expect(problemsOf(merge(master(), { error }, up(3))).map(problemText)).toEqual([expect.stringContaining(expected)]);
