@@ -155,6 +155,7 @@ async function truncateTail(context: AgentContext): Promise<void> {
     try {
       return await findTail(await binlog.index(), binlog, store);
     } catch (error) {
+      if (error instanceof PhxError && error.code === 'MYSQL_UNSUITABLE') throw new NeedsRepairError(error.message);
       if (error instanceof PhxError && (error.code === 'BINLOG_ENCRYPTED' || error.code === 'BINLOG_CORRUPT')) {
         throw new NeedsRepairError(`cannot judge the local binlog: ${error.message}`, 'reclone');
       }

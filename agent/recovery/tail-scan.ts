@@ -21,7 +21,7 @@ export interface TailComparer {
 /**
  * Reads the local binlog backwards, file by file, until it finds one whose transactions are all in the store. The log
  * holds a prefix of what this server wrote, so all earlier files are in it too. An empty file decides nothing. Throws
- * BINLOG_ENCRYPTED, BINLOG_CORRUPT (not a binlog at all), STORE_IO, and any error of the comparison.
+ * BINLOG_ENCRYPTED, BINLOG_CORRUPT (not a binlog at all), MYSQL_UNSUITABLE, STORE_IO, and any error of the comparison.
  */
 export async function findTail(
   index: BinlogIndex,

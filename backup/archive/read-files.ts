@@ -70,6 +70,7 @@ async function* readFile(archive: Archive, file: ArchiveFile, signal?: AbortSign
       previous ??= previousIn(events);
       parts = grouper.push(events);
     } catch (error) {
+      if (error instanceof PhxError && error.code === 'MYSQL_UNSUITABLE') throw error;
       throw damaged(archive, file, reasonOf(error));
     }
     if (previous !== undefined) yield { file, previous, parts };

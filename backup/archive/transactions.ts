@@ -1,8 +1,9 @@
 // Groups binlog events into transactions, whether they come from the dump port or from an archived file.
 
 import { PhxError } from '../../base/errors.ts';
-import { EVENT_TYPE, isGtidEvent, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
+import { EVENT_TYPE, isGtidEvent, parseEventHeader, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
+import { isUnknownType, requireIgnorable } from '../../mysql/binlog/unknown-events.ts';
 import { formatGtid, type Gtid } from '../../mysql/gtid/gtid.ts';
 
 /** A larger transaction is passed on in several parts, so that memory use does not depend on its size. */
@@ -44,6 +45,8 @@ export class TransactionGrouper {
   #first = true;
   #events: Buffer[] = [];
   #bytes = 0;
+  /** The bytes of the open transaction that are still to come, according to its GTID event. */
+  #bytesLeft = 0;
 
   /** `position` is the log's position before the first transaction. */
   constructor(position: number) {
@@ -54,7 +57,7 @@ export class TransactionGrouper {
     return this.#position;
   }
 
-  /** Returns the parts that `events` completes. @throws PhxError BINLOG_CORRUPT */
+  /** Returns the parts that `events` completes. @throws PhxError BINLOG_CORRUPT, MYSQL_UNSUITABLE */
   push(events: readonly Buffer[]): Part[] {
     const parts: Part[] = [];
     for (const event of events) {
@@ -65,6 +68,10 @@ export class TransactionGrouper {
         if (type === EVENT_TYPE.FORMAT_DESCRIPTION) this.#description = Buffer.from(event);
         continue;
       }
+      if (isUnknownType(type) && (this.#open === null || this.#bytesLeft === 0)) {
+        requireIgnorable(parseEventHeader(event));
+        continue;
+      }
       if (isGtidEvent(type)) {
         this.#emit(parts, true);
         this.#begin(event);
@@ -73,6 +80,7 @@ export class TransactionGrouper {
       } else if (this.#bytes >= PART_BYTES) this.#emit(parts, false);
       this.#events.push(event);
       this.#bytes += event.length;
+      this.#bytesLeft -= event.length;
     }
     return parts;
   }
@@ -102,6 +110,7 @@ export class TransactionGrouper {
       description,
     };
     this.#first = true;
+    this.#bytesLeft = bytes;
   }
 
   #emit(parts: Part[], last: boolean): void {

@@ -21,6 +21,7 @@ import {
   quotedName,
 } from '../../mysql/binlog/event-statement.ts';
 import { type QueryWithStatus, readQueryWithStatus } from '../../mysql/binlog/query-status.ts';
+import { isIgnorable } from '../../mysql/binlog/unknown-events.ts';
 
 /** MySQL's limit for an identifier. */
 const NAME_CHARS_MAX = 64;
@@ -57,12 +58,12 @@ function definitionIn(events: Uint8Array): (QueryWithStatus & Readonly<{ isAlone
   const first = parseEventHeader(events);
   if (!isGtidEvent(first.type)) return null;
   for (let at = first.size; at + EVENT_HEADER_BYTES <= events.length; ) {
-    const { type, size } = parseEventHeader(events, at);
+    const { type, size, flags } = parseEventHeader(events, at);
     if (type === EVENT_TYPE.QUERY && at + size >= events.length) {
       const query = readQueryWithStatus(events.subarray(at, at + size - EVENT_CRC_BYTES));
       return { ...query, isAlone: at === first.size && at + size === events.length };
     }
-    if (!CONTEXT_EVENTS.has(type) || size < EVENT_HEADER_BYTES) return null;
+    if (!(CONTEXT_EVENTS.has(type) || isIgnorable({ type, flags })) || size < EVENT_HEADER_BYTES) return null;
     at += size;
   }
   return null;

@@ -20,6 +20,7 @@ import {
   parsePreviousGtids,
   parseRotate,
 } from './binlog-event.ts';
+import { isUnknownType, requireIgnorable } from './unknown-events.ts';
 
 /** The cluster's max_binlog_size. mysqld rotates the binlog after the group commit that reaches this size. */
 export const BINLOG_FILE_BYTES_MAX = 128 * 1024 * 1024;
@@ -74,6 +75,7 @@ type Open = {
  * The damage that a crash leaves is reported as a result and is not thrown. After `end()`, `truncatedAt` says where the
  * usable part ends, and `corrupt` identifies an event that is damaged rather than cut off. The scanner throws
  * BINLOG_ENCRYPTED or BINLOG_CORRUPT if the file is not a readable binlog at all or holds anonymous transactions.
+ * It throws MYSQL_UNSUITABLE for an intact event between transactions that it neither knows nor may ignore.
  */
 export class BinlogFileScanner {
   #offset = 0;
@@ -157,6 +159,8 @@ export class BinlogFileScanner {
 
   /** Tells the scanner that the file has no more bytes. */
   end(): void {
+    // Without its checksum, an unknown event cannot be told from garbage.
+    if (this.#isAtUnknownEvent) this.#stop(`an incomplete event of type ${this.#header?.type}`);
     if (this.#truncatedAt !== null) return;
     if (this.#open !== null) this.#truncatedAt = this.#open.startOffset;
     else if (this.#stage === 'magic') this.#truncatedAt = 0;
@@ -229,12 +233,16 @@ export class BinlogFileScanner {
     if (size < EVENT_HEADER_BYTES + (this.#hasCrc ? EVENT_CRC_BYTES : 0)) return `an event of ${size} bytes`;
     if (DECODED.has(type) && size > DECODED_EVENT_BYTES_MAX) return `an event of type ${type} and ${size} bytes`;
     if (this.#open === null) {
-      const alone = DECODED.has(type) || type === EVENT_TYPE.STOP || type === EVENT_TYPE.IGNORABLE;
+      const alone = DECODED.has(type) || type === EVENT_TYPE.STOP || isUnknownType(type);
       return alone ? null : `an event of type ${type} belongs to no transaction`;
     }
     if (DECODED.has(type)) return `an event of type ${type} inside ${this.#open.gtid}`;
     if (size > this.#open.bytesLeft) return `${this.#open.gtid} is longer than it announced`;
     return null;
+  }
+
+  get #isAtUnknownEvent(): boolean {
+    return this.#stage === 'passing' && this.#open === null && isUnknownType(this.#header!.type);
   }
 
   get #hasCrc(): boolean {
@@ -254,6 +262,7 @@ export class BinlogFileScanner {
       this.#stop(`checksum ${stored}, its bytes have ${this.#eventCrc}`);
       return;
     }
+    if (this.#isAtUnknownEvent) requireIgnorable(this.#header!);
     if (this.#header?.type === EVENT_TYPE.STOP) this.#endsWith = 'stop';
     this.#complete(this.#header!.size, done);
   }

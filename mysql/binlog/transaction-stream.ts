@@ -6,13 +6,13 @@ import { formatGtid } from '../gtid/gtid.ts';
 import {
   CHECKSUM_CRC32,
   checkEventCrc,
-  EVENT_FLAG_IGNORABLE,
   EVENT_TYPE,
   isGtidEvent,
   parseFormatDescription,
   parseGtidEvent,
   parseRotate,
 } from './binlog-event.ts';
+import { isUnknownType, requireIgnorable } from './unknown-events.ts';
 import { type XaStep, xaStepOf } from './xa.ts';
 
 export const DEFAULT_CHUNK_BYTES = 1024 * 1024;
@@ -96,10 +96,11 @@ export class TransactionAssembler {
 
   /**
    * Takes one whole event, including its checksum. The event may be a view of a socket's buffer, because the assembler
-   * copies whatever it keeps or returns. Throws BINLOG_CORRUPT.
+   * copies whatever it keeps or returns. Throws BINLOG_CORRUPT or MYSQL_UNSUITABLE.
    */
   push(event: Uint8Array): StreamItem[] {
-    const { type, flags, logPos } = checkEventCrc(event);
+    const header = checkEventCrc(event);
+    const { type, logPos } = header;
     if (type === EVENT_TYPE.HEARTBEAT || type === EVENT_TYPE.HEARTBEAT_V2) return [];
     if (this.#open !== null) {
       if (isGtidEvent(type) || type === EVENT_TYPE.ROTATE || type === EVENT_TYPE.FORMAT_DESCRIPTION) {
@@ -119,8 +120,9 @@ export class TransactionAssembler {
       case EVENT_TYPE.STOP:
         return [];
       default:
-        if ((flags & EVENT_FLAG_IGNORABLE) !== 0) return [];
-        throw corrupt(`event of type ${type} ending at ${logPos} belongs to no transaction`);
+        if (!isUnknownType(type)) throw corrupt(`event of type ${type} ending at ${logPos} belongs to no transaction`);
+        requireIgnorable(header);
+        return [];
     }
   }
 

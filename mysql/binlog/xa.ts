@@ -11,6 +11,7 @@ import {
   parseTransactionPayload,
   parseXaPrepare,
 } from './binlog-event.ts';
+import { isIgnorable } from './unknown-events.ts';
 
 /**
  * The effect of one binlog transaction on an XA transaction. A one-phase commit leaves nothing prepared.
@@ -106,8 +107,9 @@ function stepInPayload(event: Uint8Array, withCrc: boolean): XaStep | null {
   if (compression !== ZSTD && compression !== UNCOMPRESSED) return UNCLEAR;
   const plain = compression === UNCOMPRESSED;
   const head = plain ? payload : inflate(payload.subarray(0, firstBlockEnd(payload)), FIRST_BLOCK_BYTES_MAX);
-  if (head === null || head.length < EVENT_HEADER_BYTES) return UNCLEAR;
-  const xid = startedIn(head);
+  const known = head === null ? null : afterIgnorable(head);
+  if (known === null) return UNCLEAR;
+  const xid = startedIn(known);
   if (xid === null) return null;
   if (uncompressedBytes > XA_PAYLOAD_BYTES_MAX) return { kind: 'unclear', xid };
   const events = plain ? payload : inflate(payload, XA_PAYLOAD_BYTES_MAX);
@@ -119,6 +121,16 @@ function stepInPayload(event: Uint8Array, withCrc: boolean): XaStep | null {
     at += size;
   }
   return step;
+}
+
+/** Returns `events` from the first one on that is not ignorable, or null if they end before its header does. */
+function afterIgnorable(events: Uint8Array): Uint8Array | null {
+  for (let at = 0; at + EVENT_HEADER_BYTES <= events.length; ) {
+    const header = parseEventHeader(events, at);
+    if (!isIgnorable(header)) return events.subarray(at);
+    at += header.size;
+  }
+  return null;
 }
 
 /** Returns the xid if `events` begins with XA START, and null otherwise. */

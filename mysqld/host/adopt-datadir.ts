@@ -200,7 +200,7 @@ async function loggedGtids(index: Index, datadir: string): Promise<GtidSet> {
     }
     scanner.end();
   } catch (error) {
-    if (!(error instanceof PhxError)) throw error;
+    if (!(error instanceof PhxError) || error.code === 'MYSQL_UNSUITABLE') throw error;
     const todo =
       error.code === 'BINLOG_ENCRYPTED'
         ? 'start it with binlog_encryption=OFF, run FLUSH BINARY LOGS, and stop it again'

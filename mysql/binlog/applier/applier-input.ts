@@ -1,11 +1,12 @@
 // Turns a master's binlog events into events from which MySQL's applier gets the master's data.
 
 import { ruleHolds } from '../../../base/rules.ts';
-import { EVENT_TYPE, parseGtidEvent } from '../binlog-event.ts';
+import { EVENT_TYPE, parseEventHeader, parseGtidEvent } from '../binlog-event.ts';
 import { unpackTransaction } from '../compressed-transaction.ts';
 import { ddlIn, hasBackslashEscapes, withDdl } from '../ddl-event.ts';
 import { clockOf, editGtidEvent, typeOfEvent } from '../row-transaction.ts';
 import { endsStatement, isRowsEvent, ROWS_FLAG, rowsFlagsOf, tableIdOf, withRowsFlag } from '../rows-event.ts';
+import { isIgnorable, isUnknownType } from '../unknown-events.ts';
 import { withEscapedRequirements } from './account-statement.ts';
 import { LoggedCascades } from './logged-cascades.ts';
 import { withoutChains } from './row-chains.ts';
@@ -63,7 +64,10 @@ export class ApplierInput {
   #edited(events: readonly Buffer[]): Buffer[] {
     const out: Buffer[] = [];
     for (const event of events) {
-      if (typeOfEvent(event) === EVENT_TYPE.TRANSACTION_PAYLOAD) this.#addCompressed(event, out);
+      const type = typeOfEvent(event) ?? 0;
+      if (type === EVENT_TYPE.TRANSACTION_PAYLOAD) this.#addCompressed(event, out);
+      // An ignorable event must not release the rows that are held back for a correction.
+      else if (isUnknownType(type) && isIgnorable(parseEventHeader(event))) out.push(event);
       else this.#add(event, out);
     }
     return out;

@@ -99,6 +99,12 @@ describe('a compressed transaction', () => {
     expect(xaStepOf(payloadEvent(events, events.length, 255))).toEqual(step);
   });
 
+  it('is looked into beyond an ignorable event', () => {
+    const ignorable = encodeEvent({ type: 77, serverId: 1, flags: 0x80, body: Buffer.alloc(3), crc: false });
+    const events = whole(ignorable, query(`XA START ${C}`), prepare(false));
+    expect(xaStepOf(payloadEvent(zstdCompressSync(events), events.length))).toEqual(xaStepOf(prepare(false), false));
+  });
+
   it('is unclear, and no error, where it cannot be looked into', () => {
     const { payload, uncompressedBytes } = parseTransactionPayload(recorded[2] as Buffer);
     expect(xaStepOf(payloadEvent(payload, XA_PAYLOAD_BYTES_MAX + 1))).toEqual({ kind: 'unclear', xid: C });
