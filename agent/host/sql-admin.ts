@@ -20,7 +20,8 @@ import {
   sqlErrno,
   type Waiter,
 } from '../../mysqld/mysqld-admin.ts';
-import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../../mysqld/settings/mysql-settings.ts';
+import { SEMI_SYNC } from '../../mysqld/settings/mysql-settings.ts';
+import { ER_UNKNOWN_SYSTEM_VARIABLE, PinnedProbe } from '../../mysqld/settings/pinned-probe.ts';
 import { BUSY_WRITERS_SQL, type BusyWriter, busyWritersIn } from '../../mysqld/stalls/busy-writers.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { stretched } from '../health/slowdown.ts';
@@ -38,7 +39,6 @@ const BORROW_POLL_MS = 5;
 const FIRST_IN_POLL_MS = 10;
 /** A spare connection is not urgent, and could take the one that sync needs. */
 const SPARE_AGAIN_MS = 5_000;
-const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 const ER_EARLIER_WORKER_FAILED = 3030;
 
 const VARIABLES_SQL =
@@ -107,6 +107,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   readonly #work: AdminConnection;
   readonly #aside: AdminConnection;
   readonly #log: Logger;
+  #pinnedProbe = new PinnedProbe();
   #spareNotBefore = 0;
   /** The applier errors that were logged last. */
   #complaints = '';
@@ -138,6 +139,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   reset(): void {
+    this.#pinnedProbe = new PinnedProbe();
     for (const lane of [...this.#probes, this.#ping, this.#channel, this.#work, this.#aside]) lane.destroy();
   }
 
@@ -158,8 +160,9 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     /** A replica that logs what it replicates waits for nobody's ack (MysqldServer.configure). */
     const waitsForNobody = (): boolean => flag('log_replica_updates') && flag('super_read_only');
     try {
-      rows = await this.#firstIn(lane, [VARIABLES_SQL, STATUS_SQL, PINNED_PROBE_SQL], PROBE_MS_MAX);
-      pinned = pinnedDeviations(rows[2]?.[0] ?? {}, waitsForNobody() ? SEMI_SYNC : '').join(', ');
+      const probe = this.#pinnedProbe;
+      rows = await probe.read((sql) => this.#firstIn(lane, [VARIABLES_SQL, STATUS_SQL, sql], PROBE_MS_MAX));
+      pinned = probe.deviations(rows[2]?.[0] ?? {}, waitsForNobody() ? SEMI_SYNC : '').join(', ');
     } catch (error) {
       if (sqlErrno(error) !== ER_UNKNOWN_SYSTEM_VARIABLE) throw error;
       // A plugin was uninstalled. mysqld is alive, but its settings are wrong.

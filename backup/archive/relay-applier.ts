@@ -34,7 +34,7 @@ export const APPLIER_OPTIONS: readonly string[] = [
   '--innodb-lock-wait-timeout=5',
   // Without it, a rebuild of a table fails on a row without a parent. Each rows event says how its cascades are run.
   '--loose-innodb-native-foreign-keys=ON',
-  '--log-bin-trust-function-creators=ON',
+  '--loose-log-bin-trust-function-creators=ON',
   '--loose-mysql-native-password=ON',
   '--event-scheduler=OFF',
   // An interrupted restore starts again from the backup, and a clean shutdown flushes everything.

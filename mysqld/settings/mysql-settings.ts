@@ -6,7 +6,7 @@
  * Numbers in parentheses refer to docs/SCHEDULES.md.
  */
 
-import { atLeast, type MysqlVersion } from '../../base/mysql-install.ts';
+import { atLeast, type MysqlVersion, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { SEMI_SYNC_REPLICA_COUNT } from '../../base/server-ids.ts';
 import { BINLOG_FILE_BYTES_MAX } from '../../mysql/binlog/binlog-file.ts';
 
@@ -16,7 +16,7 @@ export type Setting = Readonly<{
   value: string;
   /** The result of `SELECT CAST(@@GLOBAL.name AS CHAR)`, with null for SQL NULL. Without it, nothing is probed. */
   probe?: string | null;
-  /** Some builds lack the option, and mysqld must start all the same. */
+  /** Some builds lack the option, or it is deprecated. mysqld must start and serve without it. */
   loose?: true;
   /** The first version that knows it. Without this, all supported versions do. */
   since?: MysqlVersion;
@@ -43,7 +43,8 @@ export const PINNED: readonly Setting[] = [
   word('gtid_mode', 'ON'),
   word('enforce_gtid_consistency', 'ON'),
   on('binlog_gtid_simple_recovery'),
-  word('binlog_format', 'ROW'),
+  // This one is deprecated. A MySQL without it logs only rows.
+  { ...word('binlog_format', 'ROW'), loose: true },
   word('binlog_checksum', 'CRC32'),
   on('binlog_order_commits'),
   word('binlog_error_action', 'ABORT_SERVER'),
@@ -106,6 +107,14 @@ export const BOOT: readonly Setting[] = [
 export const NATIVE_FOREIGN_KEYS = 'innodb_native_foreign_keys';
 export const NATIVE_FOREIGN_KEYS_SINCE: MysqlVersion = [9, 6, 0];
 
+/** Whether a server with these variables logs the rows of cascades. One from which the switch was removed always does. */
+export function logsCascades(variables: Readonly<Record<string, string | undefined>>): boolean {
+  const mode = variables[NATIVE_FOREIGN_KEYS];
+  if (mode !== undefined) return mode === 'OFF';
+  const version = parseMysqlVersion(variables['version'] ?? '');
+  return version !== null && atLeast(version, NATIVE_FOREIGN_KEYS_SINCE);
+}
+
 export const DEFAULTS: readonly Setting[] = [
   // Without it the server logs the rows of cascades, sometimes so that replicas get other rows. Oracle means to remove it.
   { name: NATIVE_FOREIGN_KEYS, value: 'ON', loose: true, since: NATIVE_FOREIGN_KEYS_SINCE },
@@ -131,7 +140,7 @@ export const DEFAULTS: readonly Setting[] = [
   // A donor would wait this many minutes for a lost recipient and refuse any other. Our recipients start over.
   { name: 'clone_donor_timeout_after_network_failure', value: '0', loose: true },
   // Without this, root would need SUPER to create triggers and functions. It is safe with row-based logging.
-  { name: 'log_bin_trust_function_creators', value: 'ON' },
+  { name: 'log_bin_trust_function_creators', value: 'ON', loose: true },
 ];
 
 /** Further options that a user may not set, by their normalised names, with the reason. */
@@ -236,19 +245,24 @@ export type PinnedVariable = Readonly<{
   name: string;
   /** The result of `SELECT CAST(@@GLOBAL.name AS CHAR)`, with null for SQL NULL. */
   expected: string | null;
+  loose: boolean;
 }>;
 
-/** All of these exist in every supported version. */
 export const PINNED_VARIABLES: readonly PinnedVariable[] = PINNED.flatMap((setting) =>
-  setting.probe === undefined ? [] : [{ name: setting.name, expected: setting.probe }],
+  setting.probe === undefined ? [] : [{ name: setting.name, expected: setting.probe, loose: setting.loose === true }],
 );
 
-/** Reads all of them as one row, whose columns have the variables' names. */
-export const PINNED_PROBE_SQL = `SELECT ${PINNED_VARIABLES.map(({ name }) => `CAST(@@GLOBAL.${name} AS CHAR) AS ${name}`).join(', ')}`;
+/** Reads the variables as one row, whose columns have the variables' names. */
+export const pinnedProbeSql = (variables = PINNED_VARIABLES): string =>
+  `SELECT ${variables.map(({ name }) => `CAST(@@GLOBAL.${name} AS CHAR) AS ${name}`).join(', ')}`;
 
-/** Describes each deviation in a row of PINNED_PROBE_SQL. The variable `apart` is not checked. */
-export function pinnedDeviations(row: Readonly<Record<string, unknown>>, apart = ''): readonly string[] {
-  return PINNED_VARIABLES.flatMap(({ name, expected }) => {
+/** Describes each deviation in a row of `pinnedProbeSql`. The variable `apart` is not checked. */
+export function pinnedDeviations(
+  row: Readonly<Record<string, unknown>>,
+  apart = '',
+  variables = PINNED_VARIABLES,
+): readonly string[] {
+  return variables.flatMap(({ name, expected }) => {
     if (name === apart) return [];
     const found = row[name] ?? null;
     return found === expected ? [] : [`${name} is ${String(found)}, must be ${String(expected)}`];

@@ -7,7 +7,7 @@ import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Fault, FOREIGN_TABLES_SQL } from '../../../mysqld/datadir/adoption.ts';
 import type { Donor } from '../../../mysqld/host/copy-source.ts';
 import { sealPassword } from '../../../mysqld/host/sealed-password.ts';
-import { NATIVE_FOREIGN_KEYS } from '../../../mysqld/settings/mysql-settings.ts';
+import { logsCascades } from '../../../mysqld/settings/mysql-settings.ts';
 import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
 import { parseSecret, readSecret } from '../../../node/config/secret-file.ts';
 import { binlogFaults, hasPrivilege, type SourceFacts } from './source-faults.ts';
@@ -71,7 +71,7 @@ export class GivenSource {
 
   /** Whether the source logs the rows of its cascades, and sends them as they are. A dump port corrects them. */
   get logsCascades(): boolean {
-    return this.#url.kind === 'mysql' && this.facts.variables[NATIVE_FOREIGN_KEYS] === 'OFF';
+    return this.#url.kind === 'mysql' && logsCascades(this.facts.variables);
   }
 
   /** This opens a new connection, because a copy takes longer than the source may keep an idle one. */

@@ -49,7 +49,8 @@ export function binlogFaults(facts: SourceFacts, password: string): readonly Fau
       'SET PERSIST enforce_gtid_consistency = ON, and then gtid_mode = OFF_PERMISSIVE, ON_PERMISSIVE and ON, one after the other',
     ),
     ...when(
-      binlog_format !== 'ROW',
+      // A MySQL from which this variable was removed logs only rows.
+      (binlog_format ?? 'ROW') !== 'ROW',
       `binlog_format is ${binlog_format}`,
       'SET PERSIST binlog_format = ROW, and let the applications connect again',
     ),

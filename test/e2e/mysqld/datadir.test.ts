@@ -3,10 +3,20 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { REPLAY_COLUMNS } from '../../../backup/replay-settings.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
+import { INITIAL_VARIABLES } from '../../../mysql/protocol/session-track.ts';
 import { initialiseDatadir } from '../../../mysqld/host/datadir.ts';
-import { PINNED_PROBE_SQL, PINNED_VARIABLES, pinnedDeviations } from '../../../mysqld/settings/mysql-settings.ts';
+import {
+  BOOT,
+  DEFAULTS,
+  PINNED,
+  PINNED_VARIABLES,
+  pinnedDeviations,
+  pinnedProbeSql,
+} from '../../../mysqld/settings/mysql-settings.ts';
+import { PinnedProbe } from '../../../mysqld/settings/pinned-probe.ts';
 import {
   startTestMysqld,
   TEST_AGENT_PASSWORD,
@@ -39,7 +49,7 @@ describe('a fresh server', () => {
   };
 
   test('has the required value in every pinned variable', async () => {
-    const [row] = await server.query(PINNED_PROBE_SQL);
+    const [row] = await server.query(pinnedProbeSql());
     expect(pinnedDeviations(row ?? {})).toEqual([]);
     expect(Object.keys(row ?? {})).toHaveLength(PINNED_VARIABLES.length);
   });
@@ -107,6 +117,26 @@ describe('a fresh server', () => {
   });
 });
 
+test('the cluster can do without every variable that this MySQL calls deprecated', async () => {
+  await using server = await startTestMysqld({ name: 'deprecated' });
+  const needed = [...PINNED, ...BOOT, ...DEFAULTS].filter(({ loose, until }) => !loose && until === undefined);
+  const known = (await server.query('SHOW GLOBAL VARIABLES')).map((row) => row['Variable_name']);
+  const names = [...needed.map(({ name }) => name), ...INITIAL_VARIABLES].filter((name) => known.includes(name));
+  const warningsOf = (columns: string) => server.query(`SELECT ${columns}; SHOW WARNINGS`);
+  expect(await warningsOf('@@GLOBAL.max_delayed_threads')).toHaveLength(1);
+  expect(await warningsOf([REPLAY_COLUMNS, ...names.map((name) => `@@GLOBAL.${name}`)].join())).toEqual([]);
+
+  const deviations = async (loose: boolean): Promise<readonly string[]> => {
+    const probe = new PinnedProbe([...PINNED_VARIABLES, { name: 'removed_variable', expected: 'ON', loose }]);
+    const [row = {}] = await probe.read((sql) => server.query(sql));
+    return probe.deviations(row);
+  };
+  expect(await deviations(true)).toEqual([]);
+  await expect(deviations(false)).rejects.toThrow('removed_variable');
+  await server.query("SET GLOBAL binlog_format = 'MIXED'");
+  expect(await deviations(true)).toEqual(['binlog_format is MIXED, must be ROW']);
+});
+
 test('settings persisted by someone with the privilege do not survive a restart', async () => {
   await using server = await startTestMysqld({ name: 'persist' });
   await server.query(
@@ -115,10 +145,10 @@ test('settings persisted by someone with the privilege do not survive a restart'
   expect(existsSync(join(server.datadir, 'mysqld-auto.cnf'))).toBe(true);
   await server.stop();
   await server.start();
-  const [row] = await server.query(PINNED_PROBE_SQL);
+  const [row] = await server.query(pinnedProbeSql());
   expect(pinnedDeviations(row ?? {})).toEqual([]);
   await server.query('SET GLOBAL rpl_semi_sync_source_enabled=OFF');
-  const [changed] = await server.query(PINNED_PROBE_SQL);
+  const [changed] = await server.query(pinnedProbeSql());
   expect(pinnedDeviations(changed ?? {})).toEqual(['rpl_semi_sync_source_enabled is 0, must be 1']);
 });
 

@@ -102,6 +102,11 @@ describe('the faults of a source', () => {
     expect(whats(binlogFaults(given, password))).toMatch(fault);
   });
 
+  test('a source may lack the deprecated binlog_format', () => {
+    const { binlog_format: _, ...variables } = facts().variables;
+    expect(binlogFaults(facts({}, { variables }), 'secret')).toEqual([]);
+  });
+
   test('the copy must continue where the binlog begins, and have no gap of its own', () => {
     const set = (numbers: string, digit = 'a'): GtidSet =>
       GtidSet.parse(`${digit}e11fa47-71ca-11e1-9e33-c80aa9429562:${numbers}`);

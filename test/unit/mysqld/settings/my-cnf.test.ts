@@ -3,11 +3,12 @@ import { describe, expect, test } from 'vitest';
 import { mysqldCommand, mysqldEnv } from '../../../../mysqld/mysqld-command.ts';
 import { checkUserSettings, type MyCnfOptions, renderMyCnf } from '../../../../mysqld/settings/my-cnf.ts';
 import {
+  logsCascades,
   normaliseSettingName,
   PINNED,
-  PINNED_PROBE_SQL,
   PINNED_VARIABLES,
   pinnedDeviations,
+  pinnedProbeSql,
 } from '../../../../mysqld/settings/mysql-settings.ts';
 
 const OPTIONS: MyCnfOptions = {
@@ -207,7 +208,7 @@ describe('pinned variables', () => {
       'gtid_mode is null, must be ON',
       'binlog_order_commits is 0, must be 1',
     ]);
-    for (const { name } of PINNED_VARIABLES) expect(PINNED_PROBE_SQL).toContain(`@@GLOBAL.${name} `);
+    for (const { name } of PINNED_VARIABLES) expect(pinnedProbeSql()).toContain(`@@GLOBAL.${name} `);
   });
 });
 
@@ -234,4 +235,12 @@ test('mysqldCommand puts --defaults-file before all other options', () => {
     ],
   });
   expect(mysqldEnv({ PATH: '/bin', MYSQLD_PARENT_PID: '1' })).toEqual({ PATH: '/bin' });
+});
+
+test('a MySQL without innodb_native_foreign_keys logs its cascades only if it is newer than that variable', () => {
+  expect(['8.4.2-log', '27.1.0'].map((version) => logsCascades({ version }))).toEqual([false, true]);
+  expect(['ON', 'OFF'].map((mode) => logsCascades({ version: '9.7.4', innodb_native_foreign_keys: mode }))).toEqual([
+    false,
+    true,
+  ]);
 });
