@@ -177,6 +177,26 @@ function statusAt(node: NodeAddress, security: Security, timeoutMs: number): Pro
   return collector.collect(timeoutMs).finally(() => collector.close());
 }
 
+test('a distant node is reachable, although its first answer takes longer than the time limit', async () => {
+  await start(1, await asNode(1));
+  const link = createServer((near) => {
+    const far = connect(nodes[0]!.rpc, '127.0.0.1');
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      from.on('data', (bytes) => setTimeout(() => to.write(bytes), 200));
+      from.on('error', () => {}).on('close', () => to.destroy());
+    }
+  });
+  await using _listening = link.listen(nodes[1]!.rpc, '127.0.0.1');
+  const admin = await asAdmin();
+  // Each attempt opens a new connection, which takes three round trips here. A busy machine may need several attempts.
+  const isReachable = async () =>
+    (await statusAt({ ...nodes[0]!, rpc: nodes[1]!.rpc }, admin, 1000)).nodes[0]?.reachable;
+  await expect.poll(isReachable, { timeout: 30_000 }).toBe(true);
+});
+
 test.each([
   ['has expired', 'Run `phxsql ca rotate`', -365],
   ['is not yet valid', 'Check the clocks', 2],
