@@ -5,7 +5,7 @@ import { defineConfig } from 'vitest/config';
 /*
  * This file divides the tests into tiers and projects, and sets their time limits. PHXSQL_TIER chooses the files:
  *
- *   quick   `npm test`: the tests of single parts except SLOW_PARTS, and the end-to-end files in BASICS
+ *   quick   `npm test`: the tests of single parts except SLOW_PARTS and NEED_TOOLS, and the end-to-end files in BASICS
  *   ci      `npm run test:ci`: all others, except those named *.full.test.ts
  *   (none)  both of these, so that `npx vitest run FILE` finds any such file
  *   full    everything, with full counts
@@ -16,13 +16,13 @@ import { defineConfig } from 'vitest/config';
 const tier = process.env['PHXSQL_TIER'];
 const full = tier === 'full';
 
-/** The end-to-end and integration tests of `npm test`. */
+/** The end-to-end and integration tests of `npm test`. They need no program but mysqld. */
 const BASICS = [
   'test/integration/binlogsvr/three-nodes.test.ts',
   'test/e2e/cluster/{basics,switchover}.test.ts',
   'test/e2e/documents/documents.test.ts',
   'test/e2e/failures/failover.test.ts',
-  'test/e2e/proxy/{accounts,split,split-packets,worker}.test.ts',
+  'test/e2e/proxy/{accounts,split-packets}.test.ts',
 ];
 
 /** The tests of single parts that take ten seconds or more. `npm test` leaves them to CI. */
@@ -34,6 +34,19 @@ const SLOW_PARTS = [
   'test/unit/cli/{main,local/cluster}.test.ts',
   'test/unit/node/{monitor/hooks,process/supervisor}.test.ts',
   'test/unit/proxy/{admission,split/port}.test.ts',
+];
+
+/** The tests of single parts that need root, or a program that a minimal Linux lacks. `npm test` leaves them to CI. */
+const NEED_TOOLS = [
+  'test/unit/agent/host/datadir/unsynced-binlog.test.ts',
+  'test/unit/base/durable-file.test.ts',
+  'test/unit/bench/{bench,network}.test.ts',
+  'test/unit/binlogsvr/store/{log-store-full,migration/store-migration}.test.ts',
+  'test/unit/chaos/{netem,wall-clock}.test.ts',
+  'test/unit/cli/import/dump-file.test.ts',
+  'test/unit/deploy/{manifests,monitoring}.test.ts',
+  'test/unit/node/logger.test.ts',
+  'test/unit/support/{power-cut,small-disk}.test.ts',
 ];
 
 /** These end-to-end tests can run in parallel, because they mostly wait and measure no times. */
@@ -62,7 +75,9 @@ const ISOLATED = [
 
 const filesOf = (patterns: readonly string[]): Set<string> =>
   new Set(globSync([...patterns], { cwd: import.meta.dirname }));
-const quickFiles = filesOf(PARTS).difference(filesOf(SLOW_PARTS)).union(filesOf(BASICS));
+const quickFiles = filesOf(PARTS)
+  .difference(filesOf([...SLOW_PARTS, ...NEED_TOOLS]))
+  .union(filesOf(BASICS));
 
 /** Returns the files of this tier that match `patterns` and not `except`. */
 function include(patterns: readonly string[], except: readonly string[] = []): string[] {

@@ -1,6 +1,5 @@
 // Tests what a machine can check of the manual: its links, the files and names that it mentions, and its size.
 
-import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,12 +7,12 @@ import { expect, it } from 'vitest';
 import { RULES } from '../base/rules.ts';
 import { nodePaths } from '../mysqld/host/node-paths.ts';
 import { DOCUMENTS, FOLDER_PAGES } from './support/documents.ts';
+import { projectFiles } from './support/project-files.ts';
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url));
 const PAGES = [...DOCUMENTS, ...FOLDER_PAGES, 'CHANGELOG.md'];
-const git = (...words: string[]): readonly string[] =>
-  execFileSync('git', words, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
-const SOURCES = git('ls-files', '--cached', '--others', '--exclude-standard', '*.ts');
+const FILES = projectFiles();
+const SOURCES = FILES.filter((file) => file.endsWith('.ts'));
 const WRITTEN_BYTES_MAX = 200_000;
 
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
@@ -44,8 +43,8 @@ it.each(PAGES)('%s names only source files that exist', (file) => {
 });
 
 it('messages, comments, help texts and alert rules point only to pages and headings that exist', () => {
-  const pattern = String.raw`docs/[A-Z]+\.md(#[a-z0-9-]+)?`;
-  const found = git('grep', '-IohE', pattern, '--', ':!*.md', ':!test/e2e/documents');
+  const searched = FILES.filter((file) => !file.endsWith('.md') && !file.startsWith('test/e2e/documents/'));
+  const found = searched.flatMap((file) => read(file).match(/docs\/[A-Z]+\.md(#[a-z0-9-]+)?/g) ?? []);
   const pointers = [...new Set(found)].map((pointer) => pointer.split('#'));
   expect(pointers.length).toBeGreaterThan(5);
   expect(pointers.filter(([file = '', anchor]) => isBroken(file, anchor))).toEqual([]);

@@ -1,20 +1,19 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { RULES, type Rule, ruleHolds, switchOff } from '../base/rules.ts';
+import { projectFiles } from './support/project-files.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const names = Object.keys(RULES) as Rule[];
 
 /** TypeScript sources by path. */
 function sources(): Map<string, string> {
-  const args = ['ls-files', '--cached', '--others', '--exclude-standard', '-z', '*.ts'];
-  const paths = execFileSync('git', args, { cwd: ROOT }).toString().split('\0');
+  const paths = projectFiles().filter((path) => path.endsWith('.ts'));
   const found = new Map<string, string>();
   for (const path of paths) {
-    if (path === '' || path === 'base/rules.ts' || path === 'test/rules.test.ts') continue;
+    if (path === 'base/rules.ts' || path === 'test/rules.test.ts') continue;
     try {
       found.set(path, readFileSync(join(ROOT, path), 'utf8'));
     } catch {

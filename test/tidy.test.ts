@@ -1,8 +1,8 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
+import { projectFiles } from './support/project-files.ts';
 
 /**
  * Style as a test: what style rules a machine can hold. Each rule is a function from a file to its faults, and has a
@@ -12,12 +12,6 @@ type Source = Readonly<{ path: string; text: string }>;
 type Rule = (file: Source) => readonly string[];
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-
-/** What git has or would take: not node_modules, dist, or what is ignored. */
-function listFiles(): readonly string[] {
-  const output = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '-z'], { cwd: ROOT });
-  return [...new Set(output.toString().split('\0'))].filter((path) => path !== '');
-}
 
 function readSource(path: string): Source | null {
   try {
@@ -231,7 +225,7 @@ const RULES: Readonly<Record<string, Rule>> = {
 };
 
 describe('every file', () => {
-  const files = listFiles()
+  const files = projectFiles()
     .map(readSource)
     .filter((file) => file !== null);
 

@@ -1,5 +1,7 @@
 // Tells the tests which tier they run in: `npm test`, the rest of CI, or the full tier.
 
+import { findProgram } from '../../node/process/launcher.ts';
+
 const TIER = process.env['PHXSQL_TIER'];
 
 /** True under `npm run test:full`, which runs the full number of repetitions. The other tiers run fewer. */
@@ -16,8 +18,16 @@ export function count(full: number, quick: number): number {
  * such a test, so there this throws.
  */
 export function requireInCi(missing: string | null): boolean {
-  if (missing === null) return true;
-  if (CI) throw new Error(`CI must run this test, but ${missing}`);
+  if (CI && missing !== null) throw new Error(`CI must run this test, but ${missing}`);
+  return canRun(missing);
+}
+
+export const hasProgram = (name: string): boolean =>
+  requireInCi(findProgram(name) === null ? `${name} is not installed` : null);
+
+/** Like requireInCi, for what CI cannot install, such as a feature of the kernel. It only says why a test is skipped. */
+export function canRun(missing: string | null): boolean {
+  if (missing === null || missing === '') return true;
   console.log(`A test is skipped: ${missing}`);
   return false;
 }

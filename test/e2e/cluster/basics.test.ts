@@ -1,15 +1,10 @@
-import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BUSY_MS_MAX } from '../../../agent/mysqld/mysqld-watch.ts';
 import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
-import { findProgram } from '../../../node/process/launcher.ts';
-import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
-import { count } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
-
-const PROMTOOL = findProgram('promtool');
 
 describe('a running cluster', () => {
   let cluster: TestCluster;
@@ -78,13 +73,6 @@ describe('a running cluster', () => {
     expect(METRIC_NAMES.filter((name) => !seen.has(name) && !absent.includes(name))).toEqual([]);
   });
 
-  test.skipIf(PROMTOOL === null)('promtool accepts the metrics of each node (needs promtool)', async () => {
-    for (const { http } of (await cluster.status()).nodes) {
-      const metrics = await (await fetch(`http://${http.host}:${http.port}/metrics`)).text();
-      execFileSync(PROMTOOL as string, ['check', 'metrics'], { input: metrics });
-    }
-  });
-
   test('a client that writes to the RW port of each node in turn sees one database', async () => {
     const { nodes } = await cluster.status();
     await cluster.sql(nodes[0]!.rw, 'CREATE DATABASE one; CREATE TABLE one.t (id INT PRIMARY KEY, v VARCHAR(20))');
@@ -142,36 +130,6 @@ describe('a running cluster', () => {
     }
     await cluster.converged();
     expect(new Set(await cluster.checksums('odd')).size).toBe(1);
-  });
-
-  test('sysbench through the node of a replica ends without an error and with equal data everywhere', async () => {
-    const status = await cluster.converged();
-    const replica = status.nodes.find((node) => node.id !== status.master)!;
-    await cluster.sql(
-      replica.rw,
-      "CREATE DATABASE sbtest; CREATE USER sb@'%' IDENTIFIED BY 'sb'; GRANT ALL ON sbtest.* TO sb@'%'",
-    );
-    const common = [
-      ...['oltp_read_write', `--mysql-host=${replica.rw.host}`, `--mysql-port=${replica.rw.port}`],
-      ...[
-        '--mysql-user=sb',
-        '--mysql-password=sb',
-
-        '--tables=2',
-        '--table-size=2000',
-        '--threads=16',
-      ],
-      `--time=${count(60, 10)}`,
-    ];
-    await runToEnd('sysbench', [...common, 'prepare'], 120_000);
-    const output = await runToEnd('sysbench', [...common, 'run'], 240_000);
-    expect(output).toMatch(/ignored errors:\s+\d+/);
-    expect(output).toMatch(/reconnects:\s+0 /);
-    expect(output).not.toMatch(/FATAL|error [0-9]{4}/);
-    await cluster.converged();
-    const sums = await cluster.checksums('sbtest');
-    expect(new Set(sums).size).toBe(1);
-    expect((await cluster.status()).epoch).toBe(status.epoch);
   });
 
   test('binlog events whose first byte is 0xEF are replicated intact (docs/SCHEDULES.md 9)', async () => {

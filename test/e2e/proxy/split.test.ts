@@ -1,7 +1,7 @@
 // Tests the statement-aware port in front of two real mysqlds.
 
 import { execFile } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -10,12 +10,13 @@ import type { RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { SplitSettings } from '../../../proxy/split/split-port.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
+import { hasProgram } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { type TestWorker, until } from '../../unit/proxy/fakes.ts';
 import { account, dial, TwoServers, who } from './two-servers.ts';
 
 const run = promisify(execFile);
-const CLI = '/usr/bin/mysql';
+const CLI = 'mysql';
 
 describe('the statement-aware port in front of two mysqlds', () => {
   let servers: TwoServers;
@@ -222,7 +223,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     connection.destroy();
   });
 
-  it.skipIf(!existsSync(CLI))('works with the mysql client', async () => {
+  it.runIf(hasProgram(CLI))('works with the mysql client', async () => {
     await using proxy = await start();
     const args = [
       '--no-defaults',

@@ -1,14 +1,14 @@
 // Tests the read-write and read-only ports in front of a real mysqld.
 
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
+import { hasProgram } from '../../support/tier.ts';
 import { TestWorker, until } from '../../unit/proxy/fakes.ts';
 
-const CLI = '/usr/bin/mysql';
+const CLI = 'mysql';
 const account = { user: 'app', password: 'app password' };
 const run = promisify(execFile);
 
@@ -69,7 +69,7 @@ describe('a proxy worker in front of a real mysqld', () => {
       errno: 1053,
       message: expect.stringContaining('phxsql: no healthy replica within') as string,
     });
-    if (existsSync(CLI)) expect(await cli(rw, 'SELECT 1')).toContain('epoch 3 is fenced; waiting for an election');
+    if (hasProgram(CLI)) expect(await cli(rw, 'SELECT 1')).toContain('epoch 3 is fenced; waiting for an election');
   });
 
   it('an idle session gets an error that says why it ends, and one inside a statement loses its connection', async () => {
@@ -129,7 +129,7 @@ describe('a proxy worker in front of a real mysqld', () => {
     expect(await answer).toBe('PROTOCOL_CONNECTION_LOST');
   });
 
-  it.skipIf(!existsSync(CLI))('serves the mysql client on both ports', async () => {
+  it.runIf(hasProgram(CLI))('serves the mysql client on both ports', async () => {
     await using proxy = await TestWorker.start();
     proxy.master(1, server.port, 1);
     proxy.replicas({ node: 1, port: server.port, local: true });

@@ -8,6 +8,7 @@ import { bytesCarried } from '../../bench/hosts/links.ts';
 import { Network, networkObstacle } from '../../bench/hosts/network.ts';
 import { hasNetem } from '../../chaos/docker/netem.ts';
 import { statFieldsOf } from '../../support/process-stat.ts';
+import { canRun } from '../../support/tier.ts';
 
 const node = (host: Host, script: string): ChildProcess =>
   host.spawn([process.execPath, '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -22,7 +23,8 @@ test('a server has a process session of its own, and ends with its network', asy
 });
 
 describe.each(['netem', 'delay line'] as const)('hosts that are linked by %s', (kind) => {
-  const isPossible = networkObstacle() === null && (kind === 'netem' ? hasNetem() : existsSync('/dev/net/tun'));
+  const hasLink = kind === 'netem' ? hasNetem() : existsSync('/dev/net/tun');
+  const isPossible = canRun(networkObstacle() ?? (hasLink ? null : `this kernel offers no ${kind}`));
 
   test.runIf(isPossible)('have the round trip that was set last', async () => {
     await using network = await Network.start(kind);

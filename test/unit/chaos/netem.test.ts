@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
 import { hasNetem } from '../../chaos/docker/netem.ts';
 import { ContainerNetwork, nsenter, type Place } from '../../chaos/docker/network.ts';
+import { canRun } from '../../support/tier.ts';
 
 const PEER_PORT = 17_000;
 const OTHER_PORT = 17_001;
@@ -16,7 +17,7 @@ async function host(node: number): Promise<Place & { pid: number }> {
   return { node, ip: `192.0.2.${node}`, pid: child.pid! };
 }
 
-it.skipIf(!hasNetem())(
+it.runIf(canRun(hasNetem() ? null : 'it needs root and netem'))(
   'netem delays the traffic between peers in both directions, and nothing else (root, sch_netem)',
   async () => {
     const [a, b] = [await host(1), await host(2)];

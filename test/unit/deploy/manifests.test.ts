@@ -12,6 +12,7 @@ import { NODE_STOP_MS } from '../../../cli/local/manager.ts';
 import { DEFAULT_PORTS } from '../../../node/config/config-schema.ts';
 import { strayVariables } from '../../../node/config/config-shown.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
+import { canRun } from '../../support/tier.ts';
 
 const deploy = new URL('../../../deploy/', import.meta.url).pathname;
 const read = (name: string): string => readFileSync(join(deploy, name), 'utf8');
@@ -150,17 +151,20 @@ describe('the systemd unit', () => {
   });
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-  test.skipIf(analyze === null)('is understood, with what the example of a hook needs (needs systemd-analyze)', () => {
-    const unit = join(dir, 'phxsql@node.service');
-    copyFileSync(join(deploy, 'phxsql@.service'), unit);
-    mkdirSync(`${unit}.d`);
-    copyFileSync(join(deploy, 'hooks', 'phxsql-vip.conf'), join(`${unit}.d`, 'phxsql-vip.conf'));
-    // It prints the settings that it does not know, but still exits with 0.
-    const said = execFileSync('sh', ['-c', '"$0" verify --man=no "$1" 2>&1', analyze as string, unit], {
-      encoding: 'utf8',
-    });
-    expect(said.split('\n').filter((line) => line.includes('phxsql'))).toEqual([]);
-  });
+  test.runIf(canRun(analyze === null ? 'systemd-analyze is not installed' : null))(
+    'is understood, with what the example of a hook needs (needs systemd-analyze)',
+    () => {
+      const unit = join(dir, 'phxsql@node.service');
+      copyFileSync(join(deploy, 'phxsql@.service'), unit);
+      mkdirSync(`${unit}.d`);
+      copyFileSync(join(deploy, 'hooks', 'phxsql-vip.conf'), join(`${unit}.d`, 'phxsql-vip.conf'));
+      // It prints the settings that it does not know, but still exits with 0.
+      const said = execFileSync('sh', ['-c', '"$0" verify --man=no "$1" 2>&1', analyze as string, unit], {
+        encoding: 'utf8',
+      });
+      expect(said.split('\n').filter((line) => line.includes('phxsql'))).toEqual([]);
+    },
+  );
 
   test('does not limit the threads of mysqld, which needs one for each connection', () => {
     expect(read('phxsql@.service')).toMatch(/^TasksMax=infinity$/m);

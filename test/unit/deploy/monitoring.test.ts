@@ -8,6 +8,7 @@ import { parse } from 'yaml';
 import { METRIC_NAMES, metricOf } from '../../../node/metrics/catalogue.ts';
 import { answer, routesOf } from '../../../node/monitor/routes.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
+import { hasProgram } from '../../support/tier.ts';
 
 const DEPLOY = fileURLToPath(new URL('../../../deploy', import.meta.url));
 const read = (...path: string[]): string => readFileSync(join(DEPLOY, ...path), 'utf8');
@@ -25,7 +26,7 @@ const unknownIn = (text: string): readonly string[] =>
   [...text.matchAll(/\bphxsql_[a-z0-9_]+/g)].map(([name]) => name).filter((name) => !SERIES.has(name));
 
 describe('alert rules', () => {
-  it.skipIf(promtool === null)(
+  it.runIf(hasProgram('promtool'))(
     `are valid, and fire when they should${promtool === null ? ' (no promtool)' : ''}`,
     () => {
       expect(run('check', 'rules', 'alerts.yml')).toContain('SUCCESS');
@@ -70,7 +71,7 @@ describe('the Grafana dashboard', () => {
     expect(new Set(cells).size).toBe(cells.length);
   });
 
-  it.skipIf(promtool === null)('queries parse (needs promtool)', () => {
+  it.runIf(hasProgram('promtool'))('queries parse (needs promtool)', () => {
     const rules = panels.flatMap(({ targets }, i) =>
       targets.map(({ expr }, j) => ({
         record: `panel_${i}_${j}`,

@@ -21,6 +21,7 @@ import { rotateLog, rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
+import { canRun } from '../../support/tier.ts';
 import { until } from './process/fake/events.ts';
 
 it('a full disk loses log lines, but never ends the process that writes them', () => {
@@ -43,15 +44,18 @@ it('the log is JSON when it goes to a file', () => {
   expect(JSON.parse(text)).toMatchObject({ level: 'warn', node: 1, component: 'test', msg: 'a word', epoch: 7 });
 });
 
-it.skipIf(findProgram('script') === null)('the log is formatted for people when it goes to a terminal', () => {
-  const file = join(mkdtempSync(join(tmpdir(), 'phx-tty-')), 'log.mjs');
-  writeFileSync(file, logs);
-  const terminal = ['-qec', `'${process.execPath}' '${file}'`, '/dev/null'];
-  const text = execFileSync('script', terminal, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
-  rmSync(dirname(file), { recursive: true });
-  expect(text).toMatch(/WARN.*a word/);
-  expect(text).not.toContain('"level"');
-});
+it.runIf(canRun(findProgram('script') === null ? 'script is not installed' : null))(
+  'the log is formatted for people when it goes to a terminal',
+  () => {
+    const file = join(mkdtempSync(join(tmpdir(), 'phx-tty-')), 'log.mjs');
+    writeFileSync(file, logs);
+    const terminal = ['-qec', `'${process.execPath}' '${file}'`, '/dev/null'];
+    const text = execFileSync('script', terminal, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] });
+    rmSync(dirname(file), { recursive: true });
+    expect(text).toMatch(/WARN.*a word/);
+    expect(text).not.toContain('"level"');
+  },
+);
 
 it('a large log file is rotated while a process writes it, and no line is lost', async () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-log-'));

@@ -10,6 +10,7 @@ import { Prng } from '../../../base/prng.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../support/power-cut/disk.ts';
 import type { DataChange, Journal } from '../../support/power-cut/journal.ts';
 import { lossesOf } from '../../support/power-cut/losses.ts';
+import { requireInCi } from '../../support/tier.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 
@@ -96,7 +97,7 @@ describe('what a power cut takes', () => {
   });
 });
 
-describe.skipIf(powerCutUnavailable !== null)(`a disk that loses its power ${powerCutUnavailable ?? ''}`, () => {
+describe.runIf(requireInCi(powerCutUnavailable))(`a disk that loses its power ${powerCutUnavailable ?? ''}`, () => {
   let dir: string;
   let disk: PowerCutDisk;
   beforeEach(() => {

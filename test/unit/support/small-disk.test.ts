@@ -3,10 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
+import { canRun } from '../../support/tier.ts';
 
 const MIB = 1024 * 1024;
 
-it.skipIf(SmallDisk.obstacle !== '')('a disk is filled though others write to it meanwhile', async () => {
+it.runIf(canRun(SmallDisk.obstacle))('a disk is filled though others write to it meanwhile', async () => {
   const path = mkdtempSync(join(tmpdir(), 'phx-small-disk-'));
   try {
     using disk = SmallDisk.mount(path, 8);

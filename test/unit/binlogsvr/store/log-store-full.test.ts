@@ -9,13 +9,14 @@ import { SegmentLogStore } from '../../../../binlogsvr/store/log-store.ts';
 import { createBinlogsvrClient } from '../../../../proto/binlogsvr-client.ts';
 import { SmallDisk } from '../../../support/faults/small-disk.ts';
 import { rpcNodes } from '../../../support/rpc-nodes.ts';
+import { canRun } from '../../../support/tier.ts';
 import { storeOptions, TempDir } from './log-store-support.ts';
 import { accepted, B1, readAll } from './log-store-values.ts';
 
 const { obstacle } = SmallDisk;
 const SECURITY = { clusterSecret: 'a secret of a full store, long enough', tls: null };
 
-describe.skipIf(obstacle !== '')(`a full disk under the store ${obstacle}`, () => {
+describe.runIf(canRun(obstacle))(`a full disk under the store ${obstacle}`, () => {
   it('fails writes, forgets nothing that was confirmed, and is no amnesia', async () => {
     await using temp = await TempDir.make();
     using disk = SmallDisk.mount(join(temp.path, 'small'), 48);

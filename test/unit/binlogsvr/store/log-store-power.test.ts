@@ -8,7 +8,7 @@ import { instanceId } from '../../../../base/brands.ts';
 import { SegmentLogStore } from '../../../../binlogsvr/store/log-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../support/power-cut/disk.ts';
 import type { Mercy } from '../../../support/power-cut/losses.ts';
-import { FULL } from '../../../support/tier.ts';
+import { FULL, requireInCi } from '../../../support/tier.ts';
 import { storeOptions, TempDir } from './log-store-support.ts';
 import { readAll } from './log-store-values.ts';
 
@@ -25,7 +25,7 @@ const DEATHS = [
 
 if (powerCutUnavailable !== null) console.log(`power cuts are not tested: ${powerCutUnavailable}`);
 
-describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses its power', () => {
+describe.runIf(requireInCi(powerCutUnavailable))('the store on a disk that loses its power', () => {
   /**
    * A writer dies just before its n-th sync. Unless `next` is 'nobody', another process then opens the store and
    * reports what it found. Then the power is cut. Returns how many records were confirmed and how many survived.

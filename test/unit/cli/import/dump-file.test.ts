@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { DumpFile } from '../../../../cli/import/dump-file.ts';
-import { findProgram } from '../../../../node/process/launcher.ts';
+import { hasProgram } from '../../../support/tier.ts';
 
 const SQL = Array.from({ length: 500 }, (_, i) => `DO ${i};\n`).join('');
 
@@ -17,7 +17,7 @@ async function read(bytes: Buffer): Promise<string> {
 
 describe('reading a dump file', () => {
   describe.each(['gzip', 'zstd', 'xz', 'bzip2'])('compressed with %s', (program) => {
-    const missing = program !== 'gzip' && findProgram(program) === null;
+    const missing = program !== 'gzip' && !hasProgram(program);
     const packed = (): Buffer => (program === 'gzip' ? gzipSync(SQL) : execFileSync(program, ['-c'], { input: SQL }));
 
     it.skipIf(missing)('reads all parts of it', async () => {

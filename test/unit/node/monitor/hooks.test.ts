@@ -13,6 +13,7 @@ import { Monitor, type MonitorOptions } from '../../../../node/monitor/monitor.t
 import { findProgram } from '../../../../node/process/launcher.ts';
 import { NO_VIEW, type ProxyView } from '../../../../proxy/routing/view.ts';
 import { Hosts } from '../../../support/hosts.ts';
+import { canRun } from '../../../support/tier.ts';
 import { until } from '../process/fake/events.ts';
 
 const master = (node: number, epoch: number) => ({
@@ -208,35 +209,38 @@ describe('hooks', () => {
 const example = (name: string): string => fileURLToPath(new URL(`../../../../deploy/hooks/${name}`, import.meta.url));
 const cannot = process.getuid?.() !== 0 || findProgram('arping') === null;
 
-it.skipIf(cannot)('the example hook moves an address between hosts and announces it to the neighbours', async () => {
-  using hosts = await Hosts.start({ one: '10.77.0.1', two: '10.77.0.2', client: '10.77.0.3' });
-  const on = async (host: string, ...commands: string[]): Promise<string> => {
-    const { code, output } = await hosts.run(host, '/', commands.join(' && '), { timeoutMs: 50_000 });
-    if (code !== 0) throw new Error(`${host}: ${commands.join('; ')}: ${code}: ${output}`);
-    return output;
-  };
-  // It runs as under the unit with the drop-in: as a user with only the capabilities that the drop-in names.
-  const [, given = ''] = /^AmbientCapabilities=(.+)$/m.exec(readFileSync(example('phxsql-vip.conf'), 'utf8')) ?? [];
-  const set = ['-all', ...given.split(' ').map((name) => name.toLowerCase().replace('cap_', '+'))].join(',');
-  const capabilities = `--inh-caps ${set} --ambient-caps ${set} --bounding-set ${set}`;
-  const user = `setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs ${capabilities}`;
-  const hook = (name: string): string => `${user} env PHXSQL_HOOK=${name} /etc/phxsql/vip`;
-  for (const host of ['one', 'two']) {
-    mkdirSync(hosts.at(host, '/etc/phxsql'));
-    copyFileSync(example('vip'), hosts.at(host, '/etc/phxsql/vip'));
-    writeFileSync(hosts.at(host, '/etc/phxsql/vip.conf'), 'vip=10.77.0.100/24\ndev=eth0\n');
-  }
-  const look = 'ip addr show dev eth0';
-  const cardIn = (text: string): string => /ether (\S+)/.exec(text)?.[1] ?? 'none';
-  const known = 'ip neigh show 10.77.0.100 | grep -o "lladdr [^ ]*"';
+it.runIf(canRun(cannot ? 'it needs root and arping' : null))(
+  'the example hook moves an address between hosts and announces it to the neighbours',
+  async () => {
+    using hosts = await Hosts.start({ one: '10.77.0.1', two: '10.77.0.2', client: '10.77.0.3' });
+    const on = async (host: string, ...commands: string[]): Promise<string> => {
+      const { code, output } = await hosts.run(host, '/', commands.join(' && '), { timeoutMs: 50_000 });
+      if (code !== 0) throw new Error(`${host}: ${commands.join('; ')}: ${code}: ${output}`);
+      return output;
+    };
+    // It runs as under the unit with the drop-in: as a user with only the capabilities that the drop-in names.
+    const [, given = ''] = /^AmbientCapabilities=(.+)$/m.exec(readFileSync(example('phxsql-vip.conf'), 'utf8')) ?? [];
+    const set = ['-all', ...given.split(' ').map((name) => name.toLowerCase().replace('cap_', '+'))].join(',');
+    const capabilities = `--inh-caps ${set} --ambient-caps ${set} --bounding-set ${set}`;
+    const user = `setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs ${capabilities}`;
+    const hook = (name: string): string => `${user} env PHXSQL_HOOK=${name} /etc/phxsql/vip`;
+    for (const host of ['one', 'two']) {
+      mkdirSync(hosts.at(host, '/etc/phxsql'));
+      copyFileSync(example('vip'), hosts.at(host, '/etc/phxsql/vip'));
+      writeFileSync(hosts.at(host, '/etc/phxsql/vip.conf'), 'vip=10.77.0.100/24\ndev=eth0\n');
+    }
+    const look = 'ip addr show dev eth0';
+    const cardIn = (text: string): string => /ether (\S+)/.exec(text)?.[1] ?? 'none';
+    const known = 'ip neigh show 10.77.0.100 | grep -o "lladdr [^ ]*"';
 
-  const promoted = await on('one', hook('on_demote'), hook('on_promote'), hook('on_promote'), look);
-  expect(promoted).toMatch(/10\.77\.0\.100\/24 is not on eth0\n(10\.77\.0\.100\/24 is on eth0\n){2}/);
-  expect(promoted.match(/inet 10\.77\.0\.100\/24/g)).toHaveLength(1);
-  const asked = await on('client', 'echo hello > /dev/udp/10.77.0.100/9', `until ${known}; do sleep 0.1; done`);
-  expect(asked).toBe(`lladdr ${cardIn(promoted)}\n`);
-  expect(await on('one', hook('on_demote'), look)).not.toContain('inet 10.77.0.100');
-  const next = await on('two', hook('on_promote'), hook('on_failover'), look);
-  expect(next).toContain('nothing to do for on_failover');
-  expect(await on('client', known)).toBe(`lladdr ${cardIn(next)}\n`);
-});
+    const promoted = await on('one', hook('on_demote'), hook('on_promote'), hook('on_promote'), look);
+    expect(promoted).toMatch(/10\.77\.0\.100\/24 is not on eth0\n(10\.77\.0\.100\/24 is on eth0\n){2}/);
+    expect(promoted.match(/inet 10\.77\.0\.100\/24/g)).toHaveLength(1);
+    const asked = await on('client', 'echo hello > /dev/udp/10.77.0.100/9', `until ${known}; do sleep 0.1; done`);
+    expect(asked).toBe(`lladdr ${cardIn(promoted)}\n`);
+    expect(await on('one', hook('on_demote'), look)).not.toContain('inet 10.77.0.100');
+    const next = await on('two', hook('on_promote'), hook('on_failover'), look);
+    expect(next).toContain('nothing to do for on_failover');
+    expect(await on('client', known)).toBe(`lladdr ${cardIn(next)}\n`);
+  },
+);

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { BinlogFileScanner } from '../../../../../mysql/binlog/binlog-file.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
-import { FULL } from '../../../../support/tier.ts';
+import { FULL, requireInCi } from '../../../../support/tier.ts';
 
 const TESTDATA = fileURLToPath(new URL('../../../../../mysql/testdata', import.meta.url));
 const LIFE = join(import.meta.dirname, 'truncation-life.ts');
@@ -29,7 +29,7 @@ function gtidsOf(folder: string, files: readonly string[]): string[] {
 }
 
 /** The process dies in place of each sync of a cut, and then the power goes. */
-describe.skipIf(powerCutUnavailable !== null)(
+describe.runIf(requireInCi(powerCutUnavailable))(
   `truncating the binlog on a disk that loses its power ${powerCutUnavailable ?? ''}`,
   () => {
     const all = gtidsOf(TESTDATA, FILES);

@@ -10,7 +10,7 @@ import { switchOff } from '../../../../../base/rules.ts';
 import { readBinlogIndex } from '../../../../../mysqld/host/binlog-files.ts';
 import { nodePaths } from '../../../../../mysqld/host/node-paths.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
-import { FULL } from '../../../../support/tier.ts';
+import { FULL, requireInCi } from '../../../../support/tier.ts';
 
 const LIFE = join(import.meta.dirname, 'unsynced-life.ts');
 const OLD_UUID = '11111111-1111-1111-1111-111111111111';
@@ -23,7 +23,7 @@ function temporaryFolder(): string {
   return folder;
 }
 
-describe.skipIf(powerCutUnavailable !== null)('discarding a binlog on a disk that loses its power', () => {
+describe.runIf(requireInCi(powerCutUnavailable))('discarding a binlog on a disk that loses its power', () => {
   /** The process dies in place of its n-th sync, and then the power goes. Returns true if it had ended before that. */
   async function loseAt(dieAtSync: number, mercy: 'none' | 'some'): Promise<boolean> {
     using disk = new PowerCutDisk(temporaryFolder());

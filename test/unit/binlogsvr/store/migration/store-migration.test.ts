@@ -18,7 +18,7 @@ import { SmallDisk } from '../../../../support/faults/small-disk.ts';
 import { LEGACY_IDENTITY, makeLegacyStore } from '../../../../support/fixtures/legacy-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
 import { rpcNodes } from '../../../../support/rpc-nodes.ts';
-import { FULL } from '../../../../support/tier.ts';
+import { canRun, FULL, requireInCi } from '../../../../support/tier.ts';
 import { storeOptions, TempDir, withIndex } from '../log-store-support.ts';
 import { B1, plain, readAll } from '../log-store-values.ts';
 
@@ -153,7 +153,7 @@ describe('migration of an older store', () => {
     await expectMigrated(dir, SMALL);
   });
 
-  it.skipIf(SmallDisk.obstacle !== '')('a disk without room for a copy keeps the old store and says so', async () => {
+  it.runIf(canRun(SmallDisk.obstacle))('a disk without room for a copy keeps the old store and says so', async () => {
     using disk = SmallDisk.mount(dir, 96);
     const store = join(disk.path, 'store');
     await makeOld(store, LARGE);
@@ -175,7 +175,7 @@ describe('migration of an older store', () => {
   });
 });
 
-describe.skipIf(powerCutUnavailable !== null)('a migration that is interrupted', () => {
+describe.runIf(requireInCi(powerCutUnavailable))('a migration that is interrupted', () => {
   /** Lets a migrating process die just before its n-th sync. Returns false if the store was open before then. */
   async function dieAt(n: number, then: 'nothing' | 'none' | 'some', size: Size): Promise<boolean> {
     const root = join(temp.path, `${n}-${then}`);
