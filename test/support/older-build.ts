@@ -8,8 +8,10 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The commit of the newest release. */
-export const RELEASE = '2f0aea64';
-/** The release before it, whose stores have format 1 or 2. */
+export const RELEASE = '7858929a';
+/** Version 0.1.0, which knows log version 2 and sends Paxos messages over gRPC. */
+export const SECOND_RELEASE = '2f0aea64';
+/** The preview, whose stores have format 1 or 2. */
 export const FIRST_RELEASE = '1edcc8c';
 
 /** Returns false in a shallow clone that lacks the commit, and outside a git clone. */

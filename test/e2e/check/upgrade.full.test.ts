@@ -7,7 +7,7 @@ import { compareNodes } from '../../support/compare-nodes.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
-import { FIRST_RELEASE, inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { FIRST_RELEASE, inHistory, SECOND_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 import { HARMLESS_OBJECTS } from '../../support/workloads/harmless-objects.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
@@ -51,7 +51,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
     await cluster.converged(180_000);
   };
 
-  for (const commit of [RELEASE, FIRST_RELEASE]) {
+  for (const commit of [SECOND_RELEASE, FIRST_RELEASE]) {
     test.runIf(inHistory(commit))(
       `from ${commit} it compares the upgraded nodes, and leaves the way back open`,
       async () => {
@@ -83,7 +83,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
         const upgraded = await cluster.untilCheck('a pass over all', ({ lastPass }) => lastPass?.leftOut.length === 0);
         expect(upgraded.survivesFailover).toBe(false);
         const current = TestCluster.at(cluster.dir, cluster.offset);
-        if (commit === RELEASE) {
+        if (commit === SECOND_RELEASE) {
           for (const bin of [older, BIN]) {
             await run(3, bin);
             await sql('INSERT INTO s.t SELECT MAX(id) + 1 FROM s.t');

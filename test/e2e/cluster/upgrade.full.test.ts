@@ -10,6 +10,7 @@ import { BIN, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
+import { nodeLogs } from '../../support/node-logs.ts';
 import { buildUnavailable, FIRST_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -62,6 +63,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   afterAll(async () => {
     await writers?.stop();
     await Promise.all([...nodes.values()].map((node) => node.stop()));
+    nodeLogs.release(dir);
     rmSync(home, { recursive: true, force: true });
   });
 

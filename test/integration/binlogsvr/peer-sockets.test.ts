@@ -17,7 +17,7 @@ import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/peers/peer-dial.ts';
 import { type Authority, createAuthority, issue, loadAuthority, type Request } from '../../../node/pki/authority.ts';
 import { adminRequest, nodeRequest } from '../../../node/pki/certificates.ts';
 import { bearerOf } from '../../../proto/rpc-channel.ts';
-import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { inHistory, SECOND_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 
 const CLUSTER = 'sockets';
@@ -95,17 +95,20 @@ describe.each([
     await expectConnections('socket');
   });
 
-  test.skipIf(!inHistory(RELEASE))('A node uses gRPC with the release, until that node is upgraded.', async () => {
-    const folder = await mkdtemp(join(dir, 'release-'));
-    unpackBuild(RELEASE, folder);
-    const { startBinlogsvr: build } = await import(join(folder, 'binlogsvr/binlogsvr.ts'));
-    await start(1, await securityOf(1));
-    const dataDir = await start(2, await securityOf(2), { build });
-    await expectConnections('gRPC');
-    await running.get(2).close();
-    await start(2, await securityOf(2), { dataDir });
-    await expectConnections('socket');
-  });
+  test.skipIf(!inHistory(SECOND_RELEASE))(
+    'A node uses gRPC with version 0.1.0, until that node is upgraded.',
+    async () => {
+      const folder = await mkdtemp(join(dir, 'release-'));
+      unpackBuild(SECOND_RELEASE, folder);
+      const { startBinlogsvr: build } = await import(join(folder, 'binlogsvr/binlogsvr.ts'));
+      await start(1, await securityOf(1));
+      const dataDir = await start(2, await securityOf(2), { build });
+      await expectConnections('gRPC');
+      await running.get(2).close();
+      await start(2, await securityOf(2), { dataDir });
+      await expectConnections('socket');
+    },
+  );
 });
 
 test('A plain socket needs the secret, and the certificate of a node of this cluster.', async () => {
