@@ -13,6 +13,7 @@ import { problemText } from '../../../node/status/verdict.ts';
 import { judgeAccountHosts } from '../../doctor/account-hosts.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { judgeHttpAccess } from '../../doctor/http-access.ts';
+import { judgeHungDisks } from '../../doctor/hung-disks.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeStatus, SEE_WARNING } from '../../doctor/judge-status.ts';
 import { judgeDisk, judgeMysql, judgePrograms } from '../../doctor/local.ts';
@@ -29,7 +30,10 @@ const ASK_MS = 3_000;
 
 /** `phxsql doctor`: exits with 1 if it finds an error, and with 0 otherwise. */
 export async function doctor(flags: DoctorOptions): Promise<void> {
-  const source = sourceOf(flags);
+  const given = sourceOf(flags);
+  const hung = await judgeHungDisks(given.nodeDirs);
+  const nodeDirs = new Map([...given.nodeDirs].filter(([id]) => !hung.some(({ node }) => node === id)));
+  const source = { ...given, nodeDirs };
   await using clients = await NodeClients.open(source, systemClock, ASK_MS);
   const answers = await Promise.all(
     clients.nodes.map(async (node): Promise<Answer> => {
@@ -49,7 +53,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   const status = mergeStatus({ cluster: source.cluster, nodes: clients.nodes }, replies, pids);
   const where = whereFlag(flags);
   const serves = (id: number): boolean => status.nodes.some((node) => node.id === id && node.serving);
-  const findings: Finding[] = [...judgeStatus(status, replies, where)];
+  const findings: Finding[] = [...judgeStatus(status, replies, where), ...hung];
   for (const { id } of clients.nodes.filter((node) => !serves(node.id))) {
     findings.push(
       ...(await judgeLogs(id, (request) => logsOf(source, clients, id, request), systemClock.wall(), where)),

@@ -43,7 +43,7 @@ test("Commands work during a pause although the disk of the master's store hangs
   disk.stall();
   await eventually('the lease has ended', 60_000, async () => (await cluster.status()).master === null);
 
-  expect(await cluster.refused('doctor')).toContain('phxsql resume');
+  expect(await cluster.refused('doctor')).toMatch(/phxsql resume.*disk that does not answer/s);
   expect(await cluster.cli(['pause', '--for', '1h'])).toContain('Automatic failover is paused');
   await cluster.cli(['member', 'set', '3', '--election', 'never', '--timeout', '60']);
   expect(await cluster.cli(['resume'])).toContain('Automatic failover is on.');
