@@ -1,5 +1,5 @@
 import { appendFileSync, closeSync, openSync, readSync, statSync, truncateSync } from 'node:fs';
-import { copyFile, readdir } from 'node:fs/promises';
+import { copyFile, readdir, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
@@ -21,7 +21,7 @@ export function rotateLogs(folder: string, clock: Clock, log: Logger, store: str
     try {
       const logs = (await readdir(folder)).filter((name) => name.endsWith('.log'));
       for (const name of logs) await rotateLog(join(folder, name), LOG_BYTES_MAX);
-      if (store !== null) for (const name of LEVELDB_LOGS) emptyLog(join(store, name), LOG_BYTES_MAX);
+      if (store !== null) for (const name of LEVELDB_LOGS) await emptyLog(join(store, name), LOG_BYTES_MAX);
     } catch (error) {
       log.warn('could not rotate the logs', { folder, reason: reasonOf(error) });
     }
@@ -41,11 +41,11 @@ export async function rotateLog(path: string, bytesMax: number): Promise<void> {
 
 /**
  * For a log whose writer does not append. It continues at its old offset and leaves a hole, so the size on disk counts
- * and not the length.
+ * and not the length. Nothing here blocks, because the supervisor must go on while the store's disk hangs.
  */
-export function emptyLog(path: string, bytesMax: number): void {
-  const onDisk = (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
-  if (onDisk > bytesMax) truncateSync(path, 0);
+export async function emptyLog(path: string, bytesMax: number): Promise<void> {
+  const onDisk = ((await stat(path).catch(() => null))?.blocks ?? 0) * 512;
+  if (onDisk > bytesMax) await truncate(path, 0);
 }
 
 function readFrom(path: string, start: number): Buffer {

@@ -10,9 +10,12 @@ import { commentsOnceSecret, readPasswords, secretLines } from './secret-file.ts
 
 const markOf = (dataDir: string): string => join(dataDir, 'run', 'secrets-without-comments');
 
-/** Whether the node's cluster may have been created from files that were read verbatim. */
+/**
+ * Whether the node's cluster may have been created from files that were read verbatim. Every command asks this, so it
+ * looks at the store, whose disk may hang, only if there is no mark.
+ */
 export const mayHaveOldSecrets = (dataDir: string): boolean =>
-  existsSync(join(dataDir, 'store')) && !existsSync(markOf(dataDir));
+  !existsSync(markOf(dataDir)) && existsSync(join(dataDir, 'store'));
 
 /** Called before a node starts that is new or has clean files. From then on it never takes a comment for a secret. */
 export function markSecretsAsClean(dataDir: string): void {

@@ -46,7 +46,9 @@ test("Commands work during a pause although the disk of the master's store hangs
   expect(await cluster.refused('doctor')).toMatch(/phxsql resume.*disk that does not answer/s);
   expect(await cluster.cli(['pause', '--for', '1h'])).toContain('Automatic failover is paused');
   await cluster.cli(['member', 'set', '3', '--election', 'never', '--timeout', '60']);
-  expect(await cluster.cli(['resume'])).toContain('Automatic failover is on.');
+  expect(await cluster.cliAt(['resume', '--config', join(cluster.nodeDir(1), 'node.toml')])).toContain(
+    'Automatic failover is on.',
+  );
   expect((await cluster.master(60_000)).id).toBe(2);
 
   // Node 1 still believes that it is the master of a paused cluster.

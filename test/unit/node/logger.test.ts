@@ -98,8 +98,8 @@ it("LevelDB's own log file is emptied while LevelDB writes it, and again only wh
   await until(() => acceptor.stats().size === 0);
   acceptor.write(Buffer.from('more'));
   state.write(much);
-  await clock.pass(60_000);
-  await until(() => state.stats().size === 0); // looked at after the other one
+  // The next look is scheduled only when the last one has ended. It comes to this log after the other one.
+  await expect.poll(() => clock.pass(60_000).then(() => state.stats().size), { timeout: 30_000 }).toBe(0);
   expect(acceptor.stats().size).toBe(much.length + 4);
   expect(acceptor.stats().blocks * 512).toBeLessThan(100_000);
   acceptor.close();
