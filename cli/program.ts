@@ -208,7 +208,7 @@ function addStatusCommand(parent: Command, name: string): void {
       `
 Without --timeout it answers within 2 s, whatever is down. On a very busy machine it may say that it could not
 reach the nodes in time, so give a longer timeout there. Exit status: 0 if the cluster accepts writes, 1 if it does not
-or if that is not known.
+or if that is not known. A distant node gets more time while its connection is being set up.
 
 Examples:
   phxsql ${name}
