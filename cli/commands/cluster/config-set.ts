@@ -135,15 +135,19 @@ class SettingsClient {
   async outcomes(version: number): Promise<readonly NodeOutcome[]> {
     const deadline = systemClock.now() + this.#timeoutMs;
     for (;;) {
-      const outcomes = (await this.look()).members.map((member) => outcomeOf(member, version));
+      const { members } = await this.look();
+      const hasMaster = members.some(({ status }) => (status?.view.leaseRemainingMs ?? 0) > 0);
+      const outcomes = members.map((member) => outcomeOf(member, version, hasMaster));
       if (outcomes.every(({ state }) => state !== 'waiting') || systemClock.now() >= deadline) return outcomes;
       await delay(systemClock, POLL_MS);
     }
   }
 }
 
-function outcomeOf({ address: { id: node }, status }: Member, version: number): NodeOutcome {
+function outcomeOf({ address: { id: node }, status }: Member, version: number, hasMaster = false): NodeOutcome {
   const bare = (state: NodeOutcome['state']): NodeOutcome => ({ node, state, pendingRestart: [], failures: [] });
+  // A node that is cut off, or whose disk hangs, learns neither of the master's renewals nor of the settings.
+  if (hasMaster && status?.view.takeoverDue && (status.settings?.version ?? 0) < version) return bare('down');
   if (status?.view.membership?.kind === 'witness') {
     return bare((status.settings?.version ?? 0) >= version ? 'applied' : 'waiting');
   }
