@@ -371,6 +371,7 @@ class AgentRunner implements Agent {
       remedy: this.#remedy,
       blockedAt: this.#applierStop.blockedAt,
       mayRepairRows: this.#repair.mayHelp(watch.channel),
+      applierNeedsRestart: this.#tasks.housekeeping.applier.needsRestart,
       newSkips: hasNewSkips(this.#context),
       followerIsDue: this.#follower.isDue,
       repair: this.#orders?.newOrder(view) ?? null,
@@ -464,6 +465,8 @@ class AgentRunner implements Agent {
           action.reason,
           this.#applierStop.blockedAt || this.#crashes.blockedAt,
         );
+      case 'restartApplier':
+        return await this.#tasks.housekeeping.applier.restart();
       case 'repairRows':
         if (await this.#repair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });
         return;

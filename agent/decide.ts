@@ -71,6 +71,8 @@ export type Observation = Readonly<{
   blockedAt?: string;
   /** The applier's error may be one that applier/replica-repair.ts can get past. */
   mayRepairRows?: boolean;
+  /** The applier needs another number of workers (mysqld/applier/serial-fallback.ts). */
+  applierNeedsRestart?: boolean;
   /** An operator has skipped a transaction, and this node has not followed that yet (recovery/skips.ts). */
   newSkips?: boolean;
   /** The master of a standby cluster has to look after its source (standby/follower.ts). */
@@ -134,6 +136,7 @@ export type Action =
   | Readonly<{ do: 'switchOver'; id: number; epoch: number; to: number }>
   /** Have the dump server repair the transaction at which the applier has stopped, and attach the applier again. */
   | Readonly<{ do: 'repairRows'; reason: string }>
+  | Readonly<{ do: 'restartApplier' }>
   | Readonly<{ do: 'fail'; reason: string; remedy: Remedy }>
   /** Begin to replace the data of a replica that still works. */
   | Readonly<{ do: 'takeOrder'; order: RepairOrder }>
@@ -266,6 +269,7 @@ function decideReplica(o: Observation): Action {
     return { do: 'promote', epoch: view.epoch, gtidSet: view.gtidSet };
   }
   if (!view.baseline) return decideBaseline(o, mysqld.probe, view);
+  if (o.applierNeedsRestart) return { do: 'restartApplier' };
 
   const obstacle = electable(o, mysqld, view);
   const unlogged = unloggedAsMaster(mysqld.probe, view);

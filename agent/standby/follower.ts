@@ -7,6 +7,7 @@ import { addressText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
+import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
 import {
   EVENTS_SQL,
@@ -20,6 +21,7 @@ import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
 import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
 import {
   connectStatements,
+  SOURCE_CHANNEL,
   SOURCE_CHANNEL_SQL,
   type SourceChannel,
   STOP_FOLLOWING,
@@ -54,6 +56,7 @@ export class SourceFollower {
   readonly #context: AgentContext;
   readonly #accounts: StandbyAccounts;
   readonly #repair: SourceRepair;
+  readonly #fallback: SerialFallback;
   #pollDue = Number.NEGATIVE_INFINITY;
   /** The source as the log had it at the last step. A change is acted on at once. */
   #seen = '';
@@ -74,6 +77,7 @@ export class SourceFollower {
     this.#context = context;
     this.#accounts = new StandbyAccounts(context.options.security, context.log);
     this.#repair = new SourceRepair(context.log);
+    this.#fallback = new SerialFallback(SOURCE_CHANNEL, context.clock, context.log);
   }
 
   get isDue(): boolean {
@@ -144,6 +148,7 @@ export class SourceFollower {
     // The statement may come from the source or from a repaired file.
     const leftOut = channel?.applier && channel.lagMs >= POLL_EVERY_MS ? await cancelBlockedMaintenance(query) : null;
     if (leftOut !== null) log.event('applier', leftOut);
+    if (channel?.applier) await this.#watchWorkers(signal);
     if (channel?.appliesFile) {
       if (!(await this.#repair.end(channel, query))) return;
       this.#channel = null;
@@ -178,6 +183,15 @@ export class SourceFollower {
     // A switchover that was undone leaves the channel stopped without an error.
     if (isStopped && (error === '' || waitedMs >= RETRY_MS)) await this.#connect(source, error === '' ? 0 : 1, signal);
     else if (hasOthers && waitedMs >= NEXT_ADDRESS_MS) await this.#connect(source, 1, signal);
+  }
+
+  async #watchWorkers(signal: AbortSignal): Promise<void> {
+    const within =
+      (ms: number): Query =>
+      async (sql) =>
+        (await this.#run([sql], ms, signal))[0] ?? [];
+    await this.#fallback.look(within(POLL_MS_MAX));
+    await this.#fallback.restart(within(STATEMENT_MS_MAX));
   }
 
   /** `skip` is the number of addresses to move on by. */

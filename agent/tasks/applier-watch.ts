@@ -1,9 +1,12 @@
-// Finds out what holds up a lagging replica's applier, and kills the sessions that block it.
+// Finds out what holds up a lagging replica's applier, and ends the waits for sessions and for its own workers.
 
 import { CDC_ROLE } from '../../base/accounts.ts';
+import { reasonOf } from '../../base/errors.ts';
 import { hasOtherCandidate } from '../../base/other-candidate.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
 import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
+import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { RunningDdl } from '../../proto/binlogsvr-types.ts';
 import { endSessions, type TaskContext } from '../shared/context.ts';
 import { ApplierGuard, BLOCKERS_SQL, type Blocker, blockersIn } from './applier-guard.ts';
@@ -19,18 +22,23 @@ export const GRACE_MS = 10_000;
 const BEHIND_MS_MIN = 300;
 const EVERY_MS = 400;
 const STATEMENT_MS_MAX = 2_000;
+const RESTART_MS_MAX = 5_000;
+/** One worker is no cause for a warning while it keeps up. */
+const WARN_LAG_MS = 5_000;
 
 export class ApplierWatch implements Task {
   readonly #context: TaskContext;
   readonly #interval: Interval;
   readonly #guard: ApplierGuard;
   readonly #snapshots = new SnapshotReaders();
+  readonly #fallback: SerialFallback;
   #ddl: RunningDdl | null = null;
 
   constructor(context: TaskContext) {
     this.#context = context;
     this.#interval = new Interval(context.clock, EVERY_MS);
     this.#guard = new ApplierGuard(context.options.killBlockersAfterMs ?? 0);
+    this.#fallback = new SerialFallback('', context.clock, context.log);
   }
 
   /** The long DDL statement that the applier is running. */
@@ -38,8 +46,30 @@ export class ApplierWatch implements Task {
     return this.#isBehind ? this.#ddl : null;
   }
 
+  get warnings(): readonly string[] {
+    const lags = (this.#context.views.view?.lagMs ?? 0) >= WARN_LAG_MS;
+    return this.#fallback.isSerial && lags ? [ONE_WORKER_TEXT] : [];
+  }
+
+  /** The return to all workers can wait until a change of master is over. */
+  get needsRestart(): boolean {
+    const { view } = this.#context.views;
+    const follows = view?.open === true && !view.takeoverDue && (view.membership?.takesOver ?? 0) === 0;
+    return this.#fallback.wants === 'one' || (this.#fallback.wants === 'all' && follows);
+  }
+
+  /** This runs in the agent's loop, so that it never overlaps a promotion and the stop is not taken for an error. */
+  async restart(): Promise<void> {
+    const { admin, log, watch } = this.#context;
+    await this.#fallback
+      .restart(async (sql) => (await admin.work([sql], RESTART_MS_MAX))[0] ?? [])
+      .catch((error: unknown) => log.warn('cannot restart the applier', { reason: reasonOf(error) }));
+    await watch.probeNow();
+  }
+
   due(): Work | null {
-    if (this.#isBehind) return this.#interval.due(() => this.#poll());
+    const isOverdue = this.#context.role() === 'replica' && this.#fallback.isOverdue;
+    if (this.#isBehind || isOverdue) return this.#interval.due(() => this.#poll());
     this.#ddl = null;
     return null;
   }
@@ -63,6 +93,7 @@ export class ApplierWatch implements Task {
     const query = async (sql: string) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
     const leftOut = this.#ddl === null ? null : await cancelBlockedMaintenance(query);
     if (leftOut !== null) log.event('applier', leftOut);
+    await this.#fallback.look(query);
     if (!this.#isGuarded) return;
     const inTheWay = this.#guard.update(
       await this.#snapshots.without(this.#context, blockersIn(blockers)),

@@ -21,7 +21,7 @@ type Findings = Required<Pick<AgentReport, 'activity' | 'ddl' | 'dataBytes' | 'u
 /** Chooses the next task while the node is a master or a replica, and collects what the tasks have found. */
 export class Housekeeping {
   readonly #context: TaskContext;
-  readonly #applier: ApplierWatch;
+  readonly applier: ApplierWatch;
   readonly #tables: TableSurvey;
   readonly #masterDdl: MasterDdlWatch;
   readonly #activity: ActivityWatch;
@@ -31,13 +31,13 @@ export class Housekeeping {
 
   constructor(context: TaskContext) {
     this.#context = context;
-    this.#applier = new ApplierWatch(context);
+    this.applier = new ApplierWatch(context);
     this.#tables = new TableSurvey(context);
     this.#masterDdl = new MasterDdlWatch(context);
     this.#activity = new ActivityWatch(context);
     this.#objects = new ObjectCheck(context);
     this.#tasks = [
-      this.#applier,
+      this.applier,
       new EventKeeper(context),
       new PasswordRotation(context),
       this.#tables,
@@ -71,7 +71,7 @@ export class Housekeeping {
   get findings(): Findings {
     return {
       activity: this.#activity.notes,
-      ddl: this.#applier.ddl ?? this.#masterDdl.ddl,
+      ddl: this.applier.ddl ?? this.#masterDdl.ddl,
       dataBytes: this.#tables.dataBytes,
       unreadable: this.#objects.unreadable,
       checksObjects: this.#objects.isRunning,

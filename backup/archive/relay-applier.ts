@@ -3,11 +3,15 @@
 import { rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { sentence } from '../../base/text/wording.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { parseApplierError } from '../../mysqld/applier/applier-errors.ts';
 import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
+import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
@@ -52,8 +56,10 @@ const ERRORS_SQL = `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS me
 export class RelayApplier {
   readonly #server: Pick<OfflineServer, 'query'>;
   readonly #datadir: string;
+  readonly #fallback: SerialFallback;
 
-  constructor(server: Pick<OfflineServer, 'query'>, datadir: string) {
+  constructor(server: Pick<OfflineServer, 'query'>, datadir: string, say?: (line: string) => void) {
+    this.#fallback = new SerialFallback('', systemClock, { event: (_, text) => say?.(sentence(text)), info: () => {} });
     this.#server = server;
     this.#datadir = datadir;
   }
@@ -96,9 +102,12 @@ export class RelayApplier {
   async #wait({ last }: RelayFile, signal?: AbortSignal): Promise<ApplierError | null> {
     const waited = `WAIT_FOR_EXECUTED_GTID_SET(${sqlText(formatGtid(last.gtid))}, ${POLL_SECONDS})`;
     const state = '(SELECT SERVICE_STATE FROM performance_schema.replication_applier_status)';
+    const query: Query = (sql) => this.#server.query(sql);
     while (Number(await this.#value(waited)) !== 0) {
       if (signal?.aborted) throw new PhxError('CANCELLED', 'The replay was interrupted.');
-      await cancelBlockedMaintenance((sql) => this.#server.query(sql));
+      await cancelBlockedMaintenance(query);
+      await this.#fallback.look(query);
+      await this.#fallback.restart(query);
       if ((await this.#value(state)) === 'ON') continue;
       const [row = {}] = await this.#server.query(ERRORS_SQL);
       return parseApplierError(row);

@@ -84,7 +84,7 @@ export async function replayInto(
   plan: ReplayPlan,
   options: Omit<ReplayOptions, 'install' | 'args'>,
 ): Promise<Replayed> {
-  const applier = new RelayApplier(server, options.datadir);
+  const applier = new RelayApplier(server, options.datadir, options.say);
   await applier.markExecuted(GtidSet.parse(plan.backup.gtidSet));
   await new Replay(server, applier, plan, options).run();
   await server.query('RESET REPLICA ALL');

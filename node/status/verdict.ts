@@ -1,3 +1,4 @@
+import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
 import { alarmOf, checkWarnings } from './check-status.ts';
@@ -81,7 +82,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...writeProblems(status, where),
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
-    ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
+    ...status.nodes.flatMap((node) => [...lagProblems(node, status), ...logProblems(node)]),
     ...sizeWarnings(status).map((each): Problem => ({ level: 'warning', check: 'size', node: 0, ...each })),
     ...pauseProblems(status, where),
     ...failoverProblems(status, where),
@@ -190,9 +191,11 @@ function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: strin
   return [{ level: about === 'settings' ? 'error' : 'warning', check: about, node: id, what: text, next: next[about] }];
 }
 
-function lagProblems({ id, state, serving, lagMs }: NodeState): readonly Problem[] {
+function lagProblems({ id, state, serving, lagMs }: NodeState, { warnings }: ClusterStatus): readonly Problem[] {
   if (state !== 'slave' || !serving || lagMs === null || lagMs <= LAG_MS_MAX) return [];
-  const next = 'Look for a long transaction, a table without a primary key, or a session that holds locks there.';
+  const next = warnings.includes(`node ${id}: ${ONE_WORKER_TEXT}`)
+    ? 'Its applier uses one worker after deadlocks. If the lag grows, avoid REPLACE and changes of primary keys.'
+    : 'Look for a long transaction, a table without a primary key, or a session that holds locks there.';
   return [{ level: 'warning', check: 'lag', node: id, what: `lags ${durationText(lagMs)} behind the master`, next }];
 }
 

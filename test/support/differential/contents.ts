@@ -41,7 +41,7 @@ export async function contentsOf(query: Query, schema: string): Promise<Contents
 /** Conditions that make MySQL use the index and together find all its entries. A second one does the same in a scan. */
 function conditionsOf({ type, col, expr }: Record<string, unknown>): [string, string?][] {
   if (type === 'FULLTEXT')
-    return WORDS.map((word) => [`MATCH (s) AGAINST ('${word}' IN BOOLEAN MODE)`, `s LIKE '%${word}%'`]);
+    return WORDS.map((word) => [`MATCH (${col}) AGAINST ('${word}' IN BOOLEAN MODE)`, `${col} LIKE '%${word}%'`]);
   if (type === 'SPATIAL') return [[`MBRIntersects(${col}, ST_MakeEnvelope(POINT(-999, -999), POINT(999, 999)))`]];
   if (String(expr).includes('array')) return [["JSON_OVERLAPS(j, '[10, 11, 12, 13]')"]];
   const part = col ?? expr;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { OfflineServer } from '../../../mysqld/host/offline-server.ts';
-import { kill, type TestCluster } from '../cluster.ts';
+import { BIN, kill, runToEnd, type TestCluster } from '../cluster.ts';
 import { testMysqlInstall } from '../mysqld.ts';
 import { type Contents, contentsOf, differenceOf, type Query } from './contents.ts';
 
@@ -21,15 +21,15 @@ export async function withNode<T>(cluster: TestCluster, id: number, use: (query:
 export const contentsAt = (cluster: TestCluster, id: number, schema: string): Promise<Contents> =>
   withNode(cluster, id, (query) => contentsOf(query, schema));
 
-/** Returns the lines with `text` in the logs of all agents. */
-async function logged(cluster: TestCluster, text: string): Promise<readonly string[]> {
-  const { nodes } = await cluster.status();
+/** Returns the lines with `text` in the logs of all agents, or of the agent of `node`. */
+async function logged(cluster: TestCluster, text: string, node?: number): Promise<readonly string[]> {
+  const nodes = node === undefined ? (await cluster.status()).nodes : [{ id: node }];
   const logs = nodes.map(({ id }) => readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8'));
   return logs.flatMap((log) => log.split('\n')).filter((line) => line.includes(text));
 }
 
-export const countLogged = async (cluster: TestCluster, text: string): Promise<number> =>
-  (await logged(cluster, text)).length;
+export const countLogged = async (cluster: TestCluster, text: string, node?: number): Promise<number> =>
+  (await logged(cluster, text, node)).length;
 
 /** A re-clone makes the data equal, and so does a restart after a crash, so equal data alone proves too little. */
 export async function rescuesOf(cluster: TestCluster): Promise<readonly string[]> {
@@ -67,17 +67,17 @@ export async function beginRestore(cluster: TestCluster) {
   await cluster.cli(['backup', 'create', '--to', target]);
   return {
     [Symbol.dispose]: () => work.remove(),
-    /** Restores to the present, and passes a connection to the restored data. */
-    async use<T>(use: (query: Query) => Promise<T>): Promise<T> {
+    /** Restores to the present, and passes a connection to the restored data and what the command printed. */
+    async use<T>(use: (query: Query, output: string) => Promise<T>): Promise<T> {
       await cluster.converged(180_000);
       await cluster.cli(['backup', 'archive', '--to', target]);
       using restored = mkdtempDisposableSync(join(work.path, 'restored-'));
       const where = ['--dir', restored.path, '--port-offset', String(cluster.offset + 50)];
-      await cluster.cliAt(['restore', '--from', target, ...where], 900_000);
+      const output = await runToEnd(process.execPath, [BIN, 'restore', '--from', target, ...where], 900_000);
       const datadir = join(restored.path, 'node-1', 'mysql');
       const options = { install: testMysqlInstall(), datadir, args: ['--skip-log-bin'], clock: systemClock };
       await using server = await OfflineServer.start(options);
-      return await use((sql) => server.query(sql));
+      return await use((sql) => server.query(sql), output);
     },
   };
 }

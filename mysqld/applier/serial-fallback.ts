@@ -1,0 +1,153 @@
+/**
+ * Restarts an applier with one worker when its workers wait for each other (worker-waits.ts), and later with all of them
+ * again. One worker has nobody to wait for, so this also gets past the other conflicts in a backlog. Replicas, standbys
+ * and restores share this rule.
+ */
+import type { Clock, Logger } from '../../base/ports.ts';
+import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Query } from '../accounts/accounts.ts';
+import { sqlErrno } from '../mysqld-admin.ts';
+import { sqlText } from '../sql-text.ts';
+import { type Progress, SerialPace } from './serial-pace.ts';
+import { firstOf, isDeadlocked, readLockWaits, readWorkers, type Worker } from './worker-waits.ts';
+
+/** An applier whose next transaction is younger than this is moving. */
+const MOVING_MS = 100;
+/** A transaction that is older than this is rolled back only to end a deadlock. */
+const LONG_TRANSACTION_MS = 3_000;
+const ER_NO_SUCH_THREAD = 1094;
+
+type Finding = Readonly<{ is: 'deadlocked' | 'sleeping' | 'serial'; gtid: string; workers: readonly Worker[] }>;
+
+const isSame = (a: Finding, b: Finding | null): boolean => a.is === b?.is && a.gtid === b.gtid;
+
+export class SerialFallback {
+  readonly #channel: string;
+  readonly #clock: Clock;
+  readonly #log: Pick<Logger, 'event' | 'info'>;
+  readonly #pace = new SerialPace();
+  #seen: Finding | null = null;
+  #due: Finding['is'] | null = null;
+  /** When the applier gets all its workers back, or null if it has them. */
+  #serialUntil: number | null = null;
+  /** The value of replica_parallel_workers, for as long as it has not been put back. */
+  #replaced: number | null = null;
+
+  /** `channel` must be the only one that runs on its mysqld. */
+  constructor(channel: string, clock: Clock, log: Pick<Logger, 'event' | 'info'>) {
+    this.#channel = `FOR CHANNEL ${sqlText(channel)}`;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  get isSerial(): boolean {
+    return this.#serialUntil !== null;
+  }
+
+  /** The time with one worker is over, so look() is needed even if the applier does not lag. */
+  get isOverdue(): boolean {
+    return this.#serialUntil !== null && this.#clock.now() >= this.#serialUntil;
+  }
+
+  /** With how many workers restart() would start the applier, or null if it has nothing to do. */
+  get wants(): 'one' | 'all' | null {
+    return this.#due && (this.#due === 'serial' ? 'all' : 'one');
+  }
+
+  /** Is called a few times a second. It changes nothing in mysqld. */
+  async look(query: Query): Promise<void> {
+    const [before, found] = [this.#seen, await this.#find(query)];
+    this.#seen = found;
+    if (found === null) return;
+    if (found.is === 'sleeping') {
+      // MySQL has ended this deadlock itself, so only a series of them is worth a restart.
+      if (!isSame(found, before) && this.#pace.conflict(await this.#progress(query))) this.#due = found.is;
+    } else if (found.is === 'serial' || isSame(found, before)) {
+      // A deadlock has to be seen twice, because MySQL's tables are no snapshot.
+      this.#due = found.is;
+    }
+  }
+
+  /**
+   * Restarts the applier if look() has found a reason that still holds. Nothing else may stop or start the applier
+   * meanwhile. If this fails, the applier may stay stopped, and the caller starts it as after any other error.
+   */
+  async restart(query: Query): Promise<void> {
+    const due = this.#due;
+    this.#due = null;
+    const found = due === null ? null : await this.#find(query);
+    if (found?.is !== due || found === null) return;
+    await (due === 'serial' ? this.#useAllWorkers(found, query) : this.#useOneWorker(found, query));
+    this.#seen = null;
+  }
+
+  async #find(query: Query): Promise<Finding | null> {
+    const workers = await readWorkers(query);
+    const first = firstOf(workers);
+    const finding = (is: Finding['is']): Finding => ({ is, gtid: first?.gtid ?? '', workers });
+    const isRunning = workers.length > 0 && workers.every((worker) => worker.isRunning);
+    const isMoving = isRunning && (first?.ageMs ?? 0) < MOVING_MS;
+    if (isRunning && workers.length === 1) {
+      // STOP REPLICA would wait for a long transaction. An agent that has just started gives the workers back at once.
+      const mayReturn = isMoving && (this.isOverdue || !this.isSerial);
+      return mayReturn && (await this.#usualWorkers(query)) > 1 ? finding('serial') : null;
+    }
+    // Something else has restarted the applier.
+    if (isRunning && this.isOverdue) this.#serialUntil = null;
+    if (first?.sleeps) return workers.every(({ ageMs }) => ageMs < LONG_TRANSACTION_MS) ? finding('sleeping') : null;
+    if (isMoving || workers.length === 0) return null;
+    return isDeadlocked(workers, await readLockWaits(query)) ? finding('deadlocked') : null;
+  }
+
+  /**
+   * STOP REPLICA alone would wait for the deadlock. All workers are killed, because a killed one does not pass the turn
+   * to commit on. They roll back, and the commit order leaves no gap.
+   */
+  async #useOneWorker({ is, gtid, workers }: Finding, query: Query): Promise<void> {
+    if (is === 'deadlocked') this.#pace.conflict(await this.#progress(query));
+    const { serialMs } = this.#pace;
+    this.#log.event('applier', ONE_WORKER_TEXT, { gtid, workers: is, forMs: serialMs });
+    this.#replaced = await this.#usualWorkers(query);
+    this.#serialUntil = this.#clock.now() + serialMs;
+    await query('SET GLOBAL replica_parallel_workers = 1');
+    for (const { connection } of workers.toReversed()) {
+      await query(`KILL ${connection}`).catch((error: unknown) => {
+        if (sqlErrno(error) !== ER_NO_SUCH_THREAD) throw error;
+      });
+    }
+    await this.#stopAndStart(query);
+    this.#serialUntil = this.#clock.now() + serialMs;
+    await this.#putSettingBack(query);
+  }
+
+  async #useAllWorkers({ gtid }: Finding, query: Query): Promise<void> {
+    this.#pace.returned(await this.#progress(query), gtid === '');
+    await this.#putSettingBack(query);
+    await this.#stopAndStart(query);
+    this.#serialUntil = null;
+    this.#log.info('the applier has all its workers again');
+  }
+
+  async #stopAndStart(query: Query): Promise<void> {
+    await query(`STOP REPLICA SQL_THREAD ${this.#channel}`);
+    await query(`START REPLICA SQL_THREAD ${this.#channel}`);
+  }
+
+  /** An applier reads the setting only at its start. It is put back early, so that the next agent finds it. */
+  async #putSettingBack(query: Query): Promise<void> {
+    if (this.#replaced !== null) await query(`SET GLOBAL replica_parallel_workers = ${this.#replaced}`);
+    this.#replaced = null;
+  }
+
+  async #usualWorkers(query: Query): Promise<number> {
+    return this.#replaced ?? Number((await query('SELECT @@GLOBAL.replica_parallel_workers AS n'))[0]?.['n']);
+  }
+
+  async #progress(query: Query): Promise<Progress> {
+    const [row] = await query('SELECT @@GLOBAL.gtid_executed AS gtids');
+    const listed = GtidSet.parse(String(row?.['gtids'] ?? '').replaceAll(/\s/g, ''));
+    return { at: this.#clock.now(), executed: listed.count() + batchHoles(listed).count() };
+  }
+}

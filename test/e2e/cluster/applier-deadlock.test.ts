@@ -1,0 +1,93 @@
+// Replicas and restores get past workers that wait for each other, and leave all other waits alone.
+
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ONE_WORKER_TEXT } from '../../../base/text/applier-text.ts';
+import { readWorkers } from '../../../mysqld/applier/worker-waits.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import {
+  beginRestore,
+  countLogged,
+  differenceOfReplicas,
+  differencesOfRestore,
+  rescuesOf,
+  withBacklog,
+  withNode,
+} from '../../support/differential/copies.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+import { deadlocks, filling, GAP_CONFLICTS, writeGapConflicts } from '../../support/workloads/gap-conflicts.ts';
+
+let cluster: TestCluster;
+let master: number;
+beforeAll(async () => {
+  // No timeout ends a wait here, so a replica that converges has been helped.
+  const config = '[mysqld]\ninnodb_lock_wait_timeout = 100000\n[flow]\nkill_blockers_after_ms = 0\n';
+  cluster = await TestCluster.start({ config });
+  // MySQL can leave rows out of the master's own FULLTEXT index, and the background check reports that.
+  cluster.expectDifferences(/full_text/, 'fulltext');
+  master = (await cluster.master()).id;
+});
+afterAll(() => cluster?.destroy());
+
+const run = (sql: string) => cluster.adminQuery(master, sql);
+const workersOf = (id: number) => withNode(cluster, id, readWorkers);
+
+test("a reader's lock and a long transaction do not restart the applier", async () => {
+  await run(`CREATE DATABASE waits; CREATE TABLE waits.t (${GAP_CONFLICTS.changed_ids.columns});
+    INSERT INTO waits.t VALUES (1, 'a'), (2, 'c'), (3, 'e')`);
+  await cluster.converged();
+  const { id } = (await cluster.replicas())[0]!;
+  const threads = async () => new Set((await workersOf(id)).map(({ thread }) => thread));
+  const before = await threads();
+  const reader = await cluster.admin(id);
+  await reader.query('BEGIN; SELECT * FROM waits.t WHERE id = 3 FOR SHARE');
+  // The second transaction waits for a gap of the first, and the third for its turn to commit.
+  await run(`BEGIN; UPDATE waits.t SET id = -2 WHERE id = 2; DELETE FROM waits.t WHERE id = 3;
+    ${filling('waits.t', 100, FULL ? 200_000 : 1000)}; COMMIT`);
+  const waitedFor = (ms: number) => async () => (await workersOf(id)).some(({ ageMs }) => ageMs > ms);
+  await eventually('the applier waits for the reader', 60_000, waitedFor(500));
+  await run("INSERT INTO waits.t VALUES (4, 'd'); INSERT INTO waits.t VALUES (5, 'z')");
+  await eventually('the agent has had time to look', 60_000, waitedFor(3000));
+  await reader.query('COMMIT');
+  reader.destroy();
+  await cluster.converged();
+  expect(await threads()).toEqual(before);
+});
+
+test('a replica gets through a backlog of deadlocks, and then has all its workers again', async () => {
+  await run('CREATE DATABASE cycles');
+  // The scheduler decides whether the workers meet.
+  for (let round = 0; (await countLogged(cluster, 'deadlocked')) === 0; round += 1) {
+    expect(round).toBeLessThan(10);
+    await withBacklog(cluster, () => run(deadlocks(`cycles.t${round}`, 4)));
+    await cluster.converged();
+  }
+  expect(new Set(await cluster.checksums('cycles')).size).toBe(1);
+  for (const { id } of await cluster.replicas()) {
+    await eventually('all workers run', 90_000, async () => (await workersOf(id)).length === 16);
+  }
+  expect(await rescuesOf(cluster)).toEqual([]);
+});
+
+test.runIf(FULL).each(Object.entries(GAP_CONFLICTS))('replicas and a restore apply %s', async (schema, workload) => {
+  using restore = await beginRestore(cluster);
+  await run(`CREATE DATABASE ${schema}`);
+  for (let round = 0; round < 4; round += 1) {
+    await withBacklog(cluster, () =>
+      writeGapConflicts(() => cluster.admin(master), `${schema}.t${round}`, workload, 60),
+    );
+    await cluster.converged();
+  }
+  expect(await differenceOfReplicas(cluster, schema)).toBeNull();
+  expect(await restore.use((restored) => differencesOfRestore(cluster, restored, [schema]))).toEqual(new Map());
+  expect(await rescuesOf(cluster)).toEqual([]);
+});
+
+test.runIf(FULL)('a restore gets through an archive of deadlocks', async () => {
+  using restore = await beginRestore(cluster);
+  await run(`CREATE DATABASE archived; ${deadlocks('archived.t', 10)}`);
+  await restore.use(async (restored, output) => {
+    expect(output).toContain(ONE_WORKER_TEXT.slice(1));
+    expect(await differencesOfRestore(cluster, restored, ['archived'])).toEqual(new Map());
+  });
+});
