@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
+import { ONE_WORKER_TEXT } from '../../../../base/text/applier-text.ts';
 import { findingsText } from '../../../../cli/commands/observe/doctor.ts';
 import { resultText } from '../../../../cli/commands/observe/verify.ts';
 import { warning } from '../../../../cli/doctor/finding.ts';
@@ -269,6 +270,15 @@ describe('the text of status', () => {
     );
     expect(statusText(status)).toContain('Node 2 has purged log that is still needed by node 2.');
     expect(status.nodes.map(({ log: kept }) => kept?.heldBy)).toEqual([undefined, 'node 3 at 12', '']);
+  });
+
+  it('does not blame a long transaction for the lag of an applier whose workers have deadlocked', () => {
+    const master = up(1, { leaseRemainingMs: 2500, leader: true }, MASTER);
+    const textWith = (...warnings: string[]) =>
+      statusText(merge(master, up(2, { lagMs: 20_000 }, { warnings }), up(3)));
+    expect(textWith()).toContain('long transaction');
+    expect(textWith(ONE_WORKER_TEXT)).not.toContain('long transaction');
+    expect(textWith(ONE_WORKER_TEXT)).toContain('one worker after deadlocks');
   });
 
   it('says how soon another node could be master, and what endangers that', () => {
