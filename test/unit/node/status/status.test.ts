@@ -275,7 +275,7 @@ describe('the text of status', () => {
   it('does not blame a long transaction for the lag of an applier whose workers have deadlocked', () => {
     const master = up(1, { leaseRemainingMs: 2500, leader: true }, MASTER);
     const textWith = (...warnings: string[]) =>
-      statusText(merge(master, up(2, { lagMs: 20_000 }, { warnings }), up(3)));
+      statusText(merge(master, up(2, {}, { warnings }, { lagMs: 20_000 }), up(3)));
     expect(textWith()).toContain('long transaction');
     expect(textWith(ONE_WORKER_TEXT)).not.toContain('long transaction');
     expect(textWith(ONE_WORKER_TEXT)).toContain('one worker after deadlocks');
