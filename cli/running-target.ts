@@ -6,6 +6,7 @@ import type { NodeId } from '../base/brands.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/ipc.ts';
 import { systemClock } from '../base/system/system-clock.ts';
+import type { Electorate, NodeFacts } from '../chaos/history/event.ts';
 import { starve } from '../chaos/run/starver.ts';
 import {
   type ChaosTarget,
@@ -29,6 +30,8 @@ import { StatusCollector, type StatusSource } from '../node/status/status-collec
 
 /** A busy machine takes longer than `phxsql status` waits. */
 const STATUS_MS = 5000;
+/** A frozen node delays each look at the voters by this long. */
+const ELECTORATE_MS = 2000;
 const SWITCHOVER_MS = 10_000;
 const MEMBERS_MS = 240_000;
 /** A replica that lags more than this is not healthy. */
@@ -44,6 +47,8 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   readonly means: Means;
   readonly #source: StatusSource;
   readonly #collector: StatusCollector;
+  /** It never repeats a poll, so its answers describe the time at which it was asked. */
+  readonly #promptCollector: StatusCollector;
   readonly #dir: string | null;
   #last: ClusterStatus | null = null;
   /** The processes that are stopped by SIGSTOP, by node and kind. Several faults may have stopped the same process. */
@@ -60,6 +65,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     this.name = name;
     this.#source = source;
     this.#collector = new StatusCollector(source, systemClock);
+    this.#promptCollector = new StatusCollector({ ...source, patienceMs: 0 }, systemClock);
     this.credentials = credentials;
     this.#dir = dir;
     const switchover = (): Promise<string> => this.#switchover();
@@ -118,6 +124,12 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     };
   }
 
+  async electorate(): Promise<Electorate> {
+    const { pause, nodes } = await this.#promptCollector.collect(ELECTORATE_MS);
+    const voters = nodes.filter(({ kind, state }) => kind !== 'learner' && state !== 'removed');
+    return { paused: pause !== undefined, voters: voters.map(factsOf) };
+  }
+
   /** Returns the process ids that the node reports, or undefined for an unknown node. */
   async pids(node: number): Promise<NodePids | undefined> {
     const { nodes } = await this.#collector.collect(STATUS_MS);
@@ -137,8 +149,8 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   /** Closes the connections to the nodes. */
-  protected close(): Promise<void> {
-    return this.#collector.close();
+  protected async close(): Promise<void> {
+    await Promise.all([this.#collector.close(), this.#promptCollector.close()]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -221,6 +233,18 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
       throw new PhxError('UNAVAILABLE', `member ${args[0]}: ${reason}`, { cause: error });
     }
   }
+}
+
+function factsOf({ id, kind, reachable, serving, elected, notes, executedIndex, lagMs }: NodeState): NodeFacts {
+  const noted = notes.map(({ about }) => about);
+  return {
+    id,
+    votes: reachable && !noted.includes('vote'),
+    serves: serving && kind === 'voter' && !noted.includes('maintenance'),
+    elected,
+    executedIndex: executedIndex ?? 0,
+    lagMs: lagMs ?? 0,
+  };
 }
 
 type Ports = Pick<NodeState, 'id' | 'rw' | 'ro'>;

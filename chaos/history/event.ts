@@ -35,6 +35,8 @@ export type HistoryHeader = Readonly<{
   ports?: Readonly<Record<string, readonly string[]>>;
   /** The kinds of faults that were requested. */
   kinds?: readonly string[];
+  /** The cluster's lease. The recovery time is judged only if this is present. */
+  leaseMs?: number;
 }>;
 
 export type Outcome = 'ok' | 'fail' | 'info';
@@ -56,6 +58,20 @@ export type OperationEvent = Readonly<{
   error?: string;
 }>;
 
+/** What a fault does to the cluster's ability to take writes. The lists hold node ids. */
+export type Harm = Readonly<{
+  /** The cluster must do without these nodes. */
+  down?: readonly number[];
+  /** These nodes can vote, but they cannot be master. */
+  unusable?: readonly number[];
+  cuts?: readonly (readonly [from: number, to: number])[];
+  /** The cuts come and go, and each time that is a new fault. */
+  flaps?: boolean;
+  /** A round trip to one of the `slow` nodes takes `roundTripMs` longer. */
+  slow?: readonly number[];
+  roundTripMs?: number;
+}>;
+
 export type FaultEvent = Readonly<{
   type: 'fault';
   time: number;
@@ -65,7 +81,30 @@ export type FaultEvent = Readonly<{
   /** The report draws a band from a fault's `begin` event to its `end` event, when the fault was healed. */
   phase: 'begin' | 'end';
   detail: string;
+  /** A `begin` event has these two. Its `time` is when the injection started, and `made` is when it was complete. */
+  harm?: Harm;
+  made?: number;
 }>;
+
+/** Records that a heartbeat write was acknowledged, after `took` nanoseconds. */
+export type HeartbeatEvent = Readonly<{ type: 'heartbeat'; time: number; port: string; took: number }>;
+
+export type NodeFacts = Readonly<{
+  id: number;
+  /** It answers, and it takes part in votes. */
+  votes: boolean;
+  /** Its mysqld serves clients, and it is not in maintenance. */
+  serves: boolean;
+  elected: boolean;
+  executedIndex: number;
+  lagMs: number;
+}>;
+
+/** The state of every voter, and whether an operator has paused automatic failover. */
+export type Electorate = Readonly<{ paused: boolean; voters: readonly NodeFacts[] }>;
+
+/** `time` is when the nodes were asked. Healthy ones answer at once, but the event has to wait for the others. */
+export type VotersEvent = Readonly<{ type: 'voters'; time: number }> & Electorate;
 
 export type MasterEvent = Readonly<{ type: 'master'; time: number; node: number | null; epoch: number }>;
 
@@ -90,6 +129,8 @@ export type HistoryEvent =
   | HistoryHeader
   | OperationEvent
   | FaultEvent
+  | HeartbeatEvent
+  | VotersEvent
   | MissedEvent
   | MasterEvent
   | FoundEvent

@@ -33,6 +33,7 @@ export function parseLine(line: string, number: number): HistoryEvent | null {
     need('target', typeof event['target'] === 'string', 'a string');
     need('startedAt', typeof event['startedAt'] === 'string', 'a string');
     for (const name of ['workloads', 'kinds']) need(name, isNames(event[name] ?? []), 'a list of strings');
+    need('leaseMs', isCount(event['leaseMs'] ?? 0), 'a number');
     const ports = event['ports'] ?? {};
     need('ports', typeof ports === 'object' && Object.values(ports).every(isNames), 'lists of strings by workload');
     return event as HistoryEvent;
@@ -50,6 +51,20 @@ export function parseLine(line: string, number: number): HistoryEvent | null {
     need('kind', typeof event['kind'] === 'string', 'a string');
     need('phase', PHASES.has(event['phase']), 'begin or end');
     need('detail', typeof event['detail'] === 'string', 'a string');
+    need('made', event['made'] === undefined || isCount(event['made']), 'nanoseconds since the run began');
+    need('harm', event['harm'] === undefined || isHarm(event['harm']), 'the harm of a fault');
+    return event as HistoryEvent;
+  }
+  if (type === 'heartbeat') {
+    needTime(event, need);
+    need('port', typeof event['port'] === 'string', 'a string');
+    need('took', isCount(event['took']), 'a number');
+    return event as HistoryEvent;
+  }
+  if (type === 'voters') {
+    needTime(event, need);
+    need('paused', typeof event['paused'] === 'boolean', 'true or false');
+    need('voters', isListOf(event['voters'], isNodeFacts), 'a list of voters');
     return event as HistoryEvent;
   }
   if (type === 'master') {
@@ -80,7 +95,26 @@ export function parseLine(line: string, number: number): HistoryEvent | null {
 
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
 
-const isNames = (value: unknown): boolean => Array.isArray(value) && value.every((each) => typeof each === 'string');
+const isListOf = (value: unknown, holds: (each: unknown) => boolean): boolean =>
+  Array.isArray(value) && value.every(holds);
+
+const isNames = (value: unknown): boolean => isListOf(value, (each) => typeof each === 'string');
+
+const isNodes = (value: unknown): boolean => isListOf(value, isCount);
+
+function isHarm(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  const { down = [], unusable = [], slow = [], cuts = [], roundTripMs = 0 } = value as Record<string, unknown>;
+  return [down, unusable, slow].every(isNodes) && isListOf(cuts, isNodes) && isCount(roundTripMs);
+}
+
+function isNodeFacts(value: unknown): boolean {
+  const { id, executedIndex, lagMs, votes, serves, elected } = (value ?? {}) as Record<string, unknown>;
+  return (
+    [id, executedIndex, lagMs].every(Number.isFinite) &&
+    [votes, serves, elected].every((each) => typeof each === 'boolean')
+  );
+}
 
 function needTime(event: Record<string, unknown>, need: (name: string, holds: boolean, what: string) => void): void {
   need('time', isCount(event['time']), 'nanoseconds since the run began');

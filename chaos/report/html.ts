@@ -1,3 +1,4 @@
+import { recoveryLines } from '../checkers/recovery/text.ts';
 import { inAWord, type Summary } from '../run/summary.ts';
 import { chart } from './chart.ts';
 
@@ -55,6 +56,7 @@ ${rows.join('\n')}</table></div>
 ${said.length === 0 ? '' : `<h2>Anomalies</h2><ul>${said.join('\n')}</ul>`}
 <h2>Longest time without an acknowledged write</h2><table><tr><th>fault</th><th class="n">times</th><th class="n">median ms</th><th class="n">worst ms</th></tr>
 ${gaps.join('\n')}</table>
+<pre>${safe(recoveryLines(summary.recovery).join('\n'))}</pre>
 <h2>Faults</h2><table>${timeline.faults.map(({ kind, detail, beginMs, endMs }) => `<tr><td class="n">${(beginMs / 1000).toFixed(1)} s</td><td class="n">${((endMs - beginMs) / 1000).toFixed(1)} s</td><td>${safe(kind)}</td><td>${safe(detail)}</td></tr>`).join('\n')}</table>
 ${missing.length === 0 ? '' : `<h2>Faults that were requested but not injected</h2><ul>${missing.map(([kind, why]) => `<li>${safe(kind)}: ${safe(why)}</li>`).join('')}</ul>`}
 ${help.length === 0 ? '' : `<h2>An operator had to help</h2><ul>${help.map((text) => `<li>${safe(text)}</li>`).join('')}</ul>`}

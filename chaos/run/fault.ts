@@ -56,6 +56,9 @@ export const FAULT_KINDS: readonly FaultKind[] = [
   kind('partition-ring', ['cut'], [5_000, 20_000]),
   kind('partition-flapping', ['cut'], [8_000, 20_000]),
   kind('slow-links', ['slow'], [8_000, 20_000], 2),
+  // The master is cut off while the other nodes are far apart, or frozen while they are at their CPU limit.
+  kind('failover-far', ['slow', 'cut'], [8_000, 20_000]),
+  kind('failover-busy', ['limitCpu', 'freeze', 'thaw'], [10_000, 14_000]),
   kind('clock-forward', ['clock'], HOLD),
   kind('clock-back', ['clock'], HOLD),
   fullDisk('data'),
@@ -77,11 +80,14 @@ export const FAULT_GROUPS: Readonly<Record<string, (name: string) => boolean>> =
   starve: (name) => name.startsWith('starve-'),
   overload: (name) => OVERLOAD.test(name),
   partition: (name) => name.startsWith('partition-'),
+  failover: (name) => name.startsWith('failover-'),
   clock: (name) => name.startsWith('clock-'),
   disk: (name) => name.startsWith('disk-'),
   // These faults also apply to a cluster of plain mysqlds, so one seed gives the same schedule for both targets.
   common: (name) =>
-    name !== 'members' && !OVERLOAD.test(name) && !/-(binlogsvr|agent|proxy|monitor|supervisor|store)$/.test(name),
+    !/^(members|failover-)/.test(name) &&
+    !OVERLOAD.test(name) &&
+    !/-(binlogsvr|agent|proxy|monitor|supervisor|store)$/.test(name),
 };
 
 export const possible = (kinds: readonly FaultKind[], means: Means): readonly FaultKind[] =>

@@ -12,19 +12,27 @@ export type InflictOptions = Readonly<{
   schedule: readonly Planned[];
   writer: HistoryWriter;
   say: (line: string) => void;
+  /** Tells whether writes have stopped, and it is not known yet if they will resume in time. */
+  isUndecided?: () => boolean;
   /** When this is aborted, no more faults begin, and the active ones are ended. */
   signal?: AbortSignal;
 }>;
 
 /** A delayed fault may still begin up to this long after the end of the schedule. */
 const LATE_MS_MAX = 30_000;
+/** One fault in this many ends on time in any case, because healing in the middle of a failover needs testing too. */
+const PUNCTUAL_ONE_IN = 4;
+const LOOK_MS = 100;
 
 /**
  * Injects each fault at its scheduled time. A fault waits for the end of the previous one only if the schedule says so.
  * A fault that was slow to inject still lasts as long as planned. If the target cannot take a fault at that moment
  * (NotNow), the fault is recorded as missed. Any other failure to inject it also fails the run.
+ *
+ * If writes have stopped when a fault is due to end, it lasts until they resume or the recovery time is exceeded, and
+ * the next fault waits. Otherwise the healing would hide that the cluster does not recover by itself.
  */
-export async function inflict({ target, schedule, writer, say, signal }: InflictOptions): Promise<void> {
+export async function inflict({ target, schedule, writer, say, signal, isUndecided }: InflictOptions): Promise<void> {
   const injector = new Injector(target);
   const began = performance.now();
   const now = (): number => performance.now() - began;
@@ -33,10 +41,15 @@ export async function inflict({ target, schedule, writer, say, signal }: Inflict
     const left = at - now();
     if (left > 0) await pause(left, undefined, signal === undefined ? {} : { signal }).catch(() => {});
   };
+  const untilDecided = async (): Promise<void> => {
+    while (signal?.aborted !== true && isUndecided?.()) await pause(LOOK_MS);
+  };
+  let overtime = Promise.resolve();
   const running: Promise<void>[] = [];
   let made = 0;
   for (const planned of schedule) {
     await until(planned.beginMs);
+    await overtime;
     if (signal?.aborted === true) break;
     if (now() > latest) {
       missed(planned, 'the run ended before this fault was due');
@@ -72,10 +85,14 @@ export async function inflict({ target, schedule, writer, say, signal }: Inflict
       return;
     }
     made += 1;
-    const { detail } = begun;
+    const { detail, harm } = begun;
     say(`${Math.round(time / 1e9)} s: ${kind}, ${detail}`);
-    writer.write({ type: 'fault', time, id, kind, phase: 'begin', detail });
+    writer.write({ type: 'fault', time, id, kind, phase: 'begin', detail, harm, made: writer.now() });
     await until(now() + planned.endMs - planned.beginMs);
+    if (planned.endMs > planned.beginMs && planned.draw % PUNCTUAL_ONE_IN !== 0) {
+      overtime = untilDecided();
+      await overtime;
+    }
     await begun.end().catch((error: unknown) => found(`fault ${id}, ${kind}, could not be ended: ${reasonOf(error)}`));
     writer.write({ type: 'fault', time: writer.now(), id, kind, phase: 'end', detail });
   }

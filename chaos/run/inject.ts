@@ -1,16 +1,22 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Prng } from '../../base/prng.ts';
+import type { Harm } from '../history/event.ts';
+import { BUSY, startBusyReaders } from './busy-readers.ts';
 import type { Planned } from './schedule.ts';
 import { type ChaosTarget, type ClusterView, type Cut, NotNow, type ProcessKind, type Signal } from './target.ts';
 
 // This file starts and ends single faults on a target: signals, partitions, delays, clock jumps and others.
 
 /** An active fault, with a description of what was done and a function that ends it. */
-export type Begun = Readonly<{ detail: string; end: () => Promise<void> }>;
+export type Begun = Readonly<{ detail: string; harm: Harm; end: () => Promise<void> }>;
 
 const nothing = async (): Promise<void> => {};
 const CLOCK_MS_MAX = 3_600_000;
 const SLOW_MS_MAX = 400;
+/** The delay between distant nodes is between this and twice as much, each way. */
+const FAR_MS = 100;
+/** A node at its CPU limit may wait for the kernel's next period of 100 ms, at each end of a round trip. */
+const THROTTLED_ROUND_TRIP_MS = 200;
 /** The upper limit of the random part of the time for which a flapping link stays up or down. */
 const FLAP_MS_MAX = 2_000;
 
@@ -18,6 +24,7 @@ const FLAP_MS_MAX = 2_000;
 export class Injector {
   readonly #target: ChaosTarget;
   readonly #cuts = new Map<number, readonly Cut[]>();
+  readonly #delays = new Set<Readonly<{ node: number; ms: number }>>();
   /** Counts the active faults for each combination of action and node. */
   readonly #held = new Map<string, number>();
   /** This promise chain makes changes to the links run one at a time. */
@@ -35,47 +42,45 @@ export class Injector {
     if (node === null) throw new NotNow('no node is known');
     const { means } = this.#target;
     const [verb = '', rest = ''] = split(planned.kind);
+    const all = view.nodes.map(({ id }) => id);
+    const harm = harmTo(node, rest);
     switch (verb) {
       case 'kill':
       case 'term': {
         const signal: Signal = verb === 'kill' ? 'SIGKILL' : 'SIGTERM';
         await this.#signal(node, rest as ProcessKind, signal);
-        return { detail: `node ${node}`, end: nothing };
+        return { detail: `node ${node}`, harm, end: nothing };
       }
       case 'stop': {
         const stop = (): Promise<void> => this.#signal(node, rest as ProcessKind, 'SIGSTOP');
         const end = await this.#hold(`${planned.kind} ${node}`, stop, async () =>
           means.signal?.(node, rest as ProcessKind, 'SIGCONT'),
         );
-        return { detail: `node ${node}`, end };
+        return { detail: `node ${node}`, harm, end };
       }
-      case 'pause': {
-        const end = await this.#hold(
-          `pause ${node}`,
-          async () => means.freeze?.(node),
-          async () => means.thaw?.(node),
-        );
-        return { detail: `node ${node}`, end };
-      }
+      case 'pause':
+        return { detail: `node ${node}`, harm, end: await this.#freeze(node) };
       case 'starve': {
-        const nodes = rest === 'all' ? view.nodes.map(({ id }) => id) : [node];
+        const nodes = rest === 'all' ? all : [node];
         const end = (await means.starve?.(nodes)) ?? nothing;
-        return { detail: rest === 'all' ? 'all nodes' : `node ${node}`, end };
+        return { detail: rest === 'all' ? 'all nodes' : `node ${node}`, harm: { down: nodes }, end };
       }
       case 'low':
-        return { detail: `node ${node}`, end: (await means.lowMemory?.(node)) ?? nothing };
+        return { detail: `node ${node}`, harm, end: (await means.lowMemory?.(node)) ?? nothing };
       case 'throttle':
-        return { detail: `node ${node}`, end: (await means.throttleDisk?.(node)) ?? nothing };
+        return { detail: `node ${node}`, harm, end: (await means.throttleDisk?.(node)) ?? nothing };
       case 'partition':
-        return await this.#partition(planned, rest, node, view, random);
+        return await this.#partition(planned, rest, node, all, random);
       case 'slow': {
         const ms = 20 + random.below(SLOW_MS_MAX);
-        const end = await this.#hold(
-          `slow ${node}`,
-          async () => means.slow?.(node, ms),
-          async () => means.slow?.(node, 0),
-        );
-        return { detail: `node ${node}: ${ms} ms each way`, end };
+        const end = await this.#slow(node, ms);
+        return { detail: `node ${node}: ${ms} ms each way`, harm: { slow: [node], roundTripMs: 2 * ms }, end };
+      }
+      case 'failover': {
+        const master = view.master ?? node;
+        const others = all.filter((id) => id !== master);
+        if (rest === 'busy') return await this.#freezeAmongBusy(planned, master, others);
+        return await this.#cutOffAmongFar(planned, master, others, random);
       }
       case 'clock': {
         const ms = (rest === 'back' ? -1 : 1) * (500 + random.below(random.chance(1, 2) ? 10_000 : CLOCK_MS_MAX));
@@ -84,7 +89,7 @@ export class Injector {
           async () => means.clock?.(node, ms),
           async () => means.clock?.(node, 0),
         );
-        return { detail: `node ${node}: ${ms} ms`, end };
+        return { detail: `node ${node}: ${ms} ms`, harm: {}, end };
       }
       case 'disk': {
         const disk = rest === 'full-data' ? 'data' : 'store';
@@ -93,17 +98,21 @@ export class Injector {
           async () => means.fill?.(node, disk),
           async () => means.free?.(node, disk),
         );
-        return { detail: `node ${node}`, end };
+        return { detail: `node ${node}`, harm, end };
       }
       case 'restart':
         await means.restartAll?.();
-        return { detail: 'all nodes', end: nothing };
+        return { detail: 'all nodes', harm: { down: all }, end: nothing };
       case 'switchover':
-        return { detail: (await means.switchover?.()) ?? '', end: nothing };
+        return { detail: (await means.switchover?.()) ?? '', harm: {}, end: nothing };
       case 'members': {
         const added = await means.addMember?.();
         if (added === undefined) throw new NotNow('no node could be added');
-        return { detail: `node ${added} joins and leaves again`, end: async () => means.removeMember?.(added) };
+        return {
+          detail: `node ${added} joins and leaves again`,
+          harm: {},
+          end: async () => means.removeMember?.(added),
+        };
       }
       default:
         throw new Error(`this target cannot inject ${planned.kind}`);
@@ -130,13 +139,65 @@ export class Injector {
     return end;
   }
 
+  #freeze(node: number): Promise<Begun['end']> {
+    const { means } = this.#target;
+    return this.#hold(
+      `pause ${node}`,
+      async () => means.freeze?.(node),
+      async () => means.thaw?.(node),
+    );
+  }
+
+  /** A node has the longest delay that an active fault gives it. */
+  async #slow(node: number, ms: number): Promise<Begun['end']> {
+    const delay = { node, ms };
+    const apply = async (): Promise<void> => {
+      const delays = [...this.#delays].filter((each) => each.node === node).map((each) => each.ms);
+      await this.#target.means.slow?.(node, Math.max(0, ...delays));
+    };
+    return await inSteps(async (undo) => {
+      this.#delays.add(delay);
+      undo(async () => {
+        this.#delays.delete(delay);
+        await apply();
+      });
+      await apply();
+    });
+  }
+
+  async #cutOffAmongFar(planned: Planned, node: number, others: readonly number[], random: Prng): Promise<Begun> {
+    const ms = FAR_MS + random.below(FAR_MS);
+    // Each link between two of the others has one of these nodes at an end.
+    const slow = others.slice(1);
+    const { cuts, detail } = cutsOf('node', node, others, random);
+    const end = await inSteps(async (undo) => {
+      for (const id of slow) undo(await this.#slow(id, ms));
+      undo(() => this.#set(planned.id, []));
+      await this.#set(planned.id, cuts);
+    });
+    return { detail: `${detail}, which are ${ms} ms apart each way`, harm: { cuts, slow, roundTripMs: 2 * ms }, end };
+  }
+
+  async #freezeAmongBusy({ beginMs, endMs }: Planned, node: number, others: readonly number[]): Promise<Begun> {
+    const end = await inSteps(async (undo) => {
+      for (const id of others) {
+        undo((await this.#target.means.limitCpu?.(id, BUSY.cores)) ?? nothing);
+        undo(startBusyReaders(this.#target, id));
+      }
+      // The nodes need some seconds to notice that they are overloaded.
+      await pause((endMs - beginMs) / 2);
+      undo(await this.#freeze(node));
+    });
+    const harm = { down: [node], slow: others, roundTripMs: THROTTLED_ROUND_TRIP_MS };
+    return { detail: `node ${node} freezes while the others are at their CPU limit`, harm, end };
+  }
+
   async #signal(node: number, kind: ProcessKind, signal: Signal): Promise<void> {
     const done = await this.#target.means.signal?.(node, kind, signal);
     if (!done) throw new NotNow(`node ${node} has no ${kind} to signal now`);
   }
 
-  async #partition(planned: Planned, how: string, node: number, view: ClusterView, random: Prng): Promise<Begun> {
-    const ids = view.nodes.map(({ id }) => id);
+  async #partition(planned: Planned, how: string, node: number, ids: readonly number[], random: Prng): Promise<Begun> {
     const others = ids.filter((id) => id !== node);
     const { cuts, detail } = cutsOf(how, node, others, random);
     const end = await this.#hold(
@@ -144,7 +205,7 @@ export class Injector {
       () => this.#set(planned.id, cuts),
       () => this.#set(planned.id, []),
     );
-    if (how !== 'flapping') return { detail, end };
+    if (how !== 'flapping') return { detail, harm: { cuts }, end };
     let over = false;
     const flapping = (async () => {
       for (let down = true; !over; down = !down) {
@@ -156,6 +217,7 @@ export class Injector {
     flapping.catch(() => {});
     return {
       detail,
+      harm: { cuts, flaps: true },
       end: async () => {
         over = true;
         try {
@@ -177,6 +239,26 @@ export class Injector {
     this.#links = change.catch(() => {});
     return change;
   }
+}
+
+/** Makes a fault in several steps, and returns a function that undoes them. If a step fails, they are undone at once. */
+async function inSteps(
+  make: (undo: (step: () => void | Promise<void>) => void) => Promise<void>,
+): Promise<Begun['end']> {
+  const steps = new AsyncDisposableStack();
+  try {
+    await make((step) => steps.defer(step));
+  } catch (error) {
+    await steps.disposeAsync().catch(() => {});
+    throw error;
+  }
+  return () => steps.disposeAsync();
+}
+
+/** Returns the harm of a fault in one part of a node, such as a process or a disk. */
+function harmTo(node: number, part: string): Harm {
+  if (part === 'monitor') return {};
+  return part === 'mysqld' || part === 'agent' ? { unusable: [node] } : { down: [node] };
 }
 
 /** Returns the links that a partition around `node` cuts. This function is pure. */

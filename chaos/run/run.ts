@@ -2,10 +2,12 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { RecoveryChecker } from '../checkers/recovery/checker.ts';
 import { HistoryWriter } from '../history/write.ts';
 import { reportHtml } from '../report/html.ts';
 import { AppendWorkload } from '../workloads/append.ts';
 import { BankWorkload } from '../workloads/bank.ts';
+import { HEARTBEAT_TABLE, heartbeats } from '../workloads/heartbeat.ts';
 import { InsertsWorkload } from '../workloads/inserts.ts';
 import { RegisterWorkload } from '../workloads/register.ts';
 import { SchemaWorkload } from '../workloads/schema.ts';
@@ -27,6 +29,8 @@ export type RunOptions = Readonly<{
   kinds: readonly FaultKind[];
   seed: number;
   durationMs: number;
+  /** The cluster's lease, on which its recovery time depends. */
+  leaseMs: number;
   /** The folder for history.jsonl, report.html, verdict.json and the nodes' logs. It is created if it is missing. */
   out: string;
   commit: string;
@@ -88,11 +92,15 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     target: target.name,
     startedAt: new Date().toISOString(),
     commit: options.commit,
+    leaseMs: options.leaseMs,
     workloads: all.map(({ name }) => name),
     kinds: options.kinds.map(({ name }) => name),
     ports: Object.fromEntries(all.map(({ name, ports }) => [name, ports.filter((kind) => has(target, kind))])),
   };
-  const writer = new HistoryWriter(history, header, ({ type }) => {
+  const recovery = new RecoveryChecker();
+  const writer = new HistoryWriter(history, header, (event) => {
+    recovery.event(event);
+    const { type } = event;
     if (type === 'ok' || type === 'fail' || type === 'info') counted[type] += 1;
   });
   const found = (text: string): void => writer.write({ type: 'found', time: writer.now(), text });
@@ -119,12 +127,14 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
       .clients(stage)
       .map((client) => client.catch((error: unknown) => found(`${workload.name}: ${reasonOf(error)}`))),
   );
+  for (const client of [...heartbeats(stage), recordVoters(stage)])
+    clients.push(client.catch((error: unknown) => found(`recovery time: ${reasonOf(error)}`)));
   const progress = setInterval(() => {
     const { ok, fail, info } = counted;
     say(`${Math.round(writer.now() / 1e9)} s: ${ok} ok, ${fail} failed, ${info} unknown`);
   }, PROGRESS_MS);
   try {
-    await inflict({ ...options, schedule, writer });
+    await inflict({ ...options, schedule, writer, isUndecided: () => recovery.isUndecided(writer.now()) });
     say('healing');
     await target.heal().catch((error: unknown) => found(`healing: ${reasonOf(error)}`));
     const healed = await untilWell(target, HEALED_MS_MAX);
@@ -169,6 +179,7 @@ async function setUp(target: ChaosTarget, all: readonly Workload[]): Promise<voi
     `DROP DATABASE IF EXISTS ${DATABASE}`,
     `CREATE DATABASE ${DATABASE}`,
     `USE ${DATABASE}`,
+    HEARTBEAT_TABLE,
     ...all.flatMap(({ tables }) => tables),
   ];
   const link = new Link(target, 'rw', 0, []);
@@ -182,6 +193,14 @@ async function setUp(target: ChaosTarget, all: readonly Workload[]): Promise<voi
   }
   const well = await untilEqual(target, HEALED_MS_MAX);
   if (well !== '') throw new PhxError('UNAVAILABLE', `begin: ${well}`);
+}
+
+async function recordVoters({ target, writer, stopped }: Stage): Promise<void> {
+  while (target.electorate !== undefined && !stopped()) {
+    const time = writer.now();
+    writer.write({ type: 'voters', time, ...(await target.electorate()) });
+    await pause(WATCH_MS);
+  }
 }
 
 /** Records each change of master, and each alarm of the cluster's own check. Returns the number of its passes. */

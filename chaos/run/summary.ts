@@ -1,4 +1,6 @@
 import { Judge } from '../checkers/judge.ts';
+import { RecoveryChecker, type RecoveryVerdict } from '../checkers/recovery/checker.ts';
+import { recoveryLines, violationText } from '../checkers/recovery/text.ts';
 import type { Verdict } from '../checkers/verdict.ts';
 import type { HistoryHeader } from '../history/event.ts';
 import { readHistory } from '../history/read.ts';
@@ -13,9 +15,11 @@ export type Summary = Readonly<{
   ok: boolean;
   /** True if the run ended early, so that the rest of it was not checked. */
   interrupted: boolean;
-  /** The problems with the system or the run that did not come from a checker. */
+  /** The problems with the system or the run that did not come from a workload's checker. */
   found: readonly string[];
   verdicts: readonly Verdict[];
+  /** Its violations are also in `found`. It is null if the history has no heartbeat writes. */
+  recovery: RecoveryVerdict | null;
   timeline: TimelineSummary;
   /** The number of faults of each kind that began. */
   injected: Readonly<Record<string, number>>;
@@ -29,6 +33,7 @@ export type Summary = Readonly<{
 /** Checks a history file in one pass. @throws PhxError CONFIG_INVALID */
 export async function summarize(file: string): Promise<Summary> {
   const judge = new Judge();
+  const recoveryChecker = new RecoveryChecker();
   const timeline = new Timeline();
   const injected = new Map<string, number>();
   const missed = new Map<string, string>();
@@ -40,6 +45,7 @@ export async function summarize(file: string): Promise<Summary> {
   await readHistory(file, {
     event: (event) => {
       judge.event(event);
+      recoveryChecker.event(event);
       timeline.event(event);
       if (event.type === 'history') header = event;
       if (event.type === 'end') interrupted = event.interrupted;
@@ -57,6 +63,8 @@ export async function summarize(file: string): Promise<Summary> {
   });
   const verdicts = judge.finish();
   if (verdicts.length === 0) found.push('no operation at all: nothing was checked');
+  const recovery = recoveryChecker.finish();
+  found.push(...(recovery?.violations.map(violationText) ?? []));
   const asked = new Set([...((header as HistoryHeader | null)?.kinds ?? []), ...missed.keys()]);
   const notMade = [...asked].filter((kind) => !injected.has(kind));
   return {
@@ -64,6 +72,7 @@ export async function summarize(file: string): Promise<Summary> {
     interrupted,
     found,
     verdicts,
+    recovery,
     help,
     notes,
     ok: !interrupted && found.length === 0 && verdicts.every(({ valid }) => valid === true),
@@ -112,6 +121,7 @@ export function summaryText(summary: Summary): string {
       `  ${kind.padEnd(20)} ${String(times).padStart(5)} ${String(medianMs).padStart(8)} ${String(worstMs).padStart(8)}`,
     );
   }
+  lines.push(...recoveryLines(summary.recovery));
   if (help.length > 0) lines.push('an operator had to help:', ...help.map((text) => `  ${text}`));
   const whys = new Set(Object.values(notMade));
   if (whys.size > 0) lines.push('faults that were requested but not injected:');

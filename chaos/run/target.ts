@@ -1,3 +1,5 @@
+import type { Electorate } from '../history/event.ts';
+
 /**
  * The kinds of ports of a chaos target. 'third' is the statement-aware port, and 'node' is a node's own mysqld, which
  * is read at the end.
@@ -40,6 +42,8 @@ export type Means = Readonly<{
   thaw?: (node: number) => Promise<void>;
   /** Gives the nodes a fiftieth of their processor time, until the returned function is called. */
   starve?: (nodes: readonly number[]) => Promise<() => Promise<void>>;
+  /** Gives the node a CPU limit, until the returned function is called. */
+  limitCpu?: (node: number, cores: number) => Promise<() => Promise<void>>;
   /** Leaves the node hardly any further memory, until the returned function is called. */
   lowMemory?: (node: number) => Promise<() => Promise<void>>;
   /** Allows the node only a few disk writes a second, until the returned function is called. */
@@ -67,6 +71,8 @@ export interface ChaosTarget {
   /** Returns the current addresses of a kind of port. It is called whenever a client connects. */
   endpoints(kind: PortKind): readonly Endpoint[];
   view(): Promise<ClusterView>;
+  /** Unlike `view`, this does not wait long for a node that is late. Other products do not have it. */
+  electorate?(): Promise<Electorate>;
   readonly means: Means;
   /** Undoes every fault that is still active. It may be called more than once. */
   heal(): Promise<void>;

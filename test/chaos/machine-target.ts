@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { existingCluster, passwordFileOf, statusSourceOf } from '../../cli/local/cluster-dir.ts';
 import { RunningTarget } from '../../cli/running-target.ts';
 import { TestCluster } from '../support/cluster.ts';
-import { canUseCgroups, limitMemory, throttleDisk } from '../support/faults/cgroups.ts';
+import { canUseCgroups, limitCpu, limitMemory, throttleDisk } from '../support/faults/cgroups.ts';
 
 /** Three or five nodes on this machine, started as a user starts them. Their network cannot be faulted. */
 export class MachineTarget extends RunningTarget {
@@ -19,6 +19,7 @@ export class MachineTarget extends RunningTarget {
       },
       ...(canUseCgroups()
         ? {
+            limitCpu: async (node, cores) => limitCpu(await cluster.processes(cluster.nodeDir(node)), cores),
             lowMemory: async (node) => limitMemory(await cluster.processes(cluster.nodeDir(node))),
             throttleDisk: async (node) => throttleDisk(await cluster.processes(cluster.nodeDir(node)), cluster.dir),
           }

@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { reasonOf } from '../../base/errors.ts';
+import { DEFAULT_LEASE } from '../../base/topology.ts';
 import { FAULT_GROUPS, FAULT_KINDS } from '../../chaos/run/fault.ts';
 import { runChaos } from '../../chaos/run/run.ts';
 import { kindsOf } from '../../chaos/run/schedule.ts';
@@ -109,6 +110,7 @@ async function main(): Promise<number> {
     kinds,
     seed: seed!,
     durationMs: minutes! * 60_000,
+    leaseMs: DEFAULT_LEASE.leaseMs,
     out,
     commit: commitNow(),
     paceMs: pace!,

@@ -37,7 +37,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   if (flags.minutes < 1 || flags.minutes > MINUTES_MAX) {
     throw new PhxError('CONFIG_INVALID', `--minutes ${flags.minutes} is not 1 to ${MINUTES_MAX}.`);
   }
-  const { passwordFile, dir } = testCluster(flags);
+  const { passwordFile, dir, leaseMs } = testCluster(flags);
   const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => stop.abort());
@@ -52,6 +52,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
     kinds,
     seed: flags.seed,
     durationMs: flags.minutes * 60_000,
+    leaseMs,
     out,
     commit: version(),
     say,
@@ -72,7 +73,7 @@ async function end({ json }: ChaosOptions, summary: Summary, text: string): Prom
  */
 export function testCluster(
   flags: Pick<ChaosOptions, 'dir' | 'config'>,
-): Readonly<{ passwordFile: string; dir: string | null }> {
+): Readonly<{ passwordFile: string; dir: string | null; leaseMs: number }> {
   const dir = absoluteDir(flags.dir);
   const files =
     flags.config === undefined ? existingCluster(dir).nodes.map(({ id }) => configFileOf(dir, id)) : [flags.config];
@@ -83,6 +84,7 @@ export function testCluster(
       hint: 'Chaos kills processes and drops the database phxsql_chaos. To permit that, set allow = true in [chaos].',
     });
   }
-  if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir };
-  return { passwordFile: configs[0]!.rootPasswordFile, dir: null };
+  const { leaseMs } = configs[0]!.lease;
+  if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir, leaseMs };
+  return { passwordFile: configs[0]!.rootPasswordFile, dir: null, leaseMs };
 }

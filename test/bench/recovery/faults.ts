@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { BUSY } from '../../../chaos/run/busy-readers.ts';
 import { starve } from '../../../chaos/run/starver.ts';
 import { kill, type NodeStatus } from '../../support/cluster.ts';
 import { limitCpu } from '../../support/faults/cgroups.ts';
@@ -12,9 +13,6 @@ import { Client } from './client.ts';
 import type { Sites } from './sites.ts';
 
 const HANG_THREADS = fileURLToPath(new URL('hang-threads.c', import.meta.url));
-const CORES = 0.4;
-const READERS = 8;
-const BUSY_READ = "SELECT BENCHMARK(200000, SHA2('busy', 256))";
 
 const endedBy = (end: () => Promise<void>): AsyncDisposable => ({ [Symbol.asyncDispose]: end });
 
@@ -45,8 +43,8 @@ export async function hangMysqld(sites: Sites, { id, pids }: NodeStatus): Promis
 /** The readers connect to mysqld itself, so that no proxy moves them to another node. */
 export async function keepAtCpuLimit(sites: Sites, { id, mysql }: NodeStatus): Promise<AsyncDisposable> {
   await using making = new AsyncDisposableStack();
-  making.defer(limitCpu(await sites.processesOf(id), CORES));
-  const readers = Array.from({ length: READERS }, () => making.use(new Client(sites, mysql, BUSY_READ, 0)));
+  making.defer(limitCpu(await sites.processesOf(id), BUSY.cores));
+  const readers = Array.from({ length: BUSY.readers }, () => making.use(new Client(sites, mysql, BUSY.query, 0)));
   await Promise.all(readers.map((reader) => reader.untilAnswered(1)));
   const fault = making.move();
   whenInterrupted(() => fault.disposeAsync());

@@ -7,6 +7,7 @@ import { DockerComposeEnvironment, Wait } from 'testcontainers';
 import { reasonOf } from '../../../base/errors.ts';
 import { NotNow } from '../../../chaos/run/target.ts';
 import { dockerCompose } from '../../../deploy/docker-compose.ts';
+import { CPU_PERIOD_US } from '../../support/faults/cgroups.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
 import { eventually } from '../../support/wait.ts';
 import { withTimeout } from '../../support/workloads/writers.ts';
@@ -190,6 +191,15 @@ export class Containers implements AsyncDisposable {
   async thaw(node: number): Promise<void> {
     if (!this.nodes.includes(node)) return;
     if ((await this.#state(node)) === 'paused') await shell(['docker', 'unpause', this.nameOf(node)]);
+  }
+
+  /** Null removes the limit. It retries, because another fault may be restarting or removing the container. */
+  async limitCpu(node: number, cores: number | null): Promise<void> {
+    const quota = cores === null ? -1 : Math.round(cores * CPU_PERIOD_US);
+    await eventually(`the CPU limit of node ${node} changes`, GONE_MS_MAX, async () => {
+      if (this.nodes.includes(node)) await shell(['docker', 'update', `--cpu-quota=${quota}`, this.nameOf(node)]);
+      return true;
+    });
   }
 
   async #state(node: number): Promise<string> {

@@ -109,6 +109,10 @@ function meansOf(
     },
     freeze: (node) => containers.freeze(node),
     thaw: (node) => containers.thaw(node),
+    limitCpu: async (node, cores) => {
+      await containers.limitCpu(node, cores);
+      return () => containers.limitCpu(node, null);
+    },
     cut: (cuts) => network.cut(cuts),
     slow: (node, delayMs) => network.slow(node, delayMs),
     ...(containers.canMoveClocks

@@ -10,7 +10,7 @@ import { eventually } from '../wait.ts';
 const MEMORY_BYTES = 4 * 1024 * 1024;
 const WRITES_PER_SECOND = 20;
 /** The default period of a CPU limit, in the kernel and in Kubernetes. */
-const CPU_PERIOD_US = 100_000;
+export const CPU_PERIOD_US = 100_000;
 
 type Controller = 'memory' | 'blkio' | 'cpu';
 type End = () => Promise<void>;
@@ -24,6 +24,7 @@ function ownGroup(controller: Controller): string {
 
 export const canUseCgroups = (): boolean =>
   process.getuid?.() === 0 &&
+  existsSync(join(ownGroup('cpu'), 'cpu.cfs_quota_us')) &&
   existsSync(join(ownGroup('memory'), 'memory.limit_in_bytes')) &&
   existsSync(join(ownGroup('blkio'), 'blkio.throttle.write_iops_device'));
 

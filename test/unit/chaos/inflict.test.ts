@@ -18,6 +18,7 @@ let files = 0;
 async function inflicted(
   faults: readonly (readonly [string, number, number])[],
   means: Means,
+  isUndecided = (): boolean => false,
 ): Promise<readonly HistoryEvent[]> {
   const events: HistoryEvent[] = [];
   const header = { seed: 1, target: 'fake', startedAt: '' };
@@ -33,7 +34,7 @@ async function inflicted(
     heal: async () => {},
     view: async () => ({ master: 1, epoch: 1, nodes: [{ id: 1, well: true, state: 'master', executed: '' }] }),
   };
-  await inflict({ target, schedule, writer, say: () => {} });
+  await inflict({ target, schedule, writer, isUndecided, say: () => {} });
   await writer.close();
   return events;
 }
@@ -67,5 +68,31 @@ describe('a fault that is late', () => {
     expect(events.filter(({ type }) => type === 'missed')).toMatchObject([
       { id: 2, why: 'the run ended before this fault was due' },
     ]);
+  });
+});
+
+describe('a fault during which writes have stopped', () => {
+  it('lasts until the pause is decided, and the next fault waits', async () => {
+    // With a clock that stands still, the timers fire in the order of the schedule on a busy machine too.
+    vi.spyOn(performance, 'now').mockReturnValue(0);
+    const did: string[] = [];
+    const note = (what: string) => async (): Promise<void> => void did.push(what);
+    const means = { freeze: note('freeze'), thaw: note('thaw'), restartAll: note('restart') };
+    const isUndecided = (): boolean => did.push('look') < 6;
+    await inflicted(
+      [
+        ['restart-all', 0, 0],
+        ['pause-node', 0, 1],
+        ['restart-all', 250, 250],
+      ],
+      means,
+      isUndecided,
+    );
+    expect(did.slice(1)).toEqual(['freeze', 'look', 'look', 'look', 'look', 'thaw', 'restart']);
+  });
+
+  it('sometimes ends on time anyway', async () => {
+    const events = await inflicted([['pause-node', 0, 1]], {}, () => true);
+    expect(events.slice(1)).toMatchObject([{ phase: 'begin', harm: { down: [1] } }, { phase: 'end' }]);
   });
 });

@@ -145,6 +145,7 @@ describe('the report', () => {
   const summary = {
     header: null,
     verdicts: [verdict],
+    recovery: null,
     timeline: someTimeline().summary(),
     injected: { x: 1 },
     ok: false,
@@ -172,6 +173,7 @@ describe('the report', () => {
       interrupted: false,
       found: [],
       verdicts: [],
+      recovery: null,
       timeline: new Timeline().summary(),
       injected: {},
       notMade: {},

@@ -155,6 +155,7 @@ describe('a fault', () => {
       freeze: note('freeze', undefined),
       thaw: note('thaw', undefined),
       starve: note('starve', note('feed', undefined)),
+      limitCpu: note('limitCpu', note('lift the limit', undefined)),
       lowMemory: note('lowMemory', note('free memory', undefined)),
       throttleDisk: note('throttleDisk', note('unthrottle', undefined)),
       cut: note('cut', undefined),
@@ -177,6 +178,28 @@ describe('a fault', () => {
         `${name}: ${did.join(', ')}`,
       ).toBe(true);
     }
+  });
+
+  it.each<readonly [string, object]>([
+    ['stop-mysqld', { unusable: [2] }],
+    ['stop-binlogsvr', { down: [2] }],
+    ['starve-all', { down: [1, 2, 3] }],
+    ['clock-back', {}],
+    ['partition-flapping', { cuts: expect.arrayContaining([[2, 1]]), flaps: true }],
+    ['failover-far', { cuts: expect.arrayContaining([[2, 1]]), slow: [3], roundTripMs: expect.any(Number) }],
+    ['failover-busy', { down: [2], slow: [1, 3], roundTripMs: 200 }],
+  ])('of the kind %s states its harm', async (kind, harm) => {
+    const begun = await new Injector(targetWith({ signal: async () => true })).begin(planned(kind));
+    await begun.end();
+    expect(begun.harm).toEqual(harm);
+  });
+
+  it('lifts its CPU limits if the master cannot be frozen', async () => {
+    const lifted: number[] = [];
+    const limitCpu = async (node: number) => async (): Promise<void> => void lifted.push(node);
+    const injector = new Injector(targetWith({ limitCpu, freeze: () => Promise.reject(new NotNow('it is down')) }));
+    await expect(injector.begin(planned('failover-busy'))).rejects.toThrow(NotNow);
+    expect(lifted).toEqual([3, 1]);
   });
 
   it('ends its own cuts only', async () => {

@@ -183,14 +183,21 @@ describe('faults that were asked for', () => {
     const { host, port } = server;
     const endpoints = (kind: PortKind) => [1, 2, 3].map((node) => ({ node, kind, host, port }));
     const target = { ...targetWith({ restartAll: async () => {} }), endpoints };
-    const options = { seed: 1, durationMs: 60_000, out: join(dir, 'interrupted'), commit: '', say: () => {} };
+    const options = {
+      seed: 1,
+      leaseMs: 3000,
+      durationMs: 60_000,
+      out: join(dir, 'interrupted'),
+      commit: '',
+      say: () => {},
+    };
     const summary = await runChaos({ ...options, target, kinds: kindsOf('restart-all'), signal: AbortSignal.abort() });
     expect(summary).toMatchObject({ ok: false, interrupted: true, injected: {} });
   });
 
   it('and are all impossible are refused before anything is done', async () => {
     const out = join(dir, 'refused');
-    const options = { seed: 1, durationMs: 1000, out, commit: '', say: () => {} };
+    const options = { seed: 1, leaseMs: 3000, durationMs: 1000, out, commit: '', say: () => {} };
     const run = runChaos({ ...options, target: targetWith({}), kinds: kindsOf('clock') });
     await expect(run).rejects.toThrow('fake supports none of the requested faults');
     expect(existsSync(out)).toBe(false);

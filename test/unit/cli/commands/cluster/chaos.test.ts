@@ -32,7 +32,11 @@ describe('the cluster that phxsql chaos is run against', () => {
 
   it('is accepted if its configuration allows chaos', () => {
     const config = configWith('[chaos]\nallow = true\n');
-    expect(testCluster({ dir: '', config })).toEqual({ passwordFile: join(dir, 'data', 'root.password'), dir: null });
+    expect(testCluster({ dir: '', config })).toEqual({
+      passwordFile: join(dir, 'data', 'root.password'),
+      dir: null,
+      leaseMs: 3000,
+    });
   });
 
   it('is refused if its directory holds no cluster', () => {
