@@ -22,7 +22,6 @@ for table in filter nat; do
 done`;
 /** Docker gives this name to a container's only interface. */
 const DEVICE = 'eth0';
-const RESET_MS = 400;
 /** A restarted container is noticed within this time, which is less than its processes need to start. */
 const WATCH_MS = 100;
 /** A container that has had no rules for this long has escaped the partition. */
@@ -140,16 +139,21 @@ export class ContainerNetwork implements AsyncDisposable {
       const ip = places.find((place) => place.node === to)?.ip;
       return from === node && ip !== undefined ? [`-A ${CHAIN} -d ${ip} -j DROP`] : [];
     });
-    const detours = places.flatMap((other) => {
-      const port = [...this.#slow.values()].map(({ ports }) => ports.get(`${node}>${other.node}`)).find(Boolean);
-      if (port === undefined) return [];
-      const toOther = `-p tcp -d ${other.ip} --dport ${this.#port}`;
-      return [`-A ${CHAIN} ${toOther} -j DNAT --to-destination ${this.#gateway}:${port}`];
+    const slowed = places.flatMap(({ node: other, ip }) => {
+      const port = [...this.#slow.values()].map(({ ports }) => ports.get(`${node}>${other}`)).find(Boolean);
+      return port === undefined ? [] : [{ toOther: `-A ${CHAIN} -p tcp -d ${ip}`, port }];
     });
+    const detours = slowed.map(
+      ({ toOther, port }) => `${toOther} --dport ${this.#port} -j DNAT --to-destination ${this.#gateway}:${port}`,
+    );
+    // Only new connections take the detour, so an older one is reset as soon as either end uses it.
+    const resets = slowed.flatMap(({ toOther }) =>
+      ['--dport', '--sport'].map((end) => `${toOther} ${end} ${this.#port} -j REJECT --reject-with tcp-reset`),
+    );
     const table = (name: string, rules: readonly string[]): readonly string[] => [
       ...[`*${name}`, `:${CHAIN} - [0:0]`, ...rules, 'COMMIT'],
     ];
-    const rules = [...table('filter', drops), ...table('nat', detours), ''].join('\n');
+    const rules = [...table('filter', [...drops, ...resets]), ...table('nat', detours), ''].join('\n');
     await this.#inside(pid, 'sh', '-c', REPLACE, 'sh', rules, CHAIN);
     await this.#delay(node, pid, places);
   }
@@ -199,7 +203,6 @@ export class ContainerNetwork implements AsyncDisposable {
     send(proxy, { delay: delayMs });
     send(proxy, { cuts: this.#cuts });
     await this.#apply();
-    await this.#reset(node);
   }
 
   /** Removes all partitions and delays. */
@@ -218,32 +221,6 @@ export class ContainerNetwork implements AsyncDisposable {
     } finally {
       send(slow.proxy, { close: true });
       if (slow.proxy.connected) slow.proxy.disconnect();
-    }
-  }
-
-  /** Resets the node's existing connections, so that they are opened again through the proxy. */
-  async #reset(node: number): Promise<void> {
-    const pid = (await this.#places()).find((place) => place.node === node)?.pid ?? null;
-    if (pid === null) return;
-    const rules = ['--dport', '--sport'].map((end) => [
-      'OUTPUT',
-      '-p',
-      'tcp',
-      end,
-      String(this.#port),
-      '!',
-      '-d',
-      this.#gateway,
-    ]);
-    const reject = ['-j', 'REJECT', '--reject-with', 'tcp-reset'];
-    try {
-      for (const rule of rules) await this.#inside(pid, 'iptables', '-w', '-I', ...rule, ...reject);
-      await pause(RESET_MS);
-    } catch (error) {
-      // A container that has stopped has no connections to reset.
-      if (runs(pid)) throw error;
-    } finally {
-      for (const rule of rules) await this.#inside(pid, 'iptables', '-w', '-D', ...rule, ...reject).catch(() => {});
     }
   }
 

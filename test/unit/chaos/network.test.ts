@@ -80,6 +80,23 @@ describe('a partition that ends', () => {
 });
 
 describe('slow links of containers without netem', () => {
+  it('reset the connections that bypass the proxy for as long as they last', async () => {
+    const places = [container(), container()].map(({ pid }, i) => ({ node: i + 1, ip: `10.0.0.${i + 1}`, pid: pid! }));
+    const resets = new Map<number, readonly string[]>();
+    const inside: Inside = async (pid, ...argv) => {
+      resets.set(pid, argv.join('\n').match(/\S+ --\wport(?= 17000 -j REJECT)/g) ?? []);
+      return '';
+    };
+    await using network = new ContainerNetwork('127.0.0.1', 17_000, async () => places, inside, false);
+    await network.slow(1, 5);
+    expect([...resets.values()]).toEqual([
+      ['10.0.0.2 --dport', '10.0.0.2 --sport'],
+      ['10.0.0.1 --dport', '10.0.0.1 --sport'],
+    ]);
+    await network.slow(1, 0);
+    expect([...resets.values()]).toEqual([[], []]);
+  });
+
   it('end independently when two nodes have them at once', async () => {
     const nodes = [container(), container(), container()];
     /** The number of links that are redirected to a proxy, by pid. */
