@@ -8,8 +8,8 @@ import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../accounts/accounts.ts';
-import { sqlErrno } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
+import { endWorkers } from './end-workers.ts';
 import { type Progress, SerialPace } from './serial-pace.ts';
 import { firstOf, isDeadlocked, readLockWaits, readWorkers, type Worker } from './worker-waits.ts';
 
@@ -17,7 +17,15 @@ import { firstOf, isDeadlocked, readLockWaits, readWorkers, type Worker } from '
 const MOVING_MS = 100;
 /** A transaction that is older than this is rolled back only to end a deadlock. */
 const LONG_TRANSACTION_MS = 3_000;
-const ER_NO_SUCH_THREAD = 1094;
+
+type Settings = Readonly<{ workers: number; retries: string }>;
+
+/** Victims do not sleep while the applier stops. One that used up its retries would end out of turn (end-workers.ts). */
+const WHILE_RESTARTING: Settings = { workers: 1, retries: '1000000' };
+const SETTINGS_SQL =
+  'SELECT @@replica_parallel_workers AS workers, CAST(@@replica_transaction_retries AS CHAR) AS retries';
+const settingsSql = ({ workers, retries }: Settings): string =>
+  `SET GLOBAL replica_parallel_workers = ${workers}, GLOBAL replica_transaction_retries = ${retries}`;
 
 type Finding = Readonly<{ is: 'deadlocked' | 'sleeping' | 'serial'; gtid: string; workers: readonly Worker[] }>;
 
@@ -29,11 +37,11 @@ export class SerialFallback {
   readonly #log: Pick<Logger, 'event' | 'info'>;
   readonly #pace = new SerialPace();
   #seen: Finding | null = null;
-  #due: Finding['is'] | null = null;
+  #due: Finding | null = null;
   /** When the applier gets all its workers back, or null if it has them. */
   #serialUntil: number | null = null;
-  /** The value of replica_parallel_workers, for as long as it has not been put back. */
-  #replaced: number | null = null;
+  /** The usual settings, for as long as they have not been put back. */
+  #replaced: Settings | null = null;
 
   /** `channel` must be the only one that runs on its mysqld. */
   constructor(channel: string, clock: Clock, log: Pick<Logger, 'event' | 'info'>) {
@@ -53,7 +61,7 @@ export class SerialFallback {
 
   /** With how many workers restart() would start the applier, or null if it has nothing to do. */
   get wants(): 'one' | 'all' | null {
-    return this.#due && (this.#due === 'serial' ? 'all' : 'one');
+    return this.#due && (this.#due.is === 'serial' ? 'all' : 'one');
   }
 
   /** Is called a few times a second. It changes nothing in mysqld. */
@@ -63,10 +71,10 @@ export class SerialFallback {
     if (found === null) return;
     if (found.is === 'sleeping') {
       // MySQL has ended this deadlock itself, so only a series of them is worth a restart.
-      if (!isSame(found, before) && this.#pace.conflict(await this.#progress(query))) this.#due = found.is;
+      if (!isSame(found, before) && this.#pace.conflict(await this.#progress(query))) this.#due = found;
     } else if (found.is === 'serial' || isSame(found, before)) {
       // A deadlock has to be seen twice, because MySQL's tables are no snapshot.
-      this.#due = found.is;
+      this.#due = found;
     }
   }
 
@@ -77,9 +85,8 @@ export class SerialFallback {
   async restart(query: Query): Promise<void> {
     const due = this.#due;
     this.#due = null;
-    const found = due === null ? null : await this.#find(query);
-    if (found?.is !== due || found === null) return;
-    await (due === 'serial' ? this.#useAllWorkers(found, query) : this.#useOneWorker(found, query));
+    if (due === null) return;
+    await (due.is === 'serial' ? this.#useAllWorkers(query) : this.#useOneWorker(due, query));
     this.#seen = null;
   }
 
@@ -92,7 +99,7 @@ export class SerialFallback {
     if (isRunning && workers.length === 1) {
       // STOP REPLICA would wait for a long transaction. An agent that has just started gives the workers back at once.
       const mayReturn = isMoving && (this.isOverdue || !this.isSerial);
-      return mayReturn && (await this.#usualWorkers(query)) > 1 ? finding('serial') : null;
+      return mayReturn && (await this.#usualSettings(query)).workers > 1 ? finding('serial') : null;
     }
     // Something else has restarted the applier.
     if (isRunning && this.isOverdue) this.#serialUntil = null;
@@ -101,30 +108,26 @@ export class SerialFallback {
     return isDeadlocked(workers, await readLockWaits(query)) ? finding('deadlocked') : null;
   }
 
-  /**
-   * STOP REPLICA alone would wait for the deadlock. All workers are killed, because a killed one does not pass the turn
-   * to commit on. They roll back, and the commit order leaves no gap.
-   */
-  async #useOneWorker({ is, gtid, workers }: Finding, query: Query): Promise<void> {
-    if (is === 'deadlocked') this.#pace.conflict(await this.#progress(query));
+  async #useOneWorker(due: Finding, query: Query): Promise<void> {
+    if (due.is === 'deadlocked') this.#pace.conflict(await this.#progress(query));
+    this.#replaced = await this.#usualSettings(query);
+    await query(settingsSql(WHILE_RESTARTING));
+    const found = await this.#find(query);
+    if (found === null || !isSame(found, due)) return await this.#putSettingsBack(query);
     const { serialMs } = this.#pace;
-    this.#log.event('applier', ONE_WORKER_TEXT, { gtid, workers: is, forMs: serialMs });
-    this.#replaced = await this.#usualWorkers(query);
+    this.#log.event('applier', ONE_WORKER_TEXT, { gtid: due.gtid, workers: due.is, forMs: serialMs });
     this.#serialUntil = this.#clock.now() + serialMs;
-    await query('SET GLOBAL replica_parallel_workers = 1');
-    for (const { connection } of workers.toReversed()) {
-      await query(`KILL ${connection}`).catch((error: unknown) => {
-        if (sqlErrno(error) !== ER_NO_SUCH_THREAD) throw error;
-      });
-    }
+    await endWorkers(found.workers, query, this.#clock);
     await this.#stopAndStart(query);
     this.#serialUntil = this.#clock.now() + serialMs;
-    await this.#putSettingBack(query);
+    await this.#putSettingsBack(query);
   }
 
-  async #useAllWorkers({ gtid }: Finding, query: Query): Promise<void> {
-    this.#pace.returned(await this.#progress(query), gtid === '');
-    await this.#putSettingBack(query);
+  async #useAllWorkers(query: Query): Promise<void> {
+    const found = await this.#find(query);
+    if (found?.is !== 'serial') return;
+    this.#pace.returned(await this.#progress(query), found.gtid === '');
+    await this.#putSettingsBack(query);
     await this.#stopAndStart(query);
     this.#serialUntil = null;
     this.#log.info('the applier has all its workers again');
@@ -135,14 +138,15 @@ export class SerialFallback {
     await query(`START REPLICA SQL_THREAD ${this.#channel}`);
   }
 
-  /** An applier reads the setting only at its start. It is put back early, so that the next agent finds it. */
-  async #putSettingBack(query: Query): Promise<void> {
-    if (this.#replaced !== null) await query(`SET GLOBAL replica_parallel_workers = ${this.#replaced}`);
+  /** An applier reads the number of workers only at its start. It is put back early, so that the next agent finds it. */
+  async #putSettingsBack(query: Query): Promise<void> {
+    if (this.#replaced !== null) await query(settingsSql(this.#replaced));
     this.#replaced = null;
   }
 
-  async #usualWorkers(query: Query): Promise<number> {
-    return this.#replaced ?? Number((await query('SELECT @@GLOBAL.replica_parallel_workers AS n'))[0]?.['n']);
+  async #usualSettings(query: Query): Promise<Settings> {
+    const [row] = await query(SETTINGS_SQL);
+    return this.#replaced ?? { workers: Number(row?.['workers']), retries: String(row?.['retries']) };
   }
 
   async #progress(query: Query): Promise<Progress> {

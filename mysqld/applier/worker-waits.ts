@@ -36,6 +36,8 @@ export type LockWait = Readonly<{ waiter: number; holder: number }>;
 const ER_LOCK_DEADLOCK = 1213;
 /** A victim sleeps for one second more at each retry, up to this limit. */
 const SLEEP_SECONDS_MAX = 5;
+/** A victim that is about to wake counts as awake, because a KILL could hit its next transaction. */
+const WAKING_SECONDS = 0.15;
 const WAITS_FOR_ITS_TURN = /^Waiting for preceding transaction to commit/;
 const WAITS_FOR_AN_EVENT = /^Waiting for an event from Coordinator/;
 
@@ -44,7 +46,7 @@ const WORKERS_SQL = `SELECT t.THREAD_ID AS thread, t.PROCESSLIST_ID AS id, t.PRO
     UNIX_TIMESTAMP(NOW(6)) - UNIX_TIMESTAMP(w.APPLYING_TRANSACTION_START_APPLY_TIMESTAMP) AS seconds,
     w.APPLYING_TRANSACTION_LAST_TRANSIENT_ERROR_NUMBER = ${ER_LOCK_DEADLOCK}
       AND UNIX_TIMESTAMP(NOW(6)) - UNIX_TIMESTAMP(w.APPLYING_TRANSACTION_LAST_TRANSIENT_ERROR_TIMESTAMP)
-        < LEAST(w.APPLYING_TRANSACTION_RETRIES_COUNT, ${SLEEP_SECONDS_MAX}) AS sleeps
+        < LEAST(w.APPLYING_TRANSACTION_RETRIES_COUNT, ${SLEEP_SECONDS_MAX}) - ${WAKING_SECONDS} AS sleeps
   FROM performance_schema.threads t
   LEFT JOIN performance_schema.replication_applier_status_by_worker w ON w.THREAD_ID = t.THREAD_ID
  WHERE t.NAME IN ('thread/sql/replica_worker', 'thread/sql/slave_worker') AND t.PROCESSLIST_ID IS NOT NULL

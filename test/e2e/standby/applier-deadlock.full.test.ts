@@ -27,6 +27,21 @@ test('a standby gets through backlogs of deadlocks, and then has all its workers
   const rescues = await countRescues(standby);
   const { id } = await standby.master();
 
+  // A worker that writes a binlog releases its gaps before it waits for its turn, so a reader has to close this cycle.
+  await source.server.query('INSERT INTO shop.orders VALUES (1, 1), (2, 2)');
+  await untilItHas(standby, await source.executed());
+  const reader = await standby.admin(id);
+  await reader.query('BEGIN; SELECT * FROM shop.orders WHERE w = 1 AND n = 1 FOR SHARE');
+  await source.server.query('DELETE FROM shop.orders WHERE w = 1', 'DELETE FROM shop.orders WHERE w = 2');
+  await eventually('the second worker waits for the first', 60_000, async () =>
+    (await withNode(standby, id, readWorkers)).some(({ state }) => state.includes('preceding transaction')),
+  );
+  const [rows] = await reader.query('SELECT n FROM shop.orders WHERE w = 2 AND n = 2 FOR SHARE');
+  reader.destroy();
+  expect(rows).toEqual([{ n: 2 }]);
+  await untilItHas(standby, await source.executed());
+  expect(await countLogged(standby, 'deadlocked', id)).toBe(1);
+
   /** The standby's applier waits for a table until `write` is done. */
   const asBacklog = async (write: () => Promise<unknown>): Promise<void> => {
     const lock = await standby.admin(id);
@@ -36,7 +51,6 @@ test('a standby gets through backlogs of deadlocks, and then has all its workers
     await untilItHas(standby, await source.executed());
   };
   await asBacklog(() => source.server.query(...deadlocks('shop.cycles', 10).split(';')));
-  expect(await countLogged(standby, 'deadlocked', id)).toBeGreaterThan(0);
   const connect = () => createConnection({ socketPath: source.server.socket, user: 'root' });
   for (const [name, workload] of Object.entries(GAP_CONFLICTS)) {
     await asBacklog(() => writeGapConflicts(connect, `shop.${name}`, workload, 60));
