@@ -13,7 +13,7 @@ import { SimRwPort } from './clients.ts';
 import { addressOf } from './machine/addresses.ts';
 import { SimBinlogsvrClient } from './machine/rpc.ts';
 import { MysqlSide } from './mysqld/mysql-side.ts';
-import { decodeTransaction, INSERTED_KEY } from './mysqld/storage/binlog-bytes.ts';
+import { decodeTransaction, FILLER_KEY, INSERTED_KEY } from './mysqld/storage/binlog-bytes.ts';
 import { type SimNode, simLogger } from './node.ts';
 import { ELECTABLE_MIN } from './operator.ts';
 import { drawLasting, type LastingPlan } from './plans/lasting-faults.ts';
@@ -158,6 +158,7 @@ export class FullWorld extends SimWorld {
   protected override illness(ackedBefore: number): string {
     const illness = super.illness(ackedBefore);
     if (illness !== '') return illness;
+    const hasLarge = this.log.transactions.some(({ writes }) => FILLER_KEY in writes);
     for (const node of this.nodes) {
       const { id, server } = node;
       if (!this.#followed(node)) continue;
@@ -171,6 +172,7 @@ export class FullWorld extends SimWorld {
       const { listening } = side.mysqld;
       if (listening === null) return `mysqld of node ${id} is down`;
       if (listening.executed.count() + 40 < this.log.gtidSet.count()) return `mysqld of node ${id} is far behind`;
+      if (hasLarge && listening.read(FILLER_KEY) === undefined) return `node ${id} lacks the large transaction`;
     }
     return '';
   }
