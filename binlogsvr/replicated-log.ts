@@ -231,7 +231,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#campaigner = new Campaigner({
       ...shared,
       campaign: () => {
-        if (!this.#waitsForRival()) this.#step({ kind: 'campaign' });
+        // A node whose disk hangs can never win, but each of its ballots would depose the leader.
+        if (this.#core.promiseDurable && !this.#waitsForRival()) this.#step({ kind: 'campaign' });
       },
       giveUp: () => this.#step({ kind: 'giveUp' }),
     });

@@ -30,7 +30,7 @@ export const RIVAL_MS = 100;
 const RIVAL_MS_MAX = 1500;
 
 /** The campaign that this node last promised. `campaigns` counts such campaigns in `epoch`. */
-type Rival = Readonly<{ ballot: Ballot; epoch: number; campaigns: number }> & { heardAt: number };
+type Rival = Readonly<{ node: NodeId; ballot: Ballot; epoch: number; campaigns: number }> & { heardAt: number };
 
 /** What a candidate knows and can do. */
 export type CampaignPort = Readonly<{
@@ -92,9 +92,10 @@ export class Campaigner {
     for (;;) {
       const rival = this.#rival;
       if (rival !== null && !isDone() && this.#isAtWork(rival)) {
-        // Each campaign waits for one ballot only, and for a limited time, so a rival cannot block it.
+        // Another node may outbid this rival meanwhile. The wait is limited, so rivals cannot block a campaign.
         const until = Math.min(deadline, clock.now() + ELECTION_ROUND_TRIPS * this.#stepMs(rival));
-        await conditions.wait(() => isDone() || !this.#isAtWork(rival), until);
+        const winner = (): Rival => (this.#rival === null || this.#rival.node === rival.node ? rival : this.#rival);
+        await conditions.wait(() => isDone() || !this.#isAtWork(winner()), until);
       }
       if (isDone()) return;
       const voteless = this.#p.voteless();
@@ -124,7 +125,7 @@ export class Campaigner {
     const { open, master, epoch } = this.#p.state();
     if ((open && to === master) || this.#rival?.ballot === ballot) return;
     const campaigns = this.#rival?.epoch === epoch ? this.#rival.campaigns + 1 : 1;
-    this.#rival = { ballot, epoch, campaigns, heardAt: this.#p.clock.now() };
+    this.#rival = { node: to, ballot, epoch, campaigns, heardAt: this.#p.clock.now() };
   }
 
   heardAccept(ballot: Ballot): void {

@@ -120,6 +120,11 @@ export class PaxosNode {
     return this.#acceptor.promised;
   }
 
+  /** True if the newest promise of this node is on disk. */
+  get promiseDurable(): boolean {
+    return this.#acceptor.promiseDurable;
+  }
+
   get mayVote(): boolean {
     return this.#acceptor.mayVote;
   }

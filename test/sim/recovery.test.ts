@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { DEFAULT_LEASE } from '../../base/topology.ts';
 import { type Links, NEAR_LINKS } from './machine/network.ts';
+import type { SimNode } from './node.ts';
 import type { LastingPlan } from './plans/lasting-faults.ts';
 import { ScriptedWorld } from './scripted-world.ts';
 
@@ -24,6 +25,19 @@ test.each<[Partial<LastingPlan>, number]>([
   const { master } = world;
   await world.survive({ ...PLAIN, ...plan });
   expect(world.master).not.toBe(master);
+});
+
+test('a deposed master whose disk hangs does not keep campaigning against its successor', async () => {
+  const world = await started({ roundTripMs: 400 });
+  const master = world.nodes[world.master - 1] as SimNode;
+  const { server } = master;
+  const ballots = new Set<number>();
+  master.loses = (_, message) => {
+    if (message.kind === 'prepare' && master.server === server) ballots.add(message.ballot);
+    return false;
+  };
+  await world.survive({ ...PLAIN, fault: 'log disk hangs' });
+  expect(ballots.size).toBeLessThanOrEqual(1);
 });
 
 test('a transaction of 20 MiB commits over links of 20 Mbit/s without a failover', async () => {

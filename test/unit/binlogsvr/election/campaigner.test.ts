@@ -60,6 +60,17 @@ test('a rival that keeps preparing and is never elected delays a candidate only 
   expect(campaignsAt).toEqual([RIVAL_MS]);
 });
 
+test('a candidate also waits for the node that has outbid its rival', async () => {
+  const { campaigner, campaignsAt, pass } = candidate();
+  campaigner.promised(RIVAL, ballot(1));
+  const led = campaigner.lead(5000);
+  await pass(RIVAL_MS / 2);
+  campaigner.promised(nodeId(4), makeBallot(1, nodeId(4)));
+  for (let i = 0; i < 6; i += 1) await pass(RIVAL_MS / 2);
+  await led;
+  expect(campaignsAt).toEqual([RIVAL_MS / 2 + 2 * RIVAL_MS]);
+});
+
 test('the prepare of the last master delays no candidate', async () => {
   const { campaigner, state, campaignsAt } = candidate();
   state.open = true;
