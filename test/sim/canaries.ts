@@ -49,7 +49,7 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 3000, besides: 'log', among: losesWrites },
   { rule: 'apply-in-order', by: 'code', saying: /apply: instance \d+ after \d+$/, world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
-  { rule: 'append-follows-by-count', by: 'log', saying: /right behind number/, world: 'log', seeds: 50 },
+  { rule: 'append-follows-by-count', by: 'log', saying: /right behind number/, world: 'log', seeds: 200 },
   { rule: 'campaign-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
   // Without this rule a cluster can also be bootstrapped with no members, and then it never gets a master.

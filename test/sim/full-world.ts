@@ -2,6 +2,7 @@
 
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
+import { DEFAULT_BOUNDS } from '../../binlogsvr/paxos/bounds.ts';
 import { isElectable } from '../../binlogsvr/state/membership.ts';
 import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
@@ -18,6 +19,7 @@ import { type SimNode, simLogger } from './node.ts';
 import { ELECTABLE_MIN } from './operator.ts';
 import { drawLasting, type LastingPlan } from './plans/lasting-faults.ts';
 import { BURST, DEAF_MASTER, MYSQL_FAULTS, MysqlFaults } from './plans/mysql-faults.ts';
+import { drawSites } from './plans/sites-plan.ts';
 import { RecoveryTrial } from './recovery-trial.ts';
 import { SimWorld, type WorldOptions } from './world.ts';
 
@@ -49,17 +51,21 @@ const drawBursts = (seed: number): ReadonlyMap<string, number> =>
 /** Each node runs the production binlogsvr, sync and agent, a scripted mysqld, and clients on its read-write port. */
 export class FullWorld extends SimWorld {
   protected readonly sides = new Map<number, MysqlSide>();
+  readonly #lasting: LastingPlan | null;
   readonly #ports = new Map<SimNode, SimRwPort>();
   readonly #mysqlFaults: MysqlFaults;
 
   constructor(options: WorldOptions) {
+    const lasting = drawLasting(options.seed, options.sites ?? drawSites(options.seed));
     super(options, {
       lease: LEASE,
       decode: decodeEvents,
       extraFaults: MYSQL_FAULTS,
       purges: false,
+      bounds: lasting === null ? null : DEFAULT_BOUNDS,
       everyMs: new Map([...drawDeaf(options.seed), ...drawBursts(options.seed)]),
     });
+    this.#lasting = lasting;
     const { random, kernel, tally } = this;
     const { stretch } = this.sites;
     const pace = {
@@ -194,8 +200,7 @@ export class FullWorld extends SimWorld {
   }
 
   protected override async afterRecovery(): Promise<void> {
-    const plan = drawLasting(this.kernel.seed, this.sites);
-    if (plan !== null) await this.survive(plan);
+    if (this.#lasting !== null) await this.survive(this.#lasting);
   }
 
   /** Checks the recovery time under a lasting fault, and that all nodes are healthy again after its end. */

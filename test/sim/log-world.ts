@@ -16,7 +16,7 @@ export class LogWorld extends SimWorld {
   readonly #datas = new Map<number, ScriptedData>();
 
   constructor(options: WorldOptions) {
-    super(options, { lease: LEASE, decode: decodeScripted, extraFaults: [], purges: true });
+    super(options, { lease: LEASE, decode: decodeScripted, extraFaults: [], purges: true, bounds: null });
     const { random } = this;
     const { stretch } = this.sites;
     const pace = {

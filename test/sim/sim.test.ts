@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
 import { CANARIES, hunt, isCaught } from './canaries.ts';
 import { commitNow } from './commit.ts';
+import { LASTING_FAULTS } from './plans/lasting-faults.ts';
+import { LOST_APPEND } from './plans/lost-append.ts';
 import { DEAF_MASTER } from './plans/mysql-faults.ts';
 import { Pool } from './pool.ts';
 import { runSeed, type SeedJob, WORLD_NAMES } from './seed.ts';
@@ -36,6 +38,9 @@ const HAPPENS = [
   'store wiped',
   'older disk restored',
   DEAF_MASTER,
+  LOST_APPEND,
+  'large transaction committed',
+  ...Object.keys(LASTING_FAULTS).map((fault) => `lasting fault: ${fault}`),
   'answer withheld by the lease guard',
 ];
 /** The first seed of this test. It avoids those of `npm run sim`, which starts at 1. */

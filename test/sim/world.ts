@@ -4,6 +4,7 @@ import { instanceId, type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
+import type { PaxosBounds } from '../../binlogsvr/paxos/bounds.ts';
 import type { AcceptorRecord } from '../../binlogsvr/paxos/types.ts';
 import { memberAt, votes, wasRemoved } from '../../binlogsvr/state/membership.ts';
 import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
@@ -66,6 +67,8 @@ export type WorldKind = Readonly<{
   everyMs?: ReadonlyMap<string, number>;
   /** If true, some seeds purge the log. */
   purges: boolean;
+  /** If this is null, the seed may draw a limit so small that a promise takes two round trips for each value. */
+  bounds: PaxosBounds | null;
 }>;
 
 /**
@@ -114,7 +117,8 @@ export abstract class SimWorld {
     this.tally.add(`world of ${size} nodes`);
     this.upkeep = drawUpkeep(seed, kind.purges);
     this.#someStayAway = someStayAway(seed, kind.purges);
-    const { purge, pace, bounds, everyMs: storeFaults } = this.upkeep;
+    const { purge, pace, everyMs: storeFaults } = this.upkeep;
+    const bounds = kind.bounds ?? this.upkeep.bounds;
     this.sites = options.sites ?? drawSites(seed);
     const { links, lease, stretch } = this.sites;
     this.leaseTimes = lease ?? kind.lease;
