@@ -17,7 +17,8 @@ export class ScriptedWorld extends FullWorld {
   async begin(): Promise<this> {
     this.faults.heal();
     for (const { id } of this.nodes.filter((node) => this.spares.has(node.id))) this.nodes[id - 1]?.takeOut();
-    await this.longestGapMs(6000 * this.sites.stretch);
+    await this.setUp();
+    await this.longestGapMs(6000);
     expect(this.history.acked).toBeGreaterThan(0);
     return this;
   }

@@ -32,6 +32,8 @@ import { Tally } from './tally.ts';
 const CHAOS_MS: readonly [number, number] = [3_000, 9_000];
 /** After the faults end, the cluster must recover within this time, times the `stretch` of its plan. */
 export const LIVENESS_MS = 15_000;
+/** The first master creates the accounts and procedures, in about 50 commits that wait for each other. */
+const SET_UP_ROUND_TRIPS = 70;
 const LOOK_MS = 25;
 const READ_BYTES = 64 * 1024;
 const check: Check = checkOf('disks');
@@ -233,12 +235,14 @@ export abstract class SimWorld {
     const { kernel, tally } = this;
     this.#look();
     for (const node of this.nodes) node.power();
+    if (this.random.chance(2, 3)) await this.setUp();
     this.faults.start();
     this.#startOperator();
-    await kernel.runUntil(this.#chaosMs);
+    await kernel.runUntil(kernel.now + this.#chaosMs);
     this.#leaveAway();
     this.faults.heal();
     try {
+      await this.setUp();
       await this.becomesWell();
       await this.afterRecovery();
       await this.#readsAll();
@@ -261,6 +265,13 @@ export abstract class SimWorld {
       digest: kernel.digest,
       counts: tally.toJSON(),
     };
+  }
+
+  /** Gives a new cluster the time that its distances add before the first write. Near nodes get none. */
+  protected async setUp(): Promise<void> {
+    const { kernel, history, sites } = this;
+    const end = kernel.now + SET_UP_ROUND_TRIPS * sites.links.roundTripMs;
+    while (history.acked === 0 && kernel.now < end) await kernel.runUntil(kernel.now + 100);
   }
 
   /** In some worlds a minority never comes back. */
