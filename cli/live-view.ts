@@ -1,6 +1,7 @@
 import type { ClusterStatus } from '../node/status/status.ts';
 import { type Paint, paintFor } from './output.ts';
-import { painted, statusLine, statusLines } from './status-text.ts';
+import { StatusChanges } from './status-changes.ts';
+import { painted, statusLines } from './status-text.ts';
 
 // This file shows a cluster's status on the terminal while it changes.
 
@@ -14,7 +15,7 @@ export class LiveView {
   readonly #paint: Paint;
   readonly #where: string;
   #linesShown = 0;
-  #lastLine = '';
+  readonly #changes = new StatusChanges();
 
   /** `where` is appended to the commands that the view suggests. */
   constructor(out: NodeJS.WriteStream, where = '') {
@@ -25,9 +26,8 @@ export class LiveView {
 
   show(status: ClusterStatus): void {
     if (!this.#out.isTTY) {
-      const line = statusLine(status);
-      if (line !== this.#lastLine) this.#out.write(`${line}\n`);
-      this.#lastLine = line;
+      const line = this.#changes.next(status);
+      if (line !== null) this.#out.write(`${line}\n`);
       return;
     }
     const { columns, rows } = this.#out;

@@ -30,8 +30,8 @@ import { watchFirstStart } from '../../local/first-start.ts';
 import { Manager } from '../../local/manager.ts';
 import { lastLine } from '../../local/node-start.ts';
 import { say } from '../../output.ts';
-
-import { isReady, statusLine } from '../../status-text.ts';
+import { StatusChanges } from '../../status-changes.ts';
+import { isReady } from '../../status-text.ts';
 
 export type StartOptions = Readonly<{
   nodes?: number;
@@ -165,15 +165,14 @@ async function waitReady(
 ): Promise<ClusterStatus> {
   const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
   const deadline = systemClock.now() + timeoutMs;
-  let shown = '';
+  const changes = new StatusChanges();
   try {
     for (;;) {
       await check();
       const status = await collector.collect();
       if (isReady(status)) return status;
-      const line = statusLine(status);
-      if (line !== shown) say(line);
-      shown = line;
+      const line = changes.next(status);
+      if (line !== null) say(line);
       if (systemClock.now() >= deadline) {
         throw new PhxError(
           'TIMEOUT',
