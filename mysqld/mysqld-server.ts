@@ -10,6 +10,7 @@ import type { MysqldExit, MysqldProcess } from './mysqld-host.ts';
 export interface LocalBinlog {
   /** Where tails that were truncated are kept. */
   readonly truncatedDir: string;
+  readonly deletions: BinlogDeletions;
   index(): Promise<BinlogIndex>;
   /**
    * The file of one index line in pieces, each valid until the next is asked for. Throws BINLOG_CORRUPT if it is not
@@ -37,6 +38,20 @@ export interface LocalBinlog {
   discard(serverUuid: string | null): Promise<void>;
 }
 
+/** Finds and mends what is left when somebody has deleted binlog files (recovery/deleted-binlog.ts). */
+export interface BinlogDeletions {
+  /** Whether a dead mysqld has lost its newest file or its index. */
+  isEndLost(): Promise<boolean>;
+  /** Returns why a dead mysqld must not start without its binlog, with the way out, or null. */
+  objectionToStart(): Promise<string | null>;
+  /** Removes deleted files from the index of a dead mysqld, and returns their number. */
+  pruneIndex(): Promise<number>;
+  /** The state of the file that a running mysqld writes. It also counts as deleted if the index is gone. */
+  currentFile(): Promise<'present' | 'deleted' | 'renumbered'>;
+  /** Puts back a missing index with these names, and an empty file for the last of them if that is missing. */
+  restoreNames(names: readonly string[]): Promise<void>;
+}
+
 /** `serverUuid` replaces the server's present one. */
 export type StartOptions = Readonly<{ logsReplicated: boolean; serverUuid?: string }>;
 
@@ -50,8 +65,8 @@ export interface SkippedNote {
 
 /** The durable note of a commit that a crashed master's redo log holds (recovery/unlisted-commits.ts). */
 export interface LastCommitNote {
-  /** Reads the redo log and writes the note. mysqld must be dead. */
-  note(): Promise<void>;
+  /** Reads the redo log and notes the last commit of this server or of `otherUuids`. mysqld must be dead. */
+  note(otherUuids?: readonly string[]): Promise<void>;
   /** Returns the noted GTID, or ''. */
   noted(): Promise<string>;
   forget(): Promise<void>;

@@ -20,6 +20,7 @@ import {
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { decodeText, parsePassword } from '../../base/text/secret-text.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
+import { isUuid } from '../../mysql/gtid/gtid.ts';
 import { freeAdminAddress } from '../../mysqld/host/admin-port.ts';
 import { readBinlogFile, readBinlogIndex } from '../../mysqld/host/binlog-files.ts';
 import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
@@ -43,6 +44,7 @@ import { NO_SERVER_SETTINGS, type ServerSettings } from '../../mysqld/objects/se
 import { renderMyCnf, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { placeholderFor } from '../mysqld/binlog-numbers.ts';
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
+import { LocalBinlogDeletions } from './datadir/binlog-deletions.ts';
 import { finishTruncation, readRemoved, truncate } from './datadir/binlog-truncator.ts';
 import { lastSavedCommit, requireKnownRedoFormat } from './datadir/redo-log.ts';
 import { claimServerUuid, readServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
@@ -135,6 +137,7 @@ export class LocalMysqld implements MysqldServer {
     const truncation = { paths: { plan: truncationPlan, autoCnf, truncatedDir, removed: truncatedGtids }, log };
     this.binlog = {
       truncatedDir: paths.truncatedDir,
+      deletions: new LocalBinlogDeletions(paths),
       index: () => readBinlogIndex(paths.binlogIndex),
       read: readBinlogFile,
       freshUuid: () => randomUUID(),
@@ -149,7 +152,11 @@ export class LocalMysqld implements MysqldServer {
       },
       markSynced: () => removeDurably(paths.unsynced),
       syncNewest: () => syncNewestBinlog(paths),
-      discard: (serverUuid) => discardBinlog(paths, serverUuid),
+      discard: async (serverUuid) => {
+        await discardBinlog(paths, serverUuid);
+        // A PID file without a binlog would look like a deletion to the next recovery.
+        await rm(paths.pidFile, { force: true });
+      },
     };
   }
 
@@ -384,11 +391,11 @@ function checkedVersion(paths: NodePaths, version: string): MysqldServer['checke
 function lastCommitNote({ datadir, autoCnf, lastCommit, lostGtids }: NodePaths): LastCommitNote {
   const read = async (path: string): Promise<string> => ((await readIfThere(path)) ?? '').trim();
   return {
-    note: async () => {
+    note: async (otherUuids = []) => {
       const uuid = await readServerUuid(autoCnf);
       // A repeated recovery may have a new server_uuid. It finds nothing, and the first note stays.
-      const number = uuid === undefined ? 0 : await lastSavedCommit(datadir, uuid);
-      if (number !== 0) await writeDurably(lastCommit, `${uuid}:${number}\n`);
+      const gtid = await lastSavedCommit(datadir, [uuid ?? '', ...otherUuids].filter(isUuid));
+      if (gtid !== '') await writeDurably(lastCommit, `${gtid}\n`);
     },
     noted: () => read(lastCommit),
     forget: () => removeDurably(lastCommit),

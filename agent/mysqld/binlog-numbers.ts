@@ -30,3 +30,9 @@ export function placeholderFor(file: string): string | null {
   if (digits.length < DIGITS_MIN || Number(digits) < 0.9 * 10 ** digits.length) return null;
   return `${basename(file).slice(0, -digits.length)}${10 ** digits.length}`;
 }
+
+/** True if the number of a file in the index is not higher than that of the file before it. */
+export function numbersGoBack(lines: readonly string[]): boolean {
+  const numbers = lines.map((line) => Number(digitsOf(line)));
+  return numbers.some((number, i) => number <= (numbers[i - 1] ?? -1));
+}

@@ -15,6 +15,7 @@ import { xaDifference } from '../mysqld/xa.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { storeSetOf } from '../shared/context.ts';
 import { MysqldUnsafeError, NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { recoverDeletedBinlog } from './deleted-binlog.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import { startOptions } from './logging-replica.ts';
 import { closePrefixHoles } from './prefix-holes.ts';
@@ -73,6 +74,8 @@ export async function recover(
   await takeDown(context, reason);
   await server.ensureDatadir(() => context.say('initializing a new data directory'));
   await noteLastCommit(context);
+  await server.binlog.finishTruncation();
+  await recoverDeletedBinlog(context);
   // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.
   await truncateTail(context);
   await server.standby.forgetFromLog();
@@ -136,7 +139,6 @@ async function releaseOwnEpoch(context: AgentContext): Promise<void> {
 async function truncateTail(context: AgentContext): Promise<void> {
   const { options, clock } = context;
   const { binlog } = context.server;
-  await binlog.finishTruncation();
   context.say('comparing the local binlog with the log');
   const fromLog = await context.server.standby.fromLog();
   let settledAt = 0;

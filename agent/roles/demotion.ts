@@ -8,6 +8,7 @@ import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
 import { STOP_FOLLOWING } from '../mysqld/source-channel.ts';
+import { replaceDeletedBinlog } from '../recovery/deleted-binlog.ts';
 import { asUnsafe, attach } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
@@ -45,6 +46,7 @@ export async function demote(context: AgentContext, epoch: number, release: bool
 export async function follow(context: AgentContext): Promise<void> {
   const { server, views, admin, watch } = context;
   void context.expose({ servingWrites: false, attachEpoch: 0 });
+  await replaceDeletedBinlog(context).catch(asUnsafe('replace the deleted binlog'));
   if (watch.unsynced) await resumeSyncing(context);
   else await admin.work(FRESH_FILE, FRESH_FILE_MS_MAX).catch(asUnsafe('begin a binlog file'));
   await server.forgetOpened();

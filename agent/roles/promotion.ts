@@ -11,6 +11,7 @@ import { closeBatchHoles } from '../applier/batched-apply.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
 import { xaDifference, xaUnlogged } from '../mysqld/xa.ts';
+import { replaceDeletedBinlog } from '../recovery/deleted-binlog.ts';
 import { beginPromotionStatements } from '../recovery/logging-replica.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
@@ -65,6 +66,7 @@ export async function promote(
 ): Promise<void> {
   const { admin, watch, views, timeline, log } = context;
   context.become('promoting', 'elected master; stops replication');
+  await replaceDeletedBinlog(context).catch(asUnsafe('replace the deleted binlog'));
   if (watch.probe?.logsReplicated === true) {
     await admin.work(beginPromotionStatements(), STATEMENT_MS_MAX).catch(asUnsafe('switch semi-sync on'));
   }

@@ -12,6 +12,7 @@ import type { MysqldAdmin, Probe } from '../../mysqld/mysqld-admin.ts';
 import type { MysqldProcess } from '../../mysqld/mysqld-host.ts';
 import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../mysqld/mysqld-server.ts';
 import { type NoteName, PlainServer } from '../sim/mysqld/plain-server.ts';
+import { NO_DELETIONS } from '../support/fakes/no-deletions.ts';
 
 const FILE = readFileSync(join(fileURLToPath(new URL('../../mysql/testdata', import.meta.url)), 'binlog.000001'));
 const scanner = new BinlogFileScanner();
@@ -212,6 +213,7 @@ export class ScriptedMysqld extends PlainServer implements MysqldServer {
     markSynced: async () => {
       this.unsynced = false;
     },
+    deletions: NO_DELETIONS,
     syncNewest: async () => {},
     discard: async (serverUuid) => {
       this.uuid = serverUuid ?? this.uuid;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { isMissing } from '../../../base/system/durable-file.ts';
 import { ByteReader } from '../../../mysql/byte-reader.ts';
-import { GNO_MAX, uuidToBytes } from '../../../mysql/gtid/gtid.ts';
+import { GNO_MAX, uuidFromBytes, uuidToBytes } from '../../../mysql/gtid/gtid.ts';
 
 /*
  * We do not parse the log's records. We search it for two of them:
@@ -35,17 +35,18 @@ export async function requireKnownRedoFormat(datadir: string): Promise<void> {
   if (format !== FORMAT) throw new PhxError('MYSQL_UNSUITABLE', `the redo log has the unknown format ${format}`);
 }
 
-/** Returns the number of the last GTID of `serverUuid` that InnoDB committed and then counted as saved, or 0. */
-export async function lastSavedCommit(datadir: string, serverUuid: string): Promise<number> {
+/** Returns the last GTID of any of `uuids` that InnoDB committed and then counted as saved, or ''. */
+export async function lastSavedCommit(datadir: string, uuids: readonly string[]): Promise<string> {
+  if (uuids.length === 0) return '';
   const { inUse, spare } = await redoFiles(datadir);
-  const { saved } = await search(writtenPart(inUse), serverUuid);
-  if (saved !== 0) return saved;
+  const { saved } = await search(writtenPart(inUse), uuids);
+  if (saved !== '') return saved;
   // A spare file keeps its records until it is used again. They lie before the checkpoint, so their commits are complete.
   for (const path of spare.toReversed()) {
-    const { last } = await search(wholeFile(path), serverUuid);
-    if (last !== 0) return last;
+    const { last } = await search(wholeFile(path), uuids);
+    if (last !== '') return last;
   }
-  return 0;
+  return '';
 }
 
 /** Both lists begin with the file that was written first. */
@@ -65,20 +66,23 @@ async function redoFiles(datadir: string): Promise<Readonly<Record<'inUse' | 'sp
 }
 
 /** `last` is the last GTID in the records, and `saved` is the last one before a record of saved GTIDs. */
-async function search(records: AsyncIterable<string>, uuid: string): Promise<{ last: number; saved: number }> {
+async function search(
+  records: AsyncIterable<string>,
+  uuids: readonly string[],
+): Promise<{ last: string; saved: string }> {
   // Before 8.3 the GTID is text. Since then it is the uuid's bytes, an empty tag and a signed number of variable length.
-  const uuidBytes = uuidToBytes(uuid).toString('hex').replace(/../g, '\\x$&');
-  const gtid = `\\x00\\x40(?:${uuid}:(\\d{1,16})\\x00|${uuidBytes}\\x00(.{9})\\x00{38})`;
+  const uuidBytes = uuids.map((uuid) => uuidToBytes(uuid).toString('hex').replace(/../g, '\\x$&'));
+  const gtid = `\\x00\\x40(?:(${uuids.join('|')}):(\\d{1,16})\\x00|(${uuidBytes.join('|')})\\x00(.{9})\\x00{38})`;
   const pattern = new RegExp(`${gtid}|${SAVED_UP_TO}`, 'gs');
-  const found = { last: 0, saved: 0 };
+  const found = { last: '', saved: '' };
   let rest = '';
   for await (const piece of records) {
     const text = rest + piece;
     let searched = text.length - (GTID_BYTES + 2);
-    for (const { 0: record, 1: digits, 2: bytes, index } of text.matchAll(pattern)) {
+    for (const { 0: record, 1: uuid, 2: digits, 3: rawUuid = '', 4: bytes, index } of text.matchAll(pattern)) {
       const number = bytes === undefined ? Number(digits) : decodeNumber(bytes);
       if (digits === undefined && bytes === undefined) found.saved = found.last;
-      else if (number <= GNO_MAX) found.last = number;
+      else if (number <= GNO_MAX) found.last = `${uuid ?? uuidFromBytes(Buffer.from(rawUuid, 'latin1'))}:${number}`;
       searched = Math.max(searched, index + record.length);
     }
     rest = text.slice(Math.max(0, searched));

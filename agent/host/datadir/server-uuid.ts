@@ -10,6 +10,11 @@ export async function readServerUuid(autoCnf: string): Promise<string | undefine
   return UUID.exec((await readIfThere(autoCnf)) ?? '')?.[1]?.toLowerCase();
 }
 
+/** Whether an agent has prepared a start of mysqld with this server_uuid. */
+export async function isServerUuidClaimed(autoCnf: string): Promise<boolean> {
+  return OWNER.test((await readIfThere(autoCnf)) ?? '');
+}
+
 export function writeServerUuid(autoCnf: string, uuid: string, owner?: number): Promise<void> {
   const comment = owner === undefined ? '' : `# This server_uuid belongs to node ${owner}.\n`;
   return writeDurably(autoCnf, `${comment}[auto]\nserver-uuid=${uuid}\n`, 0o640);

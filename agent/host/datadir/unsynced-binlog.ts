@@ -10,7 +10,7 @@ import { writeServerUuid } from './server-uuid.ts';
 
 export type UnsyncedPaths = Pick<NodePaths, 'datadir' | 'binlogIndex' | 'autoCnf' | 'unsynced'>;
 
-const BINLOG_FILE = /^binlog\.\d+$/;
+export const BINLOG_FILE = /^binlog\.\d+$/;
 const DISCARDED = '.discarded';
 const MARKER_TEXT =
   'This server ran as a master that did not sync its binlog or its redo log.\n' +

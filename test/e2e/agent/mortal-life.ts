@@ -92,6 +92,7 @@ export class MortalLife {
         isUnsynced: this.#step('look for the marker', false, () => binlog.isUnsynced()),
         markUnsynced: this.#step('write the marker', true, () => binlog.markUnsynced()),
         markSynced: this.#step('remove the marker', true, () => binlog.markSynced()),
+        deletions: binlog.deletions,
         syncNewest: this.#still(() => binlog.syncNewest()),
         discard: this.#step('discard', true, (serverUuid) =>
           discardBinlog(paths, serverUuid, (step) => this.#dieInside(`discard: ${step}`)),

@@ -1,6 +1,6 @@
 // Sends SIGHUP to a cluster's master, and kills it while the rotation saves the GTIDs of its last commits.
 
-import { readFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { kill, TestCluster } from '../../support/cluster.ts';
@@ -14,7 +14,10 @@ const LOST = 'lost the GTIDs of its last commits';
 const CONFIG = '[lease]\nlease_ms = 6000';
 
 /** Returns the node that crashed, and how many rows were inserted. */
-async function crashDuringRotation(cluster: TestCluster): Promise<{ id: number; rows: number }> {
+async function crashDuringRotation(
+  cluster: TestCluster,
+  beforeKill?: (id: number) => void,
+): Promise<{ id: number; rows: number }> {
   await cluster.sql(
     (await cluster.master()).rw,
     'DROP DATABASE IF EXISTS d; CREATE DATABASE d; CREATE TABLE d.keyless (v INT)',
@@ -41,6 +44,7 @@ async function crashDuringRotation(cluster: TestCluster): Promise<{ id: number; 
     }
     await commit;
     const isReached = await stall.reached();
+    beforeKill?.(id);
     kill(pids.mysqld);
     stall.end();
     await eventually('mysqld has restarted', 60_000, async () => {
@@ -73,6 +77,16 @@ describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP bega
       expect(warnings.join()).not.toContain(LOST);
       await cluster.cli(['switchover', String(id)]);
     }
+  });
+
+  test('is re-cloned if it synced its binlog but that was deleted', async () => {
+    await using cluster = await TestCluster.start({ config: `${CONFIG}\n[replication]\nsync_master = true` });
+    const { id, rows } = await crashDuringRotation(cluster, (master) => {
+      for (const file of globSync(join(cluster.nodeDir(master), 'mysql', 'binlog.*'))) rmSync(file);
+    });
+    await cluster.converged(180_000);
+    expect(readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8')).toContain(LOST);
+    expect(await rowsOn(cluster, id)).toBe(rows);
   });
 
   test('has every row once in a one-node cluster, which says so in status, doctor and events', async () => {

@@ -11,6 +11,7 @@ import type { TruncationPlan } from '../../../mysqld/datadir/binlog-truncation.t
 import type { MysqldAdmin } from '../../../mysqld/mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from '../../../mysqld/mysqld-host.ts';
 import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../mysqld/mysqld-server.ts';
+import { NO_DELETIONS } from '../../support/fakes/no-deletions.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { SimAdmin } from './admin.ts';
 import type { MysqldNode } from './node.ts';
@@ -84,6 +85,7 @@ export class SimMysqldServer extends PlainServer implements MysqldServer {
       isUnsynced: () => this.#do('look for the marker', () => disk.unsynced),
       markUnsynced: () => this.#mark(true),
       markSynced: () => this.#mark(false),
+      deletions: NO_DELETIONS,
       syncNewest: () => this.#do('sync binlog', () => disk.file(disk.index.at(-1) ?? '')?.sync()),
       discard: (serverUuid) => this.#discard(serverUuid),
     };

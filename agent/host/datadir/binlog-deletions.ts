@@ -1,0 +1,94 @@
+/** The file operations behind agent/recovery/deleted-binlog.ts. */
+
+import { appendFile, readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { exists, isMissing, writeDurably } from '../../../base/system/durable-file.ts';
+import { type BinlogIndex, binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
+import { readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
+import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import type { BinlogDeletions } from '../../../mysqld/mysqld-server.ts';
+import { numbersGoBack } from '../../mysqld/binlog-numbers.ts';
+import { requireKnownRedoFormat } from './redo-log.ts';
+import { isServerUuidClaimed } from './server-uuid.ts';
+import { BINLOG_FILE } from './unsynced-binlog.ts';
+
+const FILE_MODE = 0o640;
+
+export class LocalBinlogDeletions implements BinlogDeletions {
+  readonly #paths: NodePaths;
+
+  constructor(paths: NodePaths) {
+    this.#paths = paths;
+  }
+
+  async isEndLost(): Promise<boolean> {
+    const { binlogIndex, datadir, autoCnf, pidFile } = this.#paths;
+    const index = await readBinlogIndex(binlogIndex);
+    if (index.lines.length > 0) return (await stateOf(index)) !== 'present';
+    // New data has no binlog either, whether it was initialized, cloned, restored or adopted.
+    if (!(await isServerUuidClaimed(autoCnf))) return false;
+    // mysqld writes this file after it has opened its binlog, and removes it when it shuts down cleanly.
+    if (await exists(pidFile)) return true;
+    for (const name of await readdir(datadir)) {
+      if (BINLOG_FILE.test(name) && (await hasContent(join(datadir, name)))) return true;
+    }
+    return false;
+  }
+
+  async objectionToStart(): Promise<string | null> {
+    const { datadir, pidFile } = this.#paths;
+    if (!(await exists(pidFile))) return null;
+    return requireKnownRedoFormat(datadir).then(
+      () => null,
+      () =>
+        'mysqld crashed and its binlog was deleted, and its redo log cannot be checked instead. A replica without ' +
+        `log_replica_updates needs no binlog: if this node was one, remove ${pidFile} and restart the node`,
+    );
+  }
+
+  async pruneIndex(): Promise<number> {
+    const index = await readBinlogIndex(this.#paths.binlogIndex);
+    const kept: string[] = [];
+    for (const line of index.lines) {
+      const path = binlogPath(index, line);
+      if (await hasContent(path)) kept.push(line);
+      else await rm(path, { force: true });
+    }
+    if (kept.length < index.lines.length) await this.#writeIndex(kept);
+    return index.lines.length - kept.length;
+  }
+
+  async currentFile(): ReturnType<BinlogDeletions['currentFile']> {
+    const look = async (): ReturnType<typeof stateOf> => stateOf(await readBinlogIndex(this.#paths.binlogIndex));
+    // One look can miss the index while mysqld replaces it.
+    return (await look()) === 'present' ? 'present' : look();
+  }
+
+  async restoreNames(names: readonly string[]): Promise<void> {
+    const index = await readBinlogIndex(this.#paths.binlogIndex);
+    const newest = names.at(-1);
+    if (newest === undefined) return;
+    await appendFile(binlogPath(index, newest), '', { mode: FILE_MODE });
+    if (index.lines.length === 0) await this.#writeIndex(names.map((name) => `./${name}`));
+  }
+
+  #writeIndex(lines: readonly string[]): Promise<void> {
+    return writeDurably(this.#paths.binlogIndex, lines.map((line) => `${line}\n`).join(''), FILE_MODE);
+  }
+}
+
+async function stateOf(index: BinlogIndex): ReturnType<BinlogDeletions['currentFile']> {
+  if (numbersGoBack(index.lines)) return 'renumbered';
+  const newest = index.lines.at(-1);
+  return newest !== undefined && (await hasContent(binlogPath(index, newest))) ? 'present' : 'deleted';
+}
+
+/** mysqld syncs a file's header before it lists the file, so an empty one counts as deleted. */
+async function hasContent(path: string): Promise<boolean> {
+  try {
+    return (await stat(path)).size > 0;
+  } catch (error) {
+    if (isMissing(error)) return false;
+    throw error;
+  }
+}
