@@ -117,6 +117,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     },
     {
       pid: process.pid,
+      address: self,
       version: options.version ?? '',
       configChecksum: Buffer.from(options.configChecksum).toString('hex'),
       certificates: () => certificateStatus(security.tls, clock.wall()),

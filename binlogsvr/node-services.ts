@@ -55,6 +55,7 @@ export type ProcessFacts = Readonly<{
   version: string;
   /** The checksum in hexadecimal. */
   configChecksum?: string;
+  address?: NodeStatus['address'];
   certificates?: () => readonly CertificateStatus[];
   /** `[check] repair` is "auto" on this node. */
   repairsItself?: (() => boolean) | undefined;
@@ -288,6 +289,7 @@ export class NodeServices {
       settings: this.replicatedLog.state.settings,
       turns: this.#turns,
       peers: this.replicatedLog.peers(),
+      address: this.#process.address ?? null,
       pid: this.#process.pid,
       pidsJson: this.#pidsJson,
       backupJson: this.#backupJson,

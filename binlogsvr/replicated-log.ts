@@ -54,7 +54,7 @@ export type ReplicatedLogOptions = RetentionOptions &
     random: Random;
     log: Logger;
     lease: LeaseTimes;
-    /** The peer addresses of the nodes that bootstrap the cluster. They go into the log's first value. */
+    /** The configured addresses. Those of the nodes that bootstrap the cluster go into the log's first value. */
     addresses?: ReadonlyMap<NodeId, PeerAddress>;
     /** This node's peer address. It is set only if the node joins an existing cluster. */
     join?: PeerAddress;
@@ -267,6 +267,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.membership = new Membership({
       ...shared,
       hellos: () => this.#peers.hellos,
+      hello: () => this.hello(),
+      addresses: options.addresses ?? new Map(),
       lost: options.lost ?? [],
       lead: (timeoutMs) => this.lead(timeoutMs),
       chosenUpTo: () => this.#core.chosenUpTo,
@@ -432,6 +434,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   hello(): PeerHello {
     const runs = this.#runs ?? this.#options.runs;
+    const address = this.#options.addresses?.get(this.self.node);
     return {
       ...this.self,
       incarnation: this.watermarks.incarnation,
@@ -444,6 +447,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       leaseAge: this.#leases.age(),
       logVersion: LOG_VERSION,
       ...(runs === undefined ? {} : { runs }),
+      ...(address === undefined ? {} : { address }),
       ...this.#voting.joins(this.#state),
     };
   }

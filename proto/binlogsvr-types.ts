@@ -202,6 +202,7 @@ export type NodeStatus = Message<
     consumers?: readonly ConsumerStatus[];
     holds?: readonly LogHoldStatus[];
     check?: CheckReport | null;
+    address?: Wire.OwnAddress | null;
   }
 >;
 

@@ -611,6 +611,10 @@ export interface NodeStatus {
    * How many voters the operator wants, or 0. Only the Helm chart sets it.
    */
   'wantedVoters': (number);
+  /**
+   * The node's address in its own configuration. Older builds omit this.
+   */
+  'address': (OwnAddress | null);
 }
 
 export interface NoteVerifyReply {
@@ -637,6 +641,16 @@ export interface Outcome {
    * The number of appends accepted so far.
    */
   'appendSeq': (number);
+}
+
+export interface OwnAddress {
+  'host': (string);
+  'rpc': (number);
+  'rw': (number);
+  'ro': (number);
+  'dump': (number);
+  'mysql': (number);
+  'http': (number);
 }
 
 export interface Pause {

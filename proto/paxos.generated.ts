@@ -126,6 +126,10 @@ export interface Hello {
    * The members in the sender's log. They let a node that does not know the sender recognise that log as its own.
    */
   'members': (Founder)[];
+  /**
+   * The sender's address in its own configuration. Older builds omit it.
+   */
+  'address': (Address | null);
 }
 
 export interface HoldNeed {

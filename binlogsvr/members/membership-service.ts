@@ -11,8 +11,9 @@ import type { PeerHello, Software } from '../peers/peer-transport.ts';
 import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
 import { judgeMembership, kindOf, memberAt, memberOf, votersOf, votes, wasRemoved } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
-import type { ElectionRule, LogValue, Member } from '../state/values.ts';
+import type { ElectionRule, LogValue, Member, MembershipValue, PeerAddress } from '../state/values.ts';
 import { VoterChange, type VoterChangePort } from './membership-change.ts';
+import { movedMembers } from './moved-members.ts';
 import { StoreReplacer } from './store-replacer.ts';
 
 /**
@@ -32,6 +33,10 @@ export type MembershipPort = VoterChangePort &
   Readonly<{
     /** Returns the last hello of every connected peer. */
     hellos: () => readonly PeerHello[];
+    /** Returns this node's own hello. */
+    hello: () => PeerHello;
+    /** The addresses in this node's configuration. */
+    addresses: ReadonlyMap<NodeId, PeerAddress>;
   }>;
 
 /** Starts a switchover from this node to `to`. It is complete when this node is no longer master of an open epoch. */
@@ -54,6 +59,7 @@ export class Membership {
   /** A description of the change in progress, or '' if there is none. */
   #busy = '';
   #admitAt = 0;
+  #recordMoveAt = 0;
   #allowBatchesAt = 0;
   /** The last reason, per joining node, why the log would refuse it. It keeps a warning from being repeated. */
   readonly #joinRefusals = new Map<NodeId, string>();
@@ -87,6 +93,7 @@ export class Membership {
     this.#replacer.tick(now);
     if (!this.#replacer.busy) this.#admit(now);
     this.#allowBatches(now);
+    this.#recordMove(now);
   }
 
   /** Makes a learner, or a node that wants to join, a voter once it has caught up. */
@@ -331,6 +338,37 @@ export class Membership {
         },
         (error: unknown) => log.warn('could not add a joining node', { node, reason: reasonOf(error) }),
       )
+      .finally(() => {
+        this.#busy = '';
+      });
+  }
+
+  /** On the leader, writes the new address of one member to the log, where proxies, clones and commands look it up. */
+  #recordMove(now: number): void {
+    const { leading, hello, addresses, clock, log } = this.#port;
+    if (!leading() || now < this.#recordMoveAt || this.#busy !== '' || this.#replacer.busy) return;
+    this.#recordMoveAt = now + ADMIT_EVERY_MS;
+    const state = this.#port.state();
+    const { members, configVersion, appliedIndex } = state;
+    const valueFor = (member: Member): MembershipValue => ({
+      kind: 'replaceMember',
+      node: member.node,
+      member,
+      configVersion,
+    });
+    // A node that has taken the old address of another one has to wait until that one's move is recorded.
+    const moved = movedMembers(members, [hello(), ...this.connected], addresses).find(
+      (member) => !('code' in judgeMembership(state, instanceId(appliedIndex + 1), valueFor(member))),
+    );
+    if (moved === undefined) return;
+    this.#busy = `recording the new address of node ${moved.node}`;
+    this.#change
+      .make(() => valueFor(moved), now + ADMIT_MS)
+      .catch((error: unknown) => {
+        // Each attempt holds up appends for a moment.
+        this.#recordMoveAt = clock.now() + ADMIT_MS;
+        log.warn('could not record a new address yet', { node: moved.node, reason: reasonOf(error) });
+      })
       .finally(() => {
         this.#busy = '';
       });

@@ -19,6 +19,7 @@ type Optional = Readonly<{
   leaseAge?: LeaseAge | null;
   runs?: Software | null;
   joins?: PlainAddress | null;
+  address?: PlainAddress | null;
 }>;
 export type WireHello = Omit<Wire.Hello, keyof Optional> & Optional;
 export type WireFrame = { hello?: WireHello | null; messages?: WireMessage[] };
@@ -249,6 +250,7 @@ const storeIn = ({ node, storeId }: WireHello['founders'][number]) => ({ node: n
 
 export function helloFromWire(wire: WireHello): PeerHello {
   const joins = addressFromPlain(wire.joins ?? {});
+  const address = addressFromPlain(wire.address ?? {});
   return {
     node: nodeId(wire.node),
     storeId: wire.storeId,
@@ -272,6 +274,7 @@ export function helloFromWire(wire: WireHello): PeerHello {
         }
       : {}),
     ...(joins === undefined ? {} : { joins }),
+    ...(address === undefined ? {} : { address }),
   };
 }
 

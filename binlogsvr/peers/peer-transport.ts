@@ -138,6 +138,8 @@ export type PeerHello = Readonly<{
   logVersion?: number;
   /** The sender's peer address, if it is not a member and wants to join. */
   joins?: PeerAddress;
+  /** The sender's address in its own configuration. Older builds omit it. */
+  address?: PeerAddress;
 }>;
 
 export interface Floors {

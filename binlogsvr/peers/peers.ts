@@ -37,6 +37,8 @@ const SLOW_DIAL_EVERY = 4;
  * with a host or a network.
  */
 const REMEMBERED_DIAL_EVERY = 3;
+/** This shares no factor with the periods above, so that each address gets every kind of dial. */
+const ADDRESS_TURNS = 5;
 /** The time that a final refusal has to be sent before the connection is dropped. */
 const LINGER_MS = 100;
 const LOGGED_REASONS_MAX = 16;
@@ -77,6 +79,8 @@ type Peer = {
   address: Endpoint | null;
   /** The address that the peer's name resolved to on the last successful dial. */
   remembered: Endpoint | null;
+  /** Decides which of the peer's addresses is dialled next. */
+  turn: number;
   /** True if the peer is not known to be a member. It is forgotten if it disconnects before it becomes one. */
   joiner: boolean;
   /** The stream that this node dialled, and the one that the peer dialled. Each is null until its hello is accepted. */
@@ -183,6 +187,7 @@ export class Peers implements PeerTransport {
       id,
       address,
       remembered: null,
+      turn: 0,
       joiner,
       out: null,
       in: null,
@@ -235,9 +240,19 @@ export class Peers implements PeerTransport {
     for (const stream of this.#unverified) stream.destroy('this node is closing');
   }
 
+  /**
+   * A peer that has dialled this node has said where it is. For any other, the log's address takes turns with the
+   * configured one, because either may be out of date: the log cannot record a move before a majority is connected.
+   */
+  #nextAddress(peer: Peer): Endpoint | null {
+    const configured = this.#options.nodes.find(({ id }) => id === peer.id);
+    peer.turn = (peer.turn + 1) % ADDRESS_TURNS;
+    return peer.in?.hello.address ?? (peer.turn % 2 === 1 ? configured : null) ?? peer.address;
+  }
+
   #dial(peer: Peer): void {
-    const { address } = peer;
     if (this.#closed || this.#handler === null || peer.out !== null || peer.dialling !== null) return;
+    const address = this.#nextAddress(peer);
     if (address === null) return;
     if (peer.redialTimer !== null) clearTimeout(peer.redialTimer);
     peer.redialTimer = null;
@@ -498,6 +513,7 @@ export class Peers implements PeerTransport {
       ...(hello.leaseAge === null ? {} : { leaseAge: hello.leaseAge }),
       ...(hello.runs === undefined ? {} : { runs: hello.runs }),
       ...(hello.joins === undefined ? {} : { joins: addressToPlain(hello.joins) }),
+      ...(hello.address === undefined ? {} : { address: addressToPlain(hello.address) }),
     };
   }
 }

@@ -1,5 +1,6 @@
 /** Describes applied log values for the journal. */
 import type { EventKind } from '../../base/journal.ts';
+import { rpcAddress } from '../../base/topology.ts';
 import { kindOf } from './membership.ts';
 import type { Applied, ReplicatedState } from './state-types.ts';
 
@@ -35,6 +36,12 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
     case 'removeMember':
       return member(`node ${value.node} was removed`, value.node);
     case 'replaceMember':
+      if (value.member.node === value.node && value.member.address !== undefined) {
+        return member(
+          `node ${value.node} has a new address or new ports, and is at ${rpcAddress(value.member.address)}`,
+          value.node,
+        );
+      }
       return member(`node ${value.member.node} replaced node ${value.node}`, value.member.node);
     case 'setElection':
       return member(`the election rule of node ${value.node} is ${value.election}`, value.node);

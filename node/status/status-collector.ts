@@ -7,6 +7,7 @@ import { type NodeAddress, rpcAddress, type Security } from '../../base/topology
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../process/pids-file.ts';
+import { atOwnAddresses } from './address-status.ts';
 import type { Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
 import { isLate, isWorthRepeating } from './unasked.ts';
@@ -67,7 +68,7 @@ export class StatusCollector {
     const { nodes, replies } = await this.ask(timeoutMs);
     const pids = new Map<NodeId, NodePids>();
     for (const [id, dir] of nodeDirs) pids.set(id, readLivePids(dir));
-    return { status: mergeStatus({ cluster, nodes }, replies, pids), replies };
+    return { status: mergeStatus({ cluster, nodes }, replies, pids, this.#source.nodes), replies };
   }
 
   /** Returns the members and their replies. If no node answers, the configured nodes stand in for the members. */
@@ -94,7 +95,8 @@ export class StatusCollector {
   async #poll(timeoutMs: number): Promise<Collected> {
     const end = this.#clock.now() + timeoutMs;
     const replies = new Map<NodeId, Reply>();
-    await this.#round(this.#nodes, timeoutMs, replies);
+    const first = this.#nodes;
+    await this.#round(first, timeoutMs, replies);
     const nodes = this.#shown(replies);
     const left = [...replies.values()].some(isLate) ? Math.max(ROUND_MS_MIN, end - this.#clock.now()) : timeoutMs;
     await this.#round(
@@ -102,6 +104,13 @@ export class StatusCollector {
       left,
       replies,
     );
+    // A node that did not answer at its configured address may have moved to the one in the log.
+    const moved = nodes.filter(
+      (node) =>
+        'error' in (replies.get(node.id) ?? {}) &&
+        first.some((asked) => asked.id === node.id && rpcAddress(asked) !== rpcAddress(node)),
+    );
+    await this.#round(moved, timeoutMs, replies);
     this.#nodes = [...replies.values()].some((reply) => 'status' in reply) ? nodes : this.#source.nodes;
     return { nodes, replies };
   }
@@ -116,7 +125,7 @@ export class StatusCollector {
     const { nodes: configured, self } = this.#source;
     const members = membersIn(replies);
     if (members.length === 0) return this.#nodes;
-    const nodes = [...nodesOf(members, configured)].sort((a, b) => a.id - b.id);
+    const nodes = [...nodesOf(atOwnAddresses(members, replies), configured)].sort((a, b) => a.id - b.id);
     const own = configured.find(({ id }) => id === self && !nodes.some((node) => node.id === id));
     return own === undefined ? nodes : [...nodes, own];
   }

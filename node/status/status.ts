@@ -11,6 +11,7 @@ import type {
   View,
 } from '../../proto/binlogsvr-types.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
+import { addressNote } from './address-status.ts';
 import { applierWarnings, describeDdl } from './applier-status.ts';
 import { type BackupStatus, backupStatusOf } from './backup-status.ts';
 import { type CheckStatus, checkStatusOf } from './check-status.ts';
@@ -86,7 +87,7 @@ export type HostPort = Readonly<{ host: string; port: number }>;
 
 /** Something to know about a node, whatever its state. All but a running DDL need attention. */
 export type NodeNote = Readonly<{
-  about: 'master' | 'election' | 'maintenance' | 'settings' | 'vote' | 'store' | 'data' | 'ddl';
+  about: 'master' | 'election' | 'maintenance' | 'settings' | 'vote' | 'store' | 'data' | 'ddl' | 'address';
   text: string;
 }>;
 
@@ -152,6 +153,7 @@ export function mergeStatus(
   cluster: ClusterNodes,
   replies: ReadonlyMap<NodeId, Reply>,
   livePids: ReadonlyMap<NodeId, NodePids>,
+  configured: readonly NodeAddress[] = [],
 ): ClusterStatus {
   const views = new Map<NodeId, View>();
   for (const [id, reply] of replies) if ('status' in reply) views.set(id, reply.status.view);
@@ -202,7 +204,9 @@ export function mergeStatus(
     ],
     nodes: cluster.nodes.map((node) => {
       const reply = replies.get(node.id) ?? { error: 'not asked' };
-      return nodeState(node, kindOf(node.id), reply, livePids.get(node.id) ?? NO_PIDS, newest, master);
+      const state = nodeState(node, kindOf(node.id), reply, livePids.get(node.id) ?? NO_PIDS, newest, master);
+      const text = addressNote(node.id, reply, members, configured);
+      return text === '' ? state : { ...state, notes: [...state.notes, { about: 'address', text }] };
     }),
     ...readersOf(replies),
   };

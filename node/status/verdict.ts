@@ -1,6 +1,7 @@
 import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
+import { ADDRESS_ADVICE } from './address-status.ts';
 import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { pauseText } from './pause-status.ts';
@@ -108,6 +109,9 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (hasMajority(status) && status.pause !== undefined) {
     return `Automatic failover is paused. Bring the last master back, or run \`phxsql resume${where}\`.`;
   }
+  if (isMoving(status)) {
+    return `Nodes have moved. Make sure that all of them run. ${ADDRESS_ADVICE}`;
+  }
   if (hasMajority(status)) {
     return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
   }
@@ -125,6 +129,11 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
 }
 
+const hasTwoAddresses = ({ notes }: NodeState): boolean => notes.some(({ about }) => about === 'address');
+
+/** True if a node runs at an address that the log does not hold yet. */
+const isMoving = ({ nodes }: ClusterStatus): boolean => nodes.some((node) => node.reachable && hasTwoAddresses(node));
+
 const isStopped = ({ reachable, reason, pids }: NodeState): boolean =>
   !reachable && callFailureOf(reason).kind === 'refused' && pids.supervisor === null;
 
@@ -134,7 +143,7 @@ function outOfService(node: NodeState, status: ClusterStatus, where: string): re
     { level: 'error', check, node: node.id, what, next },
   ];
   if (!node.reachable) {
-    const [what, next] = whyUnreachable(node, where);
+    const [what, next] = whyUnreachable(node, hasTwoAddresses(node) || isMoving(status), where);
     return problem('reachable', what, podAdvice(node, status) ?? next);
   }
   if (node.state === 'removed') return problem('service', 'was removed from the cluster', 'Stop it on its host.');
@@ -146,12 +155,15 @@ function outOfService(node: NodeState, status: ClusterStatus, where: string): re
   return problem('service', `cannot serve: ${node.reason}`, next);
 }
 
-function whyUnreachable(node: NodeState, where: string): readonly [what: string, next: string] {
+function whyUnreachable(node: NodeState, mayHaveMoved: boolean, where: string): readonly [what: string, next: string] {
   const { id, rpc, reason, pids } = node;
   const { kind, words } = callFailureOf(reason);
   const at = addressText(rpc);
   const logs = `\`phxsql logs --node ${id}${where}\``;
   const unreachable = `is unreachable at ${at} (${words})`;
+  if (mayHaveMoved && kind !== 'secret' && kind !== 'other') {
+    return [unreachable, 'Check that it runs, and which address its own configuration gives it.'];
+  }
   switch (kind) {
     case 'refused': {
       if (pids.supervisor !== null) {
@@ -182,6 +194,7 @@ function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: strin
   const next: Readonly<Record<typeof about, string>> = {
     master: `If this lasts, read \`phxsql logs --node ${id}${where}\`.`,
     election: '',
+    address: ADDRESS_ADVICE,
     maintenance: `When the work is done, run \`phxsql maintenance off ${id}${where}\`.`,
     settings: 'Undo it with RESET PERSIST, and put settings under [mysqld] in the configuration instead.',
     vote: `It votes again when it has caught up. If this lasts, run \`phxsql events --node ${id}${where}\`.`,

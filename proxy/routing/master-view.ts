@@ -96,8 +96,11 @@ function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
 /** The log's members replace the configured nodes, and a newer member list an older one. This node always stays. */
 function learnMembers(known: ClusterKnown, { members, configVersion = 0 }: View): ClusterKnown {
   if (members === undefined || members.length === 0 || configVersion <= known.configVersion) return known;
-  const addresses = nodesOf(members, known.configured);
   const self = known.nodes.find(({ address }) => address.id === known.self);
+  // After a move the log has old addresses for a while, and only this node's own binlogsvr can tell the new ones.
+  const addresses = nodesOf(members, known.configured).map((each) =>
+    each.id === self?.address.id ? self.address : each,
+  );
   const stays = self === undefined || addresses.some(({ id }) => id === known.self) ? [] : [self];
   const nodes = addresses.map((address) => {
     const before = known.nodes.find((node) => node.address.id === address.id);

@@ -11,6 +11,7 @@ import type { Reply } from '../../../node/status/reply.ts';
 import { membersIn, mergeStatus } from '../../../node/status/status.ts';
 import { problemText } from '../../../node/status/verdict.ts';
 import { judgeAccountHosts } from '../../doctor/account-hosts.ts';
+import { judgeAddresses } from '../../doctor/addresses.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { judgeHungDisks } from '../../doctor/hung-disks.ts';
@@ -50,7 +51,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   const replies = new Map(clients.nodes.map(({ id }, i) => [id, answers[i]?.reply as Reply]));
   const members = membersIn(replies);
   const pids = new Map([...source.nodeDirs].map(([id, dir]) => [id, readLivePids(dir)]));
-  const status = mergeStatus({ cluster: source.cluster, nodes: clients.nodes }, replies, pids);
+  const status = mergeStatus({ cluster: source.cluster, nodes: clients.nodes }, replies, pids, source.nodes);
   const where = whereFlag(flags);
   const serves = (id: number): boolean => status.nodes.some((node) => node.id === id && node.serving);
   const findings: Finding[] = [...judgeStatus(status, replies, where), ...hung];
@@ -62,6 +63,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   findings.push(...judgeCluster(answers, members), ...judgePrograms());
   // A node that does not answer on its rpc port has been reported as down.
   const up = clients.nodes.filter(({ id }) => 'status' in (replies.get(id) as Reply));
+  findings.push(...judgeAddresses(up, source.nodes));
   const kindOf = (id: number) => members.find(({ node }) => node === id)?.kind ?? 'voter';
   findings.push(
     ...(
