@@ -38,6 +38,9 @@ export interface LocalBinlog {
   discard(serverUuid: string | null): Promise<void>;
 }
 
+/** 'renumbered' means that mysqld has rotated after a deletion, and has used a file number again. */
+export type BinlogFileState = 'present' | 'deleted' | 'renumbered';
+
 /** Finds and mends what is left when somebody has deleted binlog files (recovery/deleted-binlog.ts). */
 export interface BinlogDeletions {
   /** Whether a dead mysqld has lost its newest file or its index. */
@@ -47,7 +50,7 @@ export interface BinlogDeletions {
   /** Removes deleted files from the index of a dead mysqld, and returns their number. */
   pruneIndex(): Promise<number>;
   /** The state of the file that a running mysqld writes. It also counts as deleted if the index is gone. */
-  currentFile(): Promise<'present' | 'deleted' | 'renumbered'>;
+  currentFile(pid: number | null): Promise<BinlogFileState>;
   /** Puts back a missing index with these names, and an empty file for the last of them if that is missing. */
   restoreNames(names: readonly string[]): Promise<void>;
 }

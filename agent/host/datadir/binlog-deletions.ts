@@ -6,7 +6,7 @@ import { exists, isMissing, writeDurably } from '../../../base/system/durable-fi
 import { type BinlogIndex, binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
 import { readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
 import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
-import type { BinlogDeletions } from '../../../mysqld/mysqld-server.ts';
+import type { BinlogDeletions, BinlogFileState } from '../../../mysqld/mysqld-server.ts';
 import { numbersGoBack } from '../../mysqld/binlog-numbers.ts';
 import { requireKnownRedoFormat } from './redo-log.ts';
 import { isServerUuidClaimed } from './server-uuid.ts';
@@ -16,6 +16,8 @@ const FILE_MODE = 0o640;
 
 export class LocalBinlogDeletions implements BinlogDeletions {
   readonly #paths: NodePaths;
+  /** The newest file at the last check, and the mysqld that wrote it. */
+  #seen: Readonly<{ pid: number | null; file: string }> | null = null;
 
   constructor(paths: NodePaths) {
     this.#paths = paths;
@@ -58,10 +60,17 @@ export class LocalBinlogDeletions implements BinlogDeletions {
     return index.lines.length - kept.length;
   }
 
-  async currentFile(): ReturnType<BinlogDeletions['currentFile']> {
-    const look = async (): ReturnType<typeof stateOf> => stateOf(await readBinlogIndex(this.#paths.binlogIndex));
-    // One look can miss the index while mysqld replaces it.
-    return (await look()) === 'present' ? 'present' : look();
+  async currentFile(pid: number | null): Promise<BinlogFileState> {
+    const seen = this.#seen?.pid === pid ? this.#seen.file : undefined;
+    const read = (): Promise<BinlogIndex> => readBinlogIndex(this.#paths.binlogIndex);
+    // One read can miss the index while mysqld replaces it.
+    const index = await read().then((first) => (first.lines.length > 0 ? first : read()));
+    const file = index.lines.at(-1);
+    if (file === undefined) return 'deleted';
+    // If the index was deleted too, a rotation begins a new one, which does not show that the numbers went back.
+    if (seen !== undefined && seen !== file && numbersGoBack([seen, file])) return 'renumbered';
+    this.#seen = { pid, file };
+    return stateOf(index);
   }
 
   async restoreNames(names: readonly string[]): Promise<void> {
@@ -77,7 +86,7 @@ export class LocalBinlogDeletions implements BinlogDeletions {
   }
 }
 
-async function stateOf(index: BinlogIndex): ReturnType<BinlogDeletions['currentFile']> {
+async function stateOf(index: BinlogIndex): Promise<BinlogFileState> {
   if (numbersGoBack(index.lines)) return 'renumbered';
   const newest = index.lines.at(-1);
   return newest !== undefined && (await hasContent(binlogPath(index, newest))) ? 'present' : 'deleted';
