@@ -3,9 +3,7 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { namesRunOut } from '../mysqld/binlog-numbers.ts';
 import { FLUSH_EACH_COMMIT } from '../mysqld/replica-channel.ts';
-import { replaceDeletedBinlog } from '../recovery/deleted-binlog.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../shared/context.ts';
-import { Interval } from './task.ts';
 
 const FLUSH_MS_MAX = 5_000;
 const REPLICAS_EVERY_MS = 10_000;
@@ -14,8 +12,6 @@ const REPLICAS_SUSPECTED_MS = 500;
 const REPLICAS_MS_MAX = 2_000;
 /** This is often enough, because the restart is due a thousand files early (binlog-numbers.ts). */
 const BINLOG_EVERY_MS = 60_000;
-/** A deleted binlog file has to be noticed before mysqld rotates it (deleted-binlog.ts). */
-const DELETIONS_EVERY_MS = 1_000;
 /**
  * Finds the sessions other than sync that read the binlog, such as a replica that was attached by mistake. Its
  * semi-sync acknowledgement would count, and it would get transactions that may be rolled back (docs/SCHEDULES.md 4).
@@ -31,12 +27,10 @@ export class SafetyChecks {
   readonly #context: TaskContext;
   #replicasAt = Number.NEGATIVE_INFINITY;
   #binlogDue: number;
-  readonly #deletions: Interval;
 
   constructor(context: TaskContext) {
     this.#context = context;
     this.#binlogDue = context.clock.now();
-    this.#deletions = new Interval(context.clock, DELETIONS_EVERY_MS);
   }
 
   /** The work that is due now, or null. */
@@ -51,7 +45,7 @@ export class SafetyChecks {
     if (now - this.#replicasAt >= (suspected ? REPLICAS_SUSPECTED_MS : REPLICAS_EVERY_MS))
       return () => this.#endReplicas();
     if (now >= this.#binlogDue) return () => this.#pollBinlog();
-    return this.#deletions.due(() => replaceDeletedBinlog(this.#context, 'runInBackground'));
+    return null;
   }
 
   /**

@@ -97,20 +97,22 @@ export class StatusCollector {
     const replies = new Map<NodeId, Reply>();
     const first = this.#nodes;
     await this.#round(first, timeoutMs, replies);
-    const nodes = this.#shown(replies);
+    const members = this.#shown(replies);
+    const learned = members.filter(({ id }) => !replies.has(id));
     const left = [...replies.values()].some(isLate) ? Math.max(ROUND_MS_MIN, end - this.#clock.now()) : timeoutMs;
-    await this.#round(
-      nodes.filter(({ id }) => !replies.has(id)),
-      left,
-      replies,
-    );
-    // A node that did not answer at its configured address may have moved to the one in the log.
-    const moved = nodes.filter(
-      (node) =>
-        'error' in (replies.get(node.id) ?? {}) &&
-        first.some((asked) => asked.id === node.id && rpcAddress(asked) !== rpcAddress(node)),
-    );
-    await this.#round(moved, timeoutMs, replies);
+    await this.#round(learned, left, replies);
+    // After a move, either the configuration or the log is out of date. A node that is silent is tried at both addresses.
+    const tried = [...first, ...learned];
+    for (const addresses of [this.#source.nodes, members]) {
+      const untried = addresses.filter(
+        (node) =>
+          'error' in (replies.get(node.id) ?? {}) &&
+          !tried.some((each) => each.id === node.id && rpcAddress(each) === rpcAddress(node)),
+      );
+      tried.push(...untried);
+      await this.#round(untried, timeoutMs, replies);
+    }
+    const nodes = this.#shown(replies).filter(({ id }) => replies.has(id));
     this.#nodes = [...replies.values()].some((reply) => 'status' in reply) ? nodes : this.#source.nodes;
     return { nodes, replies };
   }
