@@ -49,8 +49,11 @@ export interface BinlogDeletions {
   objectionToStart(): Promise<string | null>;
   /** Removes deleted files from the index of a dead mysqld, and returns their number. */
   pruneIndex(): Promise<number>;
-  /** The state of the file that a running mysqld writes. It also counts as deleted if the index is gone. */
-  currentFile(pid: number | null): Promise<BinlogFileState>;
+  /**
+   * Returns the state of the file that a running mysqld writes, which also counts as deleted if the index is gone. An
+   * empty file is put in the place of a deleted one, so that mysqld does not use its number again.
+   */
+  guardCurrentFile(pid: number | null): Promise<BinlogFileState>;
   /** Puts back a missing index with these names, and an empty file for the last of them if that is missing. */
   restoreNames(names: readonly string[]): Promise<void>;
 }

@@ -54,7 +54,7 @@ export async function replaceDeletedBinlog(
   connection: 'work' | 'runInBackground' = 'work',
 ): Promise<void> {
   const { deletions } = server.binlog;
-  const state = await deletions.currentFile(watch.pid);
+  const state = await deletions.guardCurrentFile(watch.pid);
   if (state === 'present') return;
   if (state === 'renumbered') {
     const reason = 'the binlog was deleted and mysqld has reused a file number, so commits may not wait for their acks';

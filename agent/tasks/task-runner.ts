@@ -5,6 +5,7 @@ import { BatchedApply } from '../applier/batched-apply.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
 import type { TaskContext } from '../shared/context.ts';
 import { StandbyUpkeep } from '../standby/standby-upkeep.ts';
+import { DeletionWatch } from './deletion-watch.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { SafetyChecks } from './safety-checks.ts';
 
@@ -16,6 +17,7 @@ export class TaskRunner {
   readonly housekeeping: Housekeeping;
   readonly batchedApply: BatchedApply;
   readonly #safetyChecks: SafetyChecks;
+  readonly #deletions: DeletionWatch;
   readonly #unsynced: UnsyncedUpkeep;
   readonly #standby: StandbyUpkeep;
   readonly #log: TaskContext['log'];
@@ -26,6 +28,7 @@ export class TaskRunner {
 
   constructor(context: TaskContext) {
     this.#safetyChecks = new SafetyChecks(context);
+    this.#deletions = new DeletionWatch(context);
     this.#unsynced = new UnsyncedUpkeep(context);
     this.#standby = new StandbyUpkeep(context);
     this.housekeeping = new Housekeeping(context);
@@ -36,6 +39,7 @@ export class TaskRunner {
 
   /** Called after each answered probe. */
   update(): void {
+    this.#deletions.update();
     if (this.#busy) return;
     const batchWork = this.batchedApply.due();
     if (batchWork === null) {
@@ -56,7 +60,7 @@ export class TaskRunner {
   }
 
   #startNext(): void {
-    const guard = this.#safetyChecks.due() ?? this.#standby.due();
+    const guard = this.#safetyChecks.due() ?? this.#deletions.due() ?? this.#standby.due();
     const work = guard ?? this.housekeeping.due() ?? this.#unsynced.due();
     if (work === null) return;
     this.#busy = true;

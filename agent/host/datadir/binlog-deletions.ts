@@ -60,24 +60,26 @@ export class LocalBinlogDeletions implements BinlogDeletions {
     return index.lines.length - kept.length;
   }
 
-  async currentFile(pid: number | null): Promise<BinlogFileState> {
+  async guardCurrentFile(pid: number | null): Promise<BinlogFileState> {
     const seen = this.#seen?.pid === pid ? this.#seen.file : undefined;
     const read = (): Promise<BinlogIndex> => readBinlogIndex(this.#paths.binlogIndex);
     // One read can miss the index while mysqld replaces it.
     const index = await read().then((first) => (first.lines.length > 0 ? first : read()));
-    const file = index.lines.at(-1);
+    const file = index.lines.at(-1) ?? seen;
     if (file === undefined) return 'deleted';
     // If the index was deleted too, a rotation begins a new one, which does not show that the numbers went back.
     if (seen !== undefined && seen !== file && numbersGoBack([seen, file])) return 'renumbered';
     this.#seen = { pid, file };
-    return stateOf(index);
+    const state = await stateOf(index);
+    if (state === 'deleted') await createIfMissing(binlogPath(index, file));
+    return state;
   }
 
   async restoreNames(names: readonly string[]): Promise<void> {
     const index = await readBinlogIndex(this.#paths.binlogIndex);
     const newest = names.at(-1);
     if (newest === undefined) return;
-    await appendFile(binlogPath(index, newest), '', { mode: FILE_MODE });
+    await createIfMissing(binlogPath(index, newest));
     if (index.lines.length === 0) await this.#writeIndex(names.map((name) => `./${name}`));
   }
 
@@ -85,6 +87,8 @@ export class LocalBinlogDeletions implements BinlogDeletions {
     return writeDurably(this.#paths.binlogIndex, lines.map((line) => `${line}\n`).join(''), FILE_MODE);
   }
 }
+
+const createIfMissing = (path: string): Promise<void> => appendFile(path, '', { mode: FILE_MODE });
 
 async function stateOf(index: BinlogIndex): Promise<BinlogFileState> {
   if (numbersGoBack(index.lines)) return 'renumbered';

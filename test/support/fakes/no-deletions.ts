@@ -5,6 +5,6 @@ export const NO_DELETIONS: BinlogDeletions = {
   isEndLost: async () => false,
   objectionToStart: async () => null,
   pruneIndex: async () => 0,
-  currentFile: async () => 'present',
+  guardCurrentFile: async () => 'present',
   restoreNames: async () => {},
 };

@@ -4,6 +4,7 @@ import { TaskRunner } from '../../../../agent/tasks/task-runner.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import type { Row } from '../../../../mysqld/mysqld-admin.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
+import { NO_DELETIONS } from '../../../support/fakes/no-deletions.ts';
 
 const STRANGER = { id: 77, user: 'repl', host: '10.0.0.9:1234' };
 
@@ -31,7 +32,10 @@ beforeEach(() => {
     options: { self: { id: 1 }, security: {} },
     views: { view: { open: true, master: 1, epoch: 3, lagMs: 0 } },
     watch: { probe, pid: 5, condemn: () => told.push('condemned') },
-    server: { binlog: { index: async () => ({ lines: [newest] }) }, processes: { current: () => null } },
+    server: {
+      binlog: { deletions: NO_DELETIONS, index: async () => ({ lines: [newest] }) },
+      processes: { current: () => null },
+    },
     admin: {
       runInBackground: async (statements: readonly string[]) => {
         said.push(...statements);

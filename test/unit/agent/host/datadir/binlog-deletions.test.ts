@@ -55,8 +55,17 @@ test('deleted files leave the index', async () => {
 
 test('a new index may begin with a lower number only after a restart of mysqld', async () => {
   writeBinlog([5]);
-  expect(await deletions.currentFile(100)).toBe('present');
+  expect(await deletions.guardCurrentFile(100)).toBe('present');
   writeBinlog([1]);
-  expect(await deletions.currentFile(100)).toBe('renumbered');
-  expect(await deletions.currentFile(101)).toBe('present');
+  expect(await deletions.guardCurrentFile(100)).toBe('renumbered');
+  expect(await deletions.guardCurrentFile(101)).toBe('present');
+});
+
+test('the number of a deleted file stays taken, even if the index is gone too', async () => {
+  const file = join(paths.datadir, 'binlog.000005');
+  writeBinlog([5]);
+  await deletions.guardCurrentFile(100);
+  for (const each of [file, paths.binlogIndex]) rmSync(each);
+  expect(await deletions.guardCurrentFile(100)).toBe('deleted');
+  expect(readFileSync(file, 'utf8')).toBe('');
 });
