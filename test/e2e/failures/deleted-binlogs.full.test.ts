@@ -73,9 +73,12 @@ describe.runIf(FULL).each([
     for (const [i, id] of NODES.entries())
       await cluster.adminQuery(id, `PURGE BINARY LOGS TO '${basename(before[i]!)}'`);
     await expectWhole();
+    expect(await mysqlds()).toEqual(pids);
     await cluster.cli(['switchover']);
     await expectWhole();
-    expect([await mysqlds(), (await cluster.status()).epoch]).toEqual([pids, epoch + 1]);
+    expect((await cluster.status()).epoch).toBe(epoch + 1);
+    // With log_replica_updates, every former master restarts its mysqld.
+    if (config === '') expect(await mysqlds()).toEqual(pids);
   });
 
   test('a master that rotates before its agent notices the deletion is restarted', async () => {
