@@ -1,4 +1,5 @@
 import { countOf, durationText } from '../../base/text/wording.ts';
+import { rpcAddress } from '../../base/topology.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 
@@ -30,15 +31,29 @@ const statusOf = ({ reply }: Answer): NodeStatus | null => ('status' in reply ? 
 const isUp = (answers: readonly Answer[], node: number): boolean =>
   answers.some((answer) => answer.node === node && statusOf(answer) !== null);
 
+function hasMoved(answers: readonly Answer[], member: MemberStatus | undefined): boolean {
+  const answer = answers.find(({ node }) => node === member?.node);
+  const address = answer && statusOf(answer)?.address;
+  return !!address && !!member?.host && rpcAddress(address) !== rpcAddress(member);
+}
+
 function judgeNode(answer: Answer, answers: readonly Answer[]): readonly Finding[] {
   const { node, reply, askedAt, answeredAt } = answer;
   if ('error' in reply) return [];
-  const { wallMs = 0, peers } = reply.status;
+  const { wallMs = 0, peers, members = [] } = reply.status;
   const findings = [ok('reachable', node, `answers within ${Math.max(0, answeredAt - askedAt)} ms`)];
   if (wallMs > 0) findings.push(judgeClock(node, wallMs, askedAt, answeredAt));
   for (const { node: peer, connected, reason } of peers) {
     // A peer that is down is reported as such. The link is to blame only if both ends are up.
     if (connected || !isUp(answers, peer)) continue;
+    // A peer that has moved has a finding of its own.
+    if (
+      hasMoved(
+        answers,
+        members.find((member) => member.node === peer),
+      )
+    )
+      continue;
     const what = `is not connected to node ${peer}${reason === '' ? '' : `: ${reason}`}`;
     findings.push(
       warning('peers', node, what, `Open the rpc port between nodes ${node} and ${peer}, in both directions.`),

@@ -84,10 +84,9 @@ describe.runIf(FULL)('nodes change their addresses', () => {
       (await cluster.status()).nodes.every(({ reachable }) => reachable),
     );
     for (const said of [await cluster.refused('status'), await cluster.refused('doctor'), await askOn(1, 'doctor')]) {
-      console.log(said);
       expect(said).toContain('Node 1 has moved to 127.0.2.1:');
       expect(said).toContain('List the present address of every node');
-      expect(said).not.toMatch(/A failover takes|is not running/);
+      expect(said).not.toMatch(/A failover takes|is not running|Open the rpc port/);
     }
   });
 
