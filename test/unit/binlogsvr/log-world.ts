@@ -113,6 +113,8 @@ class Network {
   #late: Packet[] = [];
   #queue: Packet[] = [];
   readonly refused: string[] = [];
+  /** A test replaces this to make packets take time. */
+  travel = (_packet: Packet, arrive: () => void): void => arrive();
   readonly #tamper: World['tamper'];
 
   constructor(nodes: readonly NodeId[], tamper: World['tamper']) {
@@ -133,7 +135,8 @@ class Network {
       send: (to, message) => {
         const hello = this.handlers.get(self)?.hello();
         if (hello === undefined || !this.linked(self, to)) return;
-        this.#queue.push({ from: self, to, storeId: hello.storeId, incarnation: hello.incarnation, message });
+        const packet = { from: self, to, storeId: hello.storeId, incarnation: hello.incarnation, message };
+        this.travel(packet, () => this.#queue.push(packet));
       },
       announce: () => {
         queueMicrotask(() => {

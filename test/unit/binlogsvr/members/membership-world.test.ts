@@ -392,3 +392,43 @@ test('a campaign that nobody answers is given up: no prepare comes of it when th
   prepares.drop();
   expect(await world.elect(2)).toBe(2);
 });
+
+describe('with a node that is 400 ms away, under load', () => {
+  async function withDistant(node: number): Promise<World> {
+    const world = await withLearner();
+    world.network.travel = ({ from, to }, arrive) => {
+      if (from === node || to === node) world.clock.after(205, arrive);
+      else arrive();
+    };
+    onTestFinished(keepRenewing(world, 1));
+    const load = new Load(world);
+    onTestFinished(() => load.stop());
+    await world.run(1000);
+    return world;
+  }
+
+  test('that node becomes a voter', async () => {
+    const world = await withDistant(4);
+    await must(world, world.at(1).membership.add(nodeId(4), 'voter', 'neutral', 10_000));
+    expect(voters(world, 1)).toEqual([1, 2, 3, 4]);
+  });
+
+  test('a near voter that is down is removed', async () => {
+    const world = await withDistant(3);
+    world.kill(2);
+    await world.run(1000);
+    await must(world, world.at(1).membership.remove(nodeId(2), 10_000));
+    expect(voters(world, 1)).toEqual([1, 3]);
+  });
+
+  test('that node votes again after it has lost its store', async () => {
+    const world = await withDistant(3);
+    const storeOf3 = () => world.at(1).state.members.find(({ node }) => node === 3)?.storeId;
+    const lost = storeOf3();
+    world.kill(3);
+    world.disks.delete(nodeId(3));
+    await world.boot(3);
+    await world.until('the new store is registered', () => storeOf3() !== lost);
+    expect(world.at(1).state).toMatchObject({ open: true, master: 1 });
+  });
+});
