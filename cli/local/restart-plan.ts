@@ -1,6 +1,7 @@
 /** The decisions of a rolling restart, as pure functions of the nodes' status. */
 import type { NodeId } from '../../base/brands.ts';
 import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
+import { isLeftBehind } from '../../node/status/left-behind.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import { type ClusterStatus, membersIn, type NodeState } from '../../node/status/status.ts';
 import { upgradeObjection } from '../../node/status/upgrade-status.ts';
@@ -17,12 +18,15 @@ export function restartRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>
   const voters = membersIn(replies).filter(({ kind }) => kind !== 'learner');
   if (voters.length === 0) return 'no node answers with the list of members';
   const missing: string[] = [];
+  const views = [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
   let up = 0;
   for (const { node: voter } of voters) {
     if (voter === node) continue;
     const reply = replies.get(voter as NodeId);
     if (reply === undefined || 'error' in reply) missing.push(`node ${voter} does not answer`);
     else if (!reply.status.view.voting) missing.push(`node ${voter} does not vote: ${reply.status.view.votingReason}`);
+    else if (isLeftBehind(reply.status.view, views))
+      missing.push(`node ${voter} does not follow the log, so it may be cut off or its disk may hang`);
     else up += 1;
   }
   if (up * 2 > voters.length || !voters.some((voter) => voter.node === node)) return null;

@@ -23,9 +23,10 @@ import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
 import { mergeOptions, variableName } from '../../../node/config/mysqld/option-names.ts';
 import { withoutUnsafe } from '../../../node/config/mysqld/unsafe-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
+import { isLeftBehind } from '../../../node/status/left-behind.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
-import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
+import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { print, printJson, say } from '../../output.ts';
 import { chooseProposer } from '../../proposer.ts';
 import { requireKnown, sourceOf } from '../../status-source.ts';
@@ -136,18 +137,21 @@ class SettingsClient {
     const deadline = systemClock.now() + this.#timeoutMs;
     for (;;) {
       const { members } = await this.look();
-      const hasMaster = members.some(({ status }) => (status?.view.leaseRemainingMs ?? 0) > 0);
-      const outcomes = members.map((member) => outcomeOf(member, version, hasMaster));
+      const views = members.flatMap(({ status }) => status?.view ?? []);
+      const outcomes = members.map((member) => outcomeOf(member, version, views));
       if (outcomes.every(({ state }) => state !== 'waiting') || systemClock.now() >= deadline) return outcomes;
       await delay(systemClock, POLL_MS);
     }
   }
 }
 
-function outcomeOf({ address: { id: node }, status }: Member, version: number, hasMaster = false): NodeOutcome {
+function outcomeOf(
+  { address: { id: node }, status }: Member,
+  version: number,
+  views: readonly View[] = [],
+): NodeOutcome {
   const bare = (state: NodeOutcome['state']): NodeOutcome => ({ node, state, pendingRestart: [], failures: [] });
-  // A node that is cut off, or whose disk hangs, learns neither of the master's renewals nor of the settings.
-  if (hasMaster && status?.view.takeoverDue && (status.settings?.version ?? 0) < version) return bare('down');
+  if (status !== null && isLeftBehind(status.view, views)) return bare('down');
   if (status?.view.membership?.kind === 'witness') {
     return bare((status.settings?.version ?? 0) >= version ? 'applied' : 'waiting');
   }

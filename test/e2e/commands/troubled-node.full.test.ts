@@ -55,5 +55,6 @@ test("Commands work during a pause although the disk of the master's store hangs
   expect(await cluster.cli(['resume'])).toContain('Automatic failover is on.');
   expect(await cluster.cli(['master'])).toMatch(/^node 2/);
   expect(await cluster.cli(['config', 'set', 'max_connections=500'])).toContain('node 2: in effect');
+  expect(await cluster.refused('node', 'stop', '3')).toContain('node 1 does not follow the log');
   expect(await cluster.cli(['events'])).toContain('node 2 was elected master');
 });

@@ -1,0 +1,13 @@
+// Recognises a node that answers but no longer follows the log, because it is cut off or its disk hangs.
+
+import type { View } from '../../proto/binlogsvr-types.ts';
+
+/** These take four seconds by default, which is more than the replies of one poll usually lie apart. */
+const MISSED_RENEWALS_MAX = 8;
+
+/** It counts the master's renewals, because those enter the log at a steady rate whatever the load is. */
+export function isLeftBehind(view: View, all: readonly View[]): boolean {
+  const master = all.find(({ leaseRemainingMs, epoch }) => leaseRemainingMs > 0 && epoch >= view.epoch);
+  if (master === undefined) return false;
+  return master.renewal - (view.epoch === master.epoch ? view.renewal : 0) > MISSED_RENEWALS_MAX;
+}
