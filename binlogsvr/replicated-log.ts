@@ -231,8 +231,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#campaigner = new Campaigner({
       ...shared,
       campaign: () => {
-        // A node whose disk hangs can never win, but each of its ballots would depose the leader.
-        if (this.#core.promiseDurable && !this.#waitsForRival()) this.#step({ kind: 'campaign' });
+        // A node cannot win while its disk hangs or it lags on a thin link, but its ballots would depose the leader.
+        const { promiseDurable, catchesUp } = this.#core;
+        if (promiseDurable && !catchesUp && !this.#waitsForRival()) this.#step({ kind: 'campaign' });
       },
       giveUp: () => this.#step({ kind: 'giveUp' }),
     });

@@ -52,6 +52,8 @@ export class Learner {
   #lag: InstanceId | null = null;
   /** The value of `#lag` one tick earlier. Values up to here have been missing for a whole tick. */
   #due: InstanceId = NO_INSTANCE;
+  /** The last tick at which this node had learned more, or lacked nothing. */
+  #advanced = { upTo: NO_INSTANCE, at: 0 };
   /** Set when the last reply brought nothing new. No request is sent before the next tick. */
   #pausedUntilTick = false;
   #now = 0;
@@ -72,6 +74,11 @@ export class Learner {
     this.#random = random;
   }
 
+  /** True while a connected peer has more of the log, unless nothing of that has arrived for long. */
+  get catchesUp(): boolean {
+    return this.#window.knownUpTo < this.#due && this.#now - this.#advanced.at < LEARN_RETRY_MS_MAX;
+  }
+
   setVoters(self: NodeId, voters: readonly NodeId[]): void {
     this.#getsAccepts = voters.includes(self);
     this.#oneVoter = voters.length === 1;
@@ -81,14 +88,14 @@ export class Learner {
    * `peer` reported its position. A `ballot` other than 0 also means that the values accepted at that ballot are chosen
    * up to `upTo`.
    */
-  onCommit(peer: NodeId, ballot: Ballot, upTo: InstanceId, effects: Effects): void {
-    this.hear(peer, upTo);
+  onCommit(peer: NodeId, ballot: Ballot, upTo: InstanceId, effects: Effects, position = upTo): void {
+    this.hear(peer, position);
     if (ballot !== NO_BALLOT) {
       if (peer !== this.#leader) this.stopExpectingAccepts();
       this.#leader = peer;
       this.#settle(ballot, upTo);
     }
-    if (this.#asked?.to === peer && upTo < this.#asked.from) {
+    if (this.#asked?.to === peer && position < this.#asked.from) {
       this.#asked = null; // The peer does not have what it was asked for.
       this.#pausedUntilTick = true;
     }
@@ -99,8 +106,10 @@ export class Learner {
     this.#peers.set(peer, upTo);
   }
 
-  /** Called after instances were accepted at `ballot`. An earlier commit may already cover them. */
-  onAccepted({ ballot, entries }: Accept): void {
+  /** Called after the acceptor has handled `accept`. A commit that has overtaken it may already cover its instances. */
+  onAccept(peer: NodeId, { ballot, entries, chosenUpTo }: Accept, effects: Effects): void {
+    const position = Math.max(chosenUpTo, this.#peers.get(peer) ?? NO_INSTANCE) as InstanceId;
+    this.onCommit(peer, ballot, chosenUpTo, effects, position);
     if (ballot === this.#commit.ballot) this.#mark(ballot, this.#commit.upTo);
     const next = after(this.#window.knownUpTo);
     const leavesNoHole = (entries[0]?.instance ?? next) < next || this.#window.get(next)?.ballot === ballot;
@@ -218,6 +227,7 @@ export class Learner {
     }
     const known = this.#window.knownUpTo;
     this.#due = this.#lag ?? NO_INSTANCE;
+    if (known >= this.#due || known > this.#advanced.upTo) this.#advanced = { upTo: known, at: now };
     if (known < this.#due) this.hurry(effects);
     let best: InstanceId = NO_INSTANCE;
     for (const upTo of this.#peers.values()) if (upTo > best) best = upTo;

@@ -112,6 +112,11 @@ export class PaxosNode {
     return this.#proposer.inParts;
   }
 
+  /** True while this node fetches values that its peers know to be chosen. */
+  get catchesUp(): boolean {
+    return this.#learner.catchesUp;
+  }
+
   get proposerState(): ProposerState {
     return this.#proposer.state;
   }
@@ -219,8 +224,7 @@ export class PaxosNode {
         break;
       case 'accept':
         this.#acceptor.onAccept(from, message, this.#proposer.votersSince, effects);
-        this.#learner.onCommit(from, message.ballot, message.chosenUpTo, effects);
-        this.#learner.onAccepted(message);
+        this.#learner.onAccept(from, message, effects);
         break;
       case 'accepted':
         this.#proposer.onAccepted(from, message, voter);

@@ -136,13 +136,15 @@ test.each([
     if (now % 400 === 0) {
       const next = entry(first + now / 400, ballot(1, 2), 'x'.repeat(256 * 1024));
       window.record(next.instance, next.ballot, next.value, effects);
-      learner.onAccepted({ kind: 'accept', ballot: next.ballot, entries: [next], chosenUpTo: at(0) });
+      learner.onAccept(nodeId(2), { kind: 'accept', ballot: next.ballot, entries: [next], chosenUpTo: at(0) }, effects);
     }
     learner.onTick(now, effects);
   }
   expect(effects.sendNow.length > 0).toBe(asks);
+  expect(learner.catchesUp).toBe(true);
   const later = noEffects();
   learner.onTick(10_000, later);
+  expect(learner.catchesUp).toBe(false);
   expect(later.sendNow).toMatchObject([{ message: { kind: 'learn' } }]);
 });
 
