@@ -294,6 +294,8 @@ export class MysqldWatch {
     const { probe } = watched;
     const { relation, extra } =
       probe === null || storeSet === null ? UNKNOWN : this.#relate(probe.gtidExecuted, storeSet);
+    // A mysqld that has nothing to execute is not stalled.
+    if (relation === 'equal') watched.advancedAt = now;
     const judged = probe !== null && storeSetAsOf >= probe.answeredAt;
     if (judged && relation !== 'extra' && probe.superReadOnly) watched.xa.update(xaDifference(probe, xa), now);
     return {

@@ -125,3 +125,12 @@ test('a writable mysqld is not judged by its prepared XA transactions', async ()
   expect(await judged(false)).toMatchObject({ xa: { difference: null } });
   expect(await judged(true)).toMatchObject({ xa: { difference: { kind: 'gone' } } });
 });
+
+test('the time in which a replica had nothing to execute does not count as a stall', async () => {
+  const { mysqld, watch, silence } = await watching('replica');
+  const { gtidExecuted } = mysqld.answer;
+  await silence(20_000);
+  watch.facts(gtidExecuted, 0);
+  await silence(500);
+  expect(watch.facts(`${gtidExecuted.split(':')[0]}:1-1000`, 0)).toMatchObject({ relation: 'behind', stalledMs: 500 });
+});
