@@ -36,6 +36,7 @@ export class SerialFallback {
   readonly #clock: Clock;
   readonly #log: Pick<Logger, 'event' | 'info'>;
   readonly #pace = new SerialPace();
+  #workers: readonly Worker[] = [];
   #seen: Finding | null = null;
   #due: Finding | null = null;
   /** When the applier gets all its workers back, or null if it has them. */
@@ -91,7 +92,8 @@ export class SerialFallback {
   }
 
   async #find(query: Query): Promise<Finding | null> {
-    const workers = await readWorkers(query);
+    const workers = await readWorkers(query, this.#workers);
+    this.#workers = workers;
     const first = firstOf(workers);
     const finding = (is: Finding['is']): Finding => ({ is, gtid: first?.gtid ?? '', workers });
     const isRunning = workers.length > 0 && workers.every((worker) => worker.isRunning);

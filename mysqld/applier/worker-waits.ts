@@ -21,8 +21,10 @@ export type Worker = Readonly<{
   thread: number;
   connection: number;
   state: string;
-  /** It is false once the applier has begun to stop. MySQL then no longer shows the fields below. */
+  /** It is false once the applier has begun to stop. */
   isRunning: boolean;
+  /** Its channel and its number. This and the fields below are empty if they are unknown. */
+  name: string;
   /** The transaction that it applies, or '' if it has none, and how long ago it began that. */
   gtid: string;
   ageMs: number;
@@ -36,21 +38,20 @@ export type LockWait = Readonly<{ waiter: number; holder: number }>;
 const ER_LOCK_DEADLOCK = 1213;
 /** A victim sleeps for one second more at each retry, up to this limit. */
 const SLEEP_SECONDS_MAX = 5;
-/** A victim that is about to wake counts as awake, because a KILL could hit its next transaction. */
-const WAKING_SECONDS = 0.15;
 const WAITS_FOR_ITS_TURN = /^Waiting for preceding transaction to commit/;
 const WAITS_FOR_AN_EVENT = /^Waiting for an event from Coordinator/;
 
-const WORKERS_SQL = `SELECT t.THREAD_ID AS thread, t.PROCESSLIST_ID AS id, t.PROCESSLIST_STATE AS state,
-    w.SERVICE_STATE AS service, w.APPLYING_TRANSACTION AS gtid,
-    UNIX_TIMESTAMP(NOW(6)) - UNIX_TIMESTAMP(w.APPLYING_TRANSACTION_START_APPLY_TIMESTAMP) AS seconds,
-    w.APPLYING_TRANSACTION_LAST_TRANSIENT_ERROR_NUMBER = ${ER_LOCK_DEADLOCK}
-      AND UNIX_TIMESTAMP(NOW(6)) - UNIX_TIMESTAMP(w.APPLYING_TRANSACTION_LAST_TRANSIENT_ERROR_TIMESTAMP)
-        < LEAST(w.APPLYING_TRANSACTION_RETRIES_COUNT, ${SLEEP_SECONDS_MAX}) - ${WAKING_SECONDS} AS sleeps
-  FROM performance_schema.threads t
-  LEFT JOIN performance_schema.replication_applier_status_by_worker w ON w.THREAD_ID = t.THREAD_ID
- WHERE t.NAME IN ('thread/sql/replica_worker', 'thread/sql/slave_worker') AND t.PROCESSLIST_ID IS NOT NULL
- ORDER BY w.APPLYING_TRANSACTION_IMMEDIATE_COMMIT_TIMESTAMP, LENGTH(w.APPLYING_TRANSACTION), w.APPLYING_TRANSACTION`;
+const THREADS_SQL = `SELECT THREAD_ID AS thread, PROCESSLIST_ID AS id, PROCESSLIST_STATE AS state
+  FROM performance_schema.threads
+ WHERE NAME IN ('thread/sql/replica_worker', 'thread/sql/slave_worker') AND PROCESSLIST_ID IS NOT NULL`;
+
+const WORKERS_SQL = `SELECT CONCAT(CHANNEL_NAME, ' ', WORKER_ID) AS name, THREAD_ID AS thread, APPLYING_TRANSACTION AS gtid,
+    UNIX_TIMESTAMP(NOW(6)) - UNIX_TIMESTAMP(APPLYING_TRANSACTION_START_APPLY_TIMESTAMP) AS seconds,
+    APPLYING_TRANSACTION_LAST_TRANSIENT_ERROR_NUMBER = ${ER_LOCK_DEADLOCK}
+      AND UNIX_TIMESTAMP(NOW(6)) - UNIX_TIMESTAMP(APPLYING_TRANSACTION_LAST_TRANSIENT_ERROR_TIMESTAMP)
+        < LEAST(APPLYING_TRANSACTION_RETRIES_COUNT, ${SLEEP_SECONDS_MAX}) AS sleeps
+  FROM performance_schema.replication_applier_status_by_worker
+ ORDER BY APPLYING_TRANSACTION_IMMEDIATE_COMMIT_TIMESTAMP, LENGTH(APPLYING_TRANSACTION), APPLYING_TRANSACTION`;
 
 const LOCK_WAITS_SQL = `SELECT DISTINCT REQUESTING_ENGINE_TRANSACTION_ID AS waiter_trx, REQUESTING_THREAD_ID AS waiter,
     BLOCKING_ENGINE_TRANSACTION_ID AS holder_trx, BLOCKING_THREAD_ID AS holder
@@ -59,17 +60,30 @@ const LOCK_WAITS_SQL = `SELECT DISTINCT REQUESTING_ENGINE_TRANSACTION_ID AS wait
 const OWNERS_SQL = `SELECT x.trx_id AS trx, t.THREAD_ID AS thread FROM information_schema.INNODB_TRX x
   LEFT JOIN performance_schema.threads t ON t.PROCESSLIST_ID = x.trx_mysql_thread_id`;
 
-/** Returns the workers in the order in which they have to commit. */
-export async function readWorkers(query: Query): Promise<readonly Worker[]> {
-  return (await query(WORKERS_SQL)).map((row) => ({
-    thread: Number(row['thread']),
-    connection: Number(row['id']),
-    state: String(row['state'] ?? ''),
-    isRunning: row['service'] === 'ON',
-    gtid: String(row['gtid'] ?? ''),
-    ageMs: row['gtid'] ? 1000 * Number(row['seconds']) : 0,
-    sleeps: Number(row['sleeps']) === 1,
-  }));
+/**
+ * Returns the workers in the order in which they have to commit. While the applier stops, MySQL no longer shows which
+ * thread is which worker, so that is taken from the earlier result `known`.
+ */
+export async function readWorkers(query: Query, known: readonly Worker[] = []): Promise<readonly Worker[]> {
+  const rows = await query(WORKERS_SQL);
+  const workers = (await query(THREADS_SQL)).map((each): Worker => {
+    const thread = Number(each['thread']);
+    const running = rows.find((row) => Number(row['thread']) === thread);
+    const knownName = known.find((worker) => worker.thread === thread)?.name;
+    const row: Row = running ?? rows.find(({ name }) => name === knownName) ?? {};
+    return {
+      thread,
+      connection: Number(each['id']),
+      state: String(each['state'] ?? ''),
+      isRunning: running !== undefined,
+      name: String(row['name'] ?? ''),
+      gtid: String(row['gtid'] ?? ''),
+      ageMs: row['gtid'] ? 1000 * Number(row['seconds']) : 0,
+      sleeps: Number(running?.['sleeps']) === 1,
+    };
+  });
+  const placeOf = ({ name }: Worker): number => rows.findIndex((row) => row['name'] === name);
+  return workers.sort((a, b) => placeOf(a) - placeOf(b));
 }
 
 /**
@@ -112,7 +126,7 @@ export function isDeadlocked(workers: readonly Worker[], waits: readonly LockWai
   if (first !== undefined && waitsOf.has(first.thread)) {
     return statesBehind([first]).every((state) => state.startsWith('Waiting for'));
   }
-  // The order is unknown while the applier stops. A worker that has failed may also never pass the turn on.
+  // The order may be unknown while the applier stops. A worker that has failed may also never pass the turn on.
   const busy = statesBehind(workers).filter((state) => !WAITS_FOR_AN_EVENT.test(state));
   return busy.length > 0 && busy.every((state) => WAITS_FOR_ITS_TURN.test(state));
 }

@@ -9,7 +9,7 @@ const TABLE = 'Waiting for table metadata lock';
 const workersIn = (states: readonly string[], isRunning = true): Worker[] =>
   states.map((state, i) => {
     const gtid = isRunning && state !== IDLE ? `uuid:${i + 1}` : '';
-    return { thread: i + 1, connection: i + 1, state, isRunning, gtid, ageMs: 60_000, sleeps: false };
+    return { thread: i + 1, connection: i + 1, state, isRunning, name: String(i), gtid, ageMs: 60_000, sleeps: false };
   });
 
 /** '1>3' says that thread 1 waits for thread 3. Thread 9 is a reader, and 0 a prepared XA transaction. */
