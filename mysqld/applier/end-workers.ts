@@ -4,7 +4,7 @@ import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { Query } from '../accounts/accounts.ts';
 import { sqlErrno } from '../mysqld-admin.ts';
-import { firstOf, isDeadlocked, readLockWaits, readWorkers, type Worker } from './worker-waits.ts';
+import { type ApplierWorker, firstOf, isDeadlocked, readLockWaits, readWorkers } from './worker-waits.ts';
 
 /** MySQL refreshes INNODB_TRX only if nobody has read it for 100 ms. */
 const POLL_MS = 120;
@@ -22,7 +22,7 @@ const COORDINATOR_SQL = `SELECT PROCESSLIST_ID AS id FROM performance_schema.thr
  * A worker that is killed out of turn stays in MySQL's commit queue. The later ones then wait for ever, or crash mysqld
  * when they look for deadlocks. That is risked only in an applier that was found hanging in a stop, in an unknown order.
  */
-export async function endWorkers(known: readonly Worker[], query: Query, clock: Clock): Promise<void> {
+export async function endWorkers(known: readonly ApplierWorker[], query: Query, clock: Clock): Promise<void> {
   const end = clock.now() + WAIT_MS_MAX;
   for (const row of await query(COORDINATOR_SQL)) await kill(Number(row['id']), query);
   let before = firstOf(known);

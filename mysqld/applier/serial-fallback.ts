@@ -11,7 +11,7 @@ import type { Query } from '../accounts/accounts.ts';
 import { sqlText } from '../sql-text.ts';
 import { endWorkers } from './end-workers.ts';
 import { type Progress, SerialPace } from './serial-pace.ts';
-import { firstOf, isDeadlocked, readLockWaits, readWorkers, type Worker } from './worker-waits.ts';
+import { type ApplierWorker, firstOf, isDeadlocked, readLockWaits, readWorkers } from './worker-waits.ts';
 
 /** An applier whose next transaction is younger than this is moving. */
 const MOVING_MS = 100;
@@ -27,7 +27,7 @@ const SETTINGS_SQL =
 const settingsSql = ({ workers, retries }: Settings): string =>
   `SET GLOBAL replica_parallel_workers = ${workers}, GLOBAL replica_transaction_retries = ${retries}`;
 
-type Finding = Readonly<{ is: 'deadlocked' | 'sleeping' | 'serial'; gtid: string; workers: readonly Worker[] }>;
+type Finding = Readonly<{ is: 'deadlocked' | 'sleeping' | 'serial'; gtid: string; workers: readonly ApplierWorker[] }>;
 
 const isSame = (a: Finding, b: Finding | null): boolean => a.is === b?.is && a.gtid === b.gtid;
 
@@ -36,7 +36,7 @@ export class SerialFallback {
   readonly #clock: Clock;
   readonly #log: Pick<Logger, 'event' | 'info'>;
   readonly #pace = new SerialPace();
-  #workers: readonly Worker[] = [];
+  #workers: readonly ApplierWorker[] = [];
   #seen: Finding | null = null;
   #due: Finding | null = null;
   /** When the applier gets all its workers back, or null if it has them. */

@@ -16,7 +16,7 @@
 import type { Query } from '../accounts/accounts.ts';
 import { type Row, sqlErrno } from '../mysqld-admin.ts';
 
-export type Worker = Readonly<{
+export type ApplierWorker = Readonly<{
   /** Its ids in performance_schema and for KILL. */
   thread: number;
   connection: number;
@@ -64,9 +64,12 @@ const OWNERS_SQL = `SELECT x.trx_id AS trx, t.THREAD_ID AS thread FROM informati
  * Returns the workers in the order in which they have to commit. While the applier stops, MySQL no longer shows which
  * thread is which worker, so that is taken from the earlier result `known`.
  */
-export async function readWorkers(query: Query, known: readonly Worker[] = []): Promise<readonly Worker[]> {
+export async function readWorkers(
+  query: Query,
+  known: readonly ApplierWorker[] = [],
+): Promise<readonly ApplierWorker[]> {
   const rows = await query(WORKERS_SQL);
-  const workers = (await query(THREADS_SQL)).map((each): Worker => {
+  const workers = (await query(THREADS_SQL)).map((each): ApplierWorker => {
     const thread = Number(each['thread']);
     const running = rows.find((row) => Number(row['thread']) === thread);
     const knownName = known.find((worker) => worker.thread === thread)?.name;
@@ -82,7 +85,7 @@ export async function readWorkers(query: Query, known: readonly Worker[] = []): 
       sleeps: Number(running?.['sleeps']) === 1,
     };
   });
-  const placeOf = ({ name }: Worker): number => rows.findIndex((row) => row['name'] === name);
+  const placeOf = ({ name }: ApplierWorker): number => rows.findIndex((row) => row['name'] === name);
   return workers.sort((a, b) => placeOf(a) - placeOf(b));
 }
 
@@ -107,16 +110,17 @@ export async function readLockWaits(query: Query): Promise<readonly LockWait[]> 
 }
 
 /** Returns the worker that has to commit next. */
-export const firstOf = (workers: readonly Worker[]): Worker | undefined => workers.find(({ gtid }) => gtid !== '');
+export const firstOf = (workers: readonly ApplierWorker[]): ApplierWorker | undefined =>
+  workers.find(({ gtid }) => gtid !== '');
 
 /**
  * Tells whether the next commit depends only on workers that wait themselves. That is not so if it depends on a worker
  * that is at work, on a reader or on a prepared XA transaction, however long those take.
  */
-export function isDeadlocked(workers: readonly Worker[], waits: readonly LockWait[]): boolean {
+export function isDeadlocked(workers: readonly ApplierWorker[], waits: readonly LockWait[]): boolean {
   const waitsOf = Map.groupBy(waits, ({ waiter }) => waiter);
   /** Follows the row locks, and returns the states of the threads at which they end. A client's state is ''. */
-  const statesBehind = (from: readonly Worker[]): readonly string[] => {
+  const statesBehind = (from: readonly ApplierWorker[]): readonly string[] => {
     const threads = new Set(from.map(({ thread }) => thread));
     for (const thread of threads) for (const { holder } of waitsOf.get(thread) ?? []) threads.add(holder);
     const ends = [...threads].filter((thread) => !waitsOf.has(thread));

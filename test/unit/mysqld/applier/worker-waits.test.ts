@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { isDeadlocked, type Worker } from '../../../../mysqld/applier/worker-waits.ts';
+import { type ApplierWorker, isDeadlocked } from '../../../../mysqld/applier/worker-waits.ts';
 
 const APPLIES = 'Applying batch of row changes (update)';
 const TURN = 'Waiting for preceding transaction to commit';
 const IDLE = 'Waiting for an event from Coordinator';
 const TABLE = 'Waiting for table metadata lock';
 
-const workersIn = (states: readonly string[], isRunning = true): Worker[] =>
+const workersIn = (states: readonly string[], isRunning = true): ApplierWorker[] =>
   states.map((state, i) => {
     const gtid = isRunning && state !== IDLE ? `uuid:${i + 1}` : '';
     return { thread: i + 1, connection: i + 1, state, isRunning, name: String(i), gtid, ageMs: 60_000, sleeps: false };
