@@ -24,7 +24,7 @@ import { startOnHosts } from '../rigs/cluster-on-hosts.ts';
 const BOUND_MS = 3000;
 const ROUND_TRIP_MS = 4;
 const POLL_MS = 20;
-/** The lock tables are read once in each standstill, after this time. MySQL ends a deadlock that it sees at once. */
+/** The lock tables are read this often during a standstill. MySQL ends a deadlock that it sees at once. */
 const SUSPECT_MS = 300;
 const WAIT_MS = 120_000;
 /** The agent takes deadlocks within five seconds for one series, and each run should begin a new one. */
@@ -40,15 +40,15 @@ const executedBy = async (query: Query): Promise<unknown> => (await query('SELEC
 /** Returns the longest standstill until the replica has executed `goal`, or null if it had no deadlock. */
 async function longestStandstill(query: Query, goal: unknown): Promise<number | null> {
   let [longest, sawDeadlock] = [0, false];
-  let last = { executed: await executedBy(query), at: performance.now(), isExamined: false };
+  let last = { executed: await executedBy(query), at: performance.now(), looks: 0 };
   while (last.executed !== goal) {
     await pause(POLL_MS);
     const [executed, at] = [await executedBy(query), performance.now()];
     longest = Math.max(longest, at - last.at);
     if (longest > WAIT_MS) throw new Error('The replica does not continue.');
-    if (executed !== last.executed) last = { executed, at, isExamined: false };
-    else if (at - last.at >= SUSPECT_MS && !last.isExamined) {
-      last.isExamined = true;
+    if (executed !== last.executed) last = { executed, at, looks: 0 };
+    else if (at - last.at >= SUSPECT_MS * (last.looks + 1)) {
+      last.looks += 1;
       sawDeadlock ||= isDeadlocked(await readWorkers(query), await readLockWaits(query));
     }
   }
