@@ -358,7 +358,13 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   peers(): readonly PeerStatus[] {
-    return this.#options.transport.peers().map((link) => ({ ...link, chosenIndex: this.#peers.chosenUpTo(link.node) }));
+    return this.#options.transport
+      .peers()
+      .map((link) => ({
+        ...link,
+        chosenIndex: this.#peers.chosenUpTo(link.node),
+        roundTripMs: this.#roundTrips.longestMs([link.node]),
+      }));
   }
 
   /**

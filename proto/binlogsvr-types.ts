@@ -166,7 +166,7 @@ export type CommandNote = Message<Wire.CommandNote>;
 
 export type LeaseReply = Message<Wire.LeaseReply>;
 
-export type PeerStatus = Message<Wire.Peer>;
+export type PeerStatus = Message<Wire.Peer, 'roundTripMs'>;
 
 /** How much of the log this node keeps, and for which nodes. */
 export type PurgeStatus = Message<

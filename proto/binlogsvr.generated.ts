@@ -671,6 +671,10 @@ export interface Peer {
   'storeId': (string);
   'chosenIndex': (number);
   'reason': (string);
+  /**
+   * It is 0 while the peer is not connected, and from older builds.
+   */
+  'roundTripMs': (number);
 }
 
 export interface PositionReply {

@@ -10,7 +10,7 @@ import { readLivePids } from '../process/pids-file.ts';
 import { atOwnAddresses } from './address-status.ts';
 import type { Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
-import { isLate, isWorthRepeating } from './unasked.ts';
+import { distantAnswerMs, isLate, isWorthRepeating } from './unasked.ts';
 
 // This file polls the nodes of a cluster for their status.
 
@@ -97,6 +97,8 @@ export class StatusCollector {
     const replies = new Map<NodeId, Reply>();
     const first = this.#nodes;
     await this.#round(first, timeoutMs, replies);
+    const distant = first.filter(({ id }) => distantAnswerMs(id, replies) > timeoutMs);
+    await Promise.all(distant.map((node) => this.#round([node], distantAnswerMs(node.id, replies), replies)));
     const members = this.#shown(replies);
     const learned = members.filter(({ id }) => !replies.has(id));
     const left = [...replies.values()].some(isLate) ? Math.max(ROUND_MS_MIN, end - this.#clock.now()) : timeoutMs;

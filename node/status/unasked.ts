@@ -82,3 +82,15 @@ export function whyUnknown(replies: ReadonlyMap<number, Reply>): Trouble | null 
   const what = `the master, node ${seesLease.master}, could not be asked (${callFailureOf(reply.error).words})`;
   return trouble === null ? null : { what, next: trouble.next };
 }
+
+/** A new connection and its first call take four round trips, and a busy link adds its queue. */
+const ANSWER_ROUND_TRIPS = 6;
+
+/** Returns how long a late node may need to answer, by the round trips of the nodes that are connected to it, or 0. */
+export function distantAnswerMs(node: number, replies: ReadonlyMap<number, Reply>): number {
+  const own = replies.get(node);
+  if (own === undefined || !isLate(own)) return 0;
+  const links = [...replies.values()].flatMap((reply) => ('status' in reply ? reply.status.peers : []));
+  const roundTrips = links.filter((link) => link.node === node).map(({ roundTripMs = 0 }) => roundTripMs);
+  return Math.ceil(ANSWER_ROUND_TRIPS * Math.max(0, ...roundTrips));
+}
