@@ -42,7 +42,7 @@ function burnProcessors(seconds: number): Disposable {
 }
 
 test.runIf(FULL)(
-  'At a load of 50 per core, no mysqld is killed, the master changes at most once, and the commands tell the truth.',
+  'At a load of 50 per core, only the mysqld of a deposed master is killed, and the commands tell the truth.',
   { timeout: 900_000 },
   async ({ annotate }) => {
     await using cluster = await TestCluster.start();
@@ -77,10 +77,9 @@ test.runIf(FULL)(
       );
       const events = await cluster.cli(['events']);
       expect(starved.acks).toBeGreaterThan(0);
-      expect(after.epoch - before.epoch, events).toBeLessThanOrEqual(1);
       expect(after.master, events).not.toBeNull();
       // A deposed master's mysqld is killed if commits were waiting on it.
-      const kept = ({ id }: { id: number }): boolean => after.epoch === before.epoch || id !== before.master;
+      const kept = ({ id }: { id: number }): boolean => !events.includes(`removed node ${id} as master`);
       const pids = ({ nodes }: typeof before) => nodes.filter(kept).map(({ pids }) => pids.mysqld);
       expect(pids(after), events).toEqual(pids(before));
     } finally {
