@@ -414,6 +414,8 @@ export const DEVELOPERS: readonly Step[] = [
   { command: 'npm run bench -- --report', codes: [2] },
   until('npm run bench -- --soak', /inserts\/s/),
   until('npm run bench:switchover', /\d/),
+  until('npm run bench:recovery', /run 1/),
+  until('node test/bench/probes/applier-deadlock.ts', /\d/),
   until('npm run bench:proposals', /\d/),
   until('npm run bench:store', /\d/),
   until('node test/bench/probes/catch-up.ts', /MB in appends/),
