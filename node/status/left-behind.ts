@@ -11,3 +11,13 @@ export function isLeftBehind(view: View, all: readonly View[]): boolean {
   if (master === undefined) return false;
   return master.renewal - (view.epoch === master.epoch ? view.renewal : 0) > MISSED_RENEWALS_MAX;
 }
+
+/** Such a node sees no lag of its own, so it would otherwise look healthy. */
+export function leftBehindWarnings(all: readonly View[]): readonly string[] {
+  return all
+    .filter((view) => view.membership?.kind !== 'removed' && isLeftBehind(view, all))
+    .map(
+      ({ node }) =>
+        `node ${node}: has not stored the last seconds of the log; if this lasts, check its network and its disk`,
+    );
+}

@@ -17,6 +17,7 @@ import { type BackupStatus, backupStatusOf } from './backup-status.ts';
 import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
+import { leftBehindWarnings } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import type { Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
@@ -197,6 +198,7 @@ export function mergeStatus(
     ...(check === null ? {} : { check }),
     warnings: [
       ...(backup?.warnings ?? []),
+      ...leftBehindWarnings([...views.values()]),
       ...applierWarnings([...views.values()]),
       ...[...views.values()].flatMap(warningsOf),
       ...[...replies].flatMap(certificateWarnings),

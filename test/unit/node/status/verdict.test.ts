@@ -162,3 +162,8 @@ it.each<[string, Reply[], boolean]>([
 ])('a poll is repeated only if that may help: %s', (_, replies, isRepeated) => {
   expect(isWorthRepeating(new Map(replies.map((reply, i) => [i + 1, reply])))).toBe(isRepeated);
 });
+
+it('A replica that answers but has missed many renewals is not healthy.', () => {
+  const status = merge(master({ renewal: 40 }, { reason: 'master' }), up(2, { renewal: 38 }), up(3, { renewal: 7 }));
+  expect(problemsOf(status).map(problemText)).toEqual([expect.stringMatching(/^Node 3 has not stored the last/)]);
+});
