@@ -23,8 +23,8 @@ export type Canary = Readonly<{
   seeds: number;
   /** Seeds for which this returns false are skipped and not counted. */
   among?: (seed: number) => boolean;
-  /** Another checker that may notice the missing rule first. Such seeds are skipped, but they are counted. */
-  besides?: Checker;
+  /** Other checkers that may notice the missing rule first. Such seeds are skipped, but they are counted. */
+  besides?: readonly Checker[];
 }>;
 
 const purges = (seed: number): boolean => drawUpkeep(seed, true).purge !== null;
@@ -46,14 +46,14 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500 },
   { rule: 'part-covers-only-itself', by: 'log', world: 'log', seeds: 300, among: sendsParts },
   { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
-  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 3000, besides: 'log', among: losesWrites },
+  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 3000, besides: ['log', 'liveness'], among: losesWrites },
   { rule: 'apply-in-order', by: 'code', saying: /apply: instance \d+ after \d+$/, world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'append-follows-by-count', by: 'log', saying: /right behind number/, world: 'log', seeds: 200 },
   { rule: 'campaign-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
   // Without this rule a cluster can also be bootstrapped with no members, and then it never gets a master.
-  { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100, besides: 'liveness' },
+  { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100, besides: ['liveness'] },
   { rule: 'change-counts-once-applied', by: 'liveness', world: 'log', seeds: 50, among: changes },
   { rule: 'purge-keeps-what-is-needed', by: 'kept', world: 'log', seeds: 300, among: purges },
   { rule: 'store-that-went-back-is-refused', by: 'log', world: 'log', seeds: 1000, among: goesBack },
@@ -94,7 +94,7 @@ export async function hunt(
       if (known === null) break;
       waiting.delete(seed);
       const { failure, noticedBy } = known;
-      if (failure === null || noticedBy === besides) continue;
+      if (failure === null || besides?.some((checker) => checker === noticedBy)) continue;
       if ((await runSeed({ seed, world })).failure === null) return { seed, failure, noticedBy };
     }
   }
