@@ -4,7 +4,7 @@ import { instanceId, type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
-import type { PaxosBounds } from '../../binlogsvr/paxos/bounds.ts';
+import { DEFAULT_BOUNDS, type PaxosBounds } from '../../binlogsvr/paxos/bounds.ts';
 import type { AcceptorRecord } from '../../binlogsvr/paxos/types.ts';
 import { memberAt, votes, wasRemoved } from '../../binlogsvr/state/membership.ts';
 import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
@@ -34,6 +34,8 @@ const CHAOS_MS: readonly [number, number] = [3_000, 9_000];
 export const LIVENESS_MS = 15_000;
 /** The first master creates the accounts and procedures, in about 50 commits that wait for each other. */
 const SET_UP_ROUND_TRIPS = 70;
+/** With a longer round trip, promises of one value each would make a single campaign take half a minute. */
+const SMALL_PARTS_TRIP_MS_MAX = 200;
 const LOOK_MS = 25;
 const READ_BYTES = 64 * 1024;
 const check: Check = checkOf('disks');
@@ -120,9 +122,9 @@ export abstract class SimWorld {
     this.upkeep = drawUpkeep(seed, kind.purges);
     this.#someStayAway = someStayAway(seed, kind.purges);
     const { purge, pace, everyMs: storeFaults } = this.upkeep;
-    const bounds = kind.bounds ?? this.upkeep.bounds;
     this.sites = options.sites ?? drawSites(seed);
     const { links, lease, stretch } = this.sites;
+    const bounds = kind.bounds ?? (links.roundTripMs > SMALL_PARTS_TRIP_MS_MAX ? DEFAULT_BOUNDS : this.upkeep.bounds);
     this.leaseTimes = lease ?? kind.lease;
     const kinds = [...drawnPlan.everyMs, ...storeFaults, ...(kind.everyMs ?? [])];
     if (losesAppends(seed)) kinds.push([LOST_APPEND, 500]);
