@@ -24,7 +24,7 @@ export type Canary = Readonly<{
   /** Seeds for which this returns false are skipped and not counted. */
   among?: (seed: number) => boolean;
   /** Other checkers that may notice the missing rule first. Such seeds are skipped, but they are counted. */
-  besides?: readonly Checker[];
+  besides?: readonly (Checker | 'code')[];
 }>;
 
 const purges = (seed: number): boolean => drawUpkeep(seed, true).purge !== null;
@@ -43,7 +43,7 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'majority', by: 'log', world: 'log', seeds: 20 },
   { rule: 'nobody-waits-for-all', by: 'liveness', world: 'log', seeds: 20, among: loses },
   { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500 },
-  { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500 },
+  { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500, besides: ['code'] },
   { rule: 'part-covers-only-itself', by: 'log', world: 'log', seeds: 300, among: sendsParts },
   { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
   { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 3000, besides: ['log', 'liveness'], among: losesWrites },
