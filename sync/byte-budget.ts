@@ -1,15 +1,15 @@
 // Decides how many bytes of binlog may be in flight.
 
-import { APPEND_BYTES_MAX, CHUNK_BYTES } from './dump-reader.ts';
-
-/** A renewal waits for the appends before it, so they should take no longer than this. It exceeds any round trip. */
+/** A renewal waits for the data before it, so that should take no longer than this. It exceeds any round trip. */
 const IN_FLIGHT_MS = 600;
-/** After this long without an append, the last measurement is useless, because TCP starts slowly again. */
+/** After this long without data, the last measurement is useless, because TCP starts slowly again. */
 const IDLE_MS = 1_000;
-const BYTES_MAX = 2 * APPEND_BYTES_MAX;
+/** This much is allowed before anything is measured. It takes 0.2 s at 10 Mbit/s. */
+const BYTES_MIN = 256 * 1024;
+const BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Allows as many bytes as the majority has just shown that it can store in IN_FLIGHT_MS. A large transaction thus fills
+ * Allows as many bytes as the receivers have just shown that they can store in IN_FLIGHT_MS. A large transaction thus fills
  * a thin link without costing the lease. On a fast network the first chunk lifts the limit.
  */
 export class ByteBudget {
@@ -17,10 +17,10 @@ export class ByteBudget {
   #measuredAt = Number.NEGATIVE_INFINITY;
 
   bytesAt(now: number): number {
-    return Math.max(CHUNK_BYTES, now - this.#measuredAt > IDLE_MS ? 0 : this.#bytes);
+    return Math.max(BYTES_MIN, now - this.#measuredAt > IDLE_MS ? 0 : this.#bytes);
   }
 
-  /** `bytes` were in flight at `began`, and the last of them was applied at `ended`. */
+  /** `bytes` were in flight at `began`, and the last of them was confirmed at `ended`. */
   measured(bytes: number, began: number, ended: number): void {
     this.#bytes = Math.min(BYTES_MAX, (bytes * IN_FLIGHT_MS) / Math.max(1, ended - began));
     this.#measuredAt = ended;

@@ -16,8 +16,8 @@ export function samePosition(a: BinlogPosition | null, b: BinlogPosition | null)
 
 /** The largest part of a transaction in one item. It takes 0.2 s at 10 Mbit/s, and a renewal may wait behind it. */
 export const CHUNK_BYTES = 256 * 1024;
-/** The largest append. It is small enough that several can finish between two lease renewals. */
-export const APPEND_BYTES_MAX = 2 * 1024 * 1024;
+/** The largest append. A node on a thin link may have to fetch it later, in one piece and ahead of a renewal. */
+export const APPEND_BYTES_MAX = 2 * CHUNK_BYTES;
 /** Sync stops reading from mysqld when this many bytes wait to be appended, and resumes below half of it. */
 export const PENDING_BYTES_MAX = 16 * 1024 * 1024;
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ByteBudget } from '../../../sync/byte-budget.ts';
-import { APPEND_BYTES_MAX, CHUNK_BYTES } from '../../../sync/dump-reader.ts';
+import { CHUNK_BYTES } from '../../../sync/dump-reader.ts';
 
 test.each([
   [20, 10],
@@ -22,6 +22,6 @@ test.each([
 test('One chunk on a fast network lifts the budget, and a pause resets it.', () => {
   const budget = new ByteBudget();
   budget.measured(CHUNK_BYTES, 0, 10);
-  expect(budget.bytesAt(10)).toBeGreaterThanOrEqual(APPEND_BYTES_MAX);
+  expect(budget.bytesAt(10)).toBeGreaterThanOrEqual(2 * 1024 * 1024);
   expect(budget.bytesAt(5000)).toBe(CHUNK_BYTES);
 });
