@@ -1,12 +1,12 @@
 // One dump stream of sync. It appends what mysqld sends to the replicated log, and sends the acks that commits wait for.
 
+import { ByteBudget } from '../base/byte-budget.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import { encodeAck } from '../mysql/protocol/semi-sync.ts';
 import { AckPacer, type FlowOptions } from './ack-pacer.ts';
 import type { AppendStore, StoreState } from './append-store.ts';
 import { AppendWindow } from './append-window.ts';
-import { ByteBudget } from './byte-budget.ts';
 import { type Batch, type BinlogPosition, DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';
 import { replicaVariables, type SourceConnection } from './source-connection.ts';
 import { leaveStandingAcks } from './standing-acks.ts';

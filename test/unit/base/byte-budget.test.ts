@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ByteBudget } from '../../../sync/byte-budget.ts';
+import { ByteBudget } from '../../../base/byte-budget.ts';
 import { CHUNK_BYTES } from '../../../sync/dump-reader.ts';
 
 test.each([
