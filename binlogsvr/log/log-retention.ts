@@ -1,7 +1,6 @@
 // Connects the parts that purge the log, and those that exchange its values and snapshots with peers.
 
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Conditions } from '../conditions.ts';
 import type { Voting } from '../members/voting.ts';
@@ -14,13 +13,11 @@ import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
 import type { AppliedLog } from './applied-log.ts';
 import { Consumers } from './consumers.ts';
 import { HoldKeeper } from './hold-keeper.ts';
+import { LogServer } from './log-server.ts';
 import { DEFAULT_PURGE, type PurgePolicy } from './purge-policy.ts';
 import { Purger } from './purger.ts';
 import { Snapshots } from './snapshots.ts';
 import { ValueRepair } from './value-repair.ts';
-
-/** The size limit of one reply to a peer that is catching up. One value of any size always fits. */
-const LEARNED_BYTES_MAX = 2 * 1024 * 1024;
 
 export type RetentionOptions = Readonly<{
   /** The default is DEFAULT_PURGE. */
@@ -119,39 +116,5 @@ export class LogRetention {
   /** Waits for the work on the store that is in progress. */
   async close(): Promise<void> {
     await Promise.all([this.purger.close(), this.holds.close()]);
-  }
-}
-
-export type LogServerPort = Readonly<{
-  log: Logger;
-  applied: () => AppliedLog;
-  appliedIndex: () => InstanceId;
-  sendLearned: (to: NodeId, entries: readonly Entry[]) => void;
-  /** Sends the snapshot that replaces the purged part of the log. */
-  sendSnapshot: (to: NodeId) => void;
-}>;
-
-/** Sends chosen values to peers that lack them. */
-class LogServer {
-  readonly #p: LogServerPort;
-  /** Each peer has at most one reply in progress. It asks again for whatever it still lacks. */
-  readonly #serving = new Set<NodeId>();
-
-  constructor(port: LogServerPort) {
-    this.#p = port;
-  }
-
-  async serve(to: NodeId, from: InstanceId): Promise<void> {
-    if (this.#serving.has(to)) return;
-    this.#serving.add(to);
-    try {
-      const entries = await this.#p.applied().entries(from, this.#p.appliedIndex(), LEARNED_BYTES_MAX);
-      if (entries.length > 0) this.#p.sendLearned(to, entries);
-    } catch (error) {
-      if (error instanceof PhxError && error.code === 'PURGED') this.#p.sendSnapshot(to);
-      else this.#p.log.error('read log for a peer failed', { peer: to, from, reason: reasonOf(error) });
-    } finally {
-      this.#serving.delete(to);
-    }
   }
 }
