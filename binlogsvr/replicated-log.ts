@@ -257,6 +257,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       settled: () => this.#core.chosenUpTo,
       peersUp: () => this.#peers.up,
       voting,
+      needsVoteOf: (peer) => !voting.isQuorum((node) => (node === peer ? null : this.#peers.storeOf(node))),
       holding: (instance) => this.#core.holding(instance),
       propose: (value, timeoutMs) => this.propose(value, 'lease', timeoutMs),
       stopped: () => this.#stopped,
@@ -358,13 +359,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   peers(): readonly PeerStatus[] {
-    return this.#options.transport
-      .peers()
-      .map((link) => ({
-        ...link,
-        chosenIndex: this.#peers.chosenUpTo(link.node),
-        roundTripMs: this.#roundTrips.longestMs([link.node]),
-      }));
+    return this.#options.transport.peers().map((link) => ({
+      ...link,
+      chosenIndex: this.#peers.chosenUpTo(link.node),
+      roundTripMs: this.#roundTrips.longestMs([link.node]),
+    }));
   }
 
   /**

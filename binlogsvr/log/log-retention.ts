@@ -47,6 +47,8 @@ export type LogRetentionPort = Readonly<{
   settled: () => InstanceId;
   peersUp: () => readonly NodeId[];
   voting: Voting;
+  /** Returns true if there is no majority without this peer. */
+  needsVoteOf: (node: NodeId) => boolean;
   /** Returns what the acceptor holds for an instance that is not applied yet. */
   holding: (instance: InstanceId) => Holding;
   stopped: () => boolean;
