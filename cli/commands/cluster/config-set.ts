@@ -151,7 +151,8 @@ function outcomeOf(
   views: readonly View[] = [],
 ): NodeOutcome {
   const bare = (state: NodeOutcome['state']): NodeOutcome => ({ node, state, pendingRestart: [], failures: [] });
-  if (status !== null && isLeftBehind(status.view, views)) return bare('down');
+  const isCutOff = status?.view.quorum === false && views.some(({ quorum }) => quorum);
+  if (isCutOff || (status !== null && isLeftBehind(status.view, views))) return bare('down');
   if (status?.view.membership?.kind === 'witness') {
     return bare((status.settings?.version ?? 0) >= version ? 'applied' : 'waiting');
   }
