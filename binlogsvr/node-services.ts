@@ -315,7 +315,8 @@ export class NodeServices {
       takeoverMs: this.#takeoverMs,
       roundTripMs,
       restarts: state.source !== '' || state.xa.prepared.length > 0,
-      paused: pauseAt(state, this.#clock.wall()) !== null,
+      isInDoubt:
+        pauseAt(state, this.#clock.wall()) !== null || !this.#candidates.othersHaveTheLog(this.replicatedLog.peers()),
     });
   }
 

@@ -1,17 +1,19 @@
 // Tracks on the master how far each possible successor lags.
 
-import type { MonoMs, NodeId } from '../../base/brands.ts';
+import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { FlowStatus, View } from '../../proto/binlogsvr-types.ts';
+import type { FlowStatus, PeerStatus, View } from '../../proto/binlogsvr-types.ts';
 import type { Progress } from '../peers/peer-transport.ts';
 import { differingNodes } from '../state/check-rule.ts';
-import { isElectable } from '../state/membership.ts';
+import { isElectable, votersOf } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { AppendTimes } from './append-times.ts';
 import { ExcusedLag } from './excused-lag.ts';
 
 /** Older progress reports are ignored. One comes with every report of an agent (200 ms). */
 export const PROGRESS_MS_MAX = 2_000;
+/** A store reports its position once a second. If it lacks appends that are older than this, it really lags. */
+const STORE_LAG_MS_MAX = 2_000;
 /** A lagging node that has finished no transaction for this long is in one whose end cannot be predicted. */
 const LONG_TRANSACTION_MS = 1_000;
 /** The time that a larger transaction takes to apply cannot be predicted either. */
@@ -28,7 +30,13 @@ const PROMOTION_ROUND_TRIPS = 10;
 const RESTART_MS = 3_000;
 
 /** What a failover would have to wait for, besides the candidate's lag. */
-export type FailoverTerms = Readonly<{ takeoverMs: number; roundTripMs: number; restarts: boolean; paused: boolean }>;
+export type FailoverTerms = Readonly<{
+  takeoverMs: number;
+  roundTripMs: number;
+  restarts: boolean;
+  /** Failover is paused, or the other voters are too few or too far behind. */
+  isInDoubt: boolean;
+}>;
 
 export type CandidatesPort = Readonly<{
   self: NodeId;
@@ -52,9 +60,9 @@ type Heard = Readonly<{ progress: Progress; at: MonoMs; movedAt: MonoMs }>;
 export function flowStatus(candidate: Candidate | null, delayMs: number, terms: FailoverTerms): FlowStatus {
   if (candidate === null) return { delayMs, candidate: 0, candidateLagMs: -1, predictedFailoverMs: -1 };
   const { node, lagMs, hasLargeTransaction } = candidate;
-  const { takeoverMs, roundTripMs, restarts, paused } = terms;
+  const { takeoverMs, roundTripMs, restarts, isInDoubt } = terms;
   const promotionMs = PROMOTION_MS + PROMOTION_ROUND_TRIPS * Math.floor(roundTripMs) + (restarts ? RESTART_MS : 0);
-  const predictedFailoverMs = hasLargeTransaction || paused ? -1 : takeoverMs + promotionMs + lagMs;
+  const predictedFailoverMs = hasLargeTransaction || isInDoubt ? -1 : takeoverMs + promotionMs + lagMs;
   return { delayMs, candidate: node, candidateLagMs: lagMs, predictedFailoverMs };
 }
 
@@ -115,6 +123,17 @@ export class Candidates {
       progress.heldUp === true || progress.refusal !== '',
       at,
     );
+  }
+
+  /** True if the other voters form a majority that has the log. Nobody knows how long one would need to fetch it. */
+  othersHaveTheLog(peers: readonly Pick<PeerStatus, 'node' | 'connected' | 'chosenIndex'>[]): boolean {
+    const voters = votersOf(this.#p.state().members).map(({ node }): number => node);
+    const now = this.#p.clock.now();
+    const ready = peers.filter(
+      ({ node, connected, chosenIndex }) =>
+        connected && voters.includes(node) && this.#times.lagMs(chosenIndex as InstanceId, now) <= STORE_LAG_MS_MAX,
+    );
+    return ready.length * 2 > voters.length;
   }
 
   /** The least-lagged candidate's lag, without the part that is no reason to delay commits. */

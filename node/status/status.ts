@@ -17,7 +17,7 @@ import { type BackupStatus, backupStatusOf } from './backup-status.ts';
 import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
-import { leftBehindWarnings } from './left-behind.ts';
+import { isLeftBehind, leftBehindWarnings } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import type { Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
@@ -314,7 +314,8 @@ function servingMaster(mayHaveMajority: boolean, newest: View, views: ReadonlyMa
   if (!newest.open) return { why: 'a new master has to be elected' };
   const view = views.get(newest.master as NodeId);
   if (view === undefined) return { why: `master ${newest.master} does not answer` };
-  if (!mayHaveMajority || !view.quorum) return { why: 'no majority of nodes is up' };
+  if (!mayHaveMajority) return { why: 'no majority of nodes is up' };
+  if (!view.quorum) return { why: 'it is not connected to a majority of the voters' };
   if (!holdsLease(view, newest)) return { why: 'its lease is over' };
   const agent = view.agent;
   if (agent === null || !view.agentAlive) return { why: 'its agent does not answer' };
@@ -404,7 +405,7 @@ function nodeState(
     gtidExecuted: view.agent?.gtidExecuted ?? null,
     executedIndex,
     chosenIndex: view.chosenIndex,
-    lagMs: Math.round(lagMs),
+    lagMs: view.agent?.silent || (newest !== null && isLeftBehind(view, [newest])) ? null : Math.round(lagMs),
     log: purge,
     pids: parsePids(pidsJson) ?? livePids,
   };
@@ -461,7 +462,7 @@ function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<N
           reason: 'was the master and has not learned of its successor yet',
         };
       const why = master !== null && 'why' in master ? master.why : 'another master is elected';
-      const said = agent.reason === '' || agent.reason === why ? '' : `; ${agent.reason}`;
+      const said = ['', 'master', why].includes(agent.reason) ? '' : `; ${agent.reason}`;
       return { state: 'recovering', reason: withStandingFacts(`master that does not serve: ${why}${said}`, view) };
     }
     case 'stopped':

@@ -188,10 +188,10 @@ describe('the predicted failover', () => {
   test("is the takeover time, the promotion and the candidate's lag, or unknown during a large transaction", () => {
     const node = nodeId(2);
     const least = PROMOTION_MS + 3400;
-    const terms = { takeoverMs: 3400, roundTripMs: 0, restarts: false, paused: false };
+    const terms = { takeoverMs: 3400, roundTripMs: 0, restarts: false, isInDoubt: false };
     const predicted = (change: object) =>
       flowStatus({ node, lagMs: 0, hasLargeTransaction: false }, 0, { ...terms, ...change }).predictedFailoverMs;
-    expect([{ roundTripMs: 200 }, { restarts: true }, { paused: true }].map(predicted)).toEqual([
+    expect([{ roundTripMs: 200 }, { restarts: true }, { isInDoubt: true }].map(predicted)).toEqual([
       least + 2000,
       least + 3000,
       -1,
@@ -206,4 +206,18 @@ describe('the predicted failover', () => {
     });
     expect(flowStatus(null, 0, terms)).toMatchObject({ candidate: 0, predictedFailoverMs: -1 });
   });
+});
+
+test('A failover is predicted only if the other voters are a majority that has the log.', async () => {
+  const members = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
+  const { clock, candidates, append } = world({ members });
+  const withNode3 = (connected: boolean, chosenIndex: number) =>
+    candidates.othersHaveTheLog([
+      { node: 2, connected: true, chosenIndex: 10 },
+      { node: 3, connected, chosenIndex },
+    ]);
+  append(10);
+  expect(withNode3(true, 5)).toBe(true);
+  await clock.pass(3000);
+  expect([withNode3(true, 10), withNode3(true, 5), withNode3(false, 10)]).toEqual([true, false, false]);
 });
