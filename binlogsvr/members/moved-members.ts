@@ -21,6 +21,9 @@ export function movedMembers(
   });
 }
 
+/** The log stores a port of 0 as an absent one. */
 function isSame(a: PeerAddress, b: PeerAddress): boolean {
-  return a.host === b.host && a.rpc === b.rpc && PORTS.every((port) => a.ports?.[port] === b.ports?.[port]);
+  return (
+    a.host === b.host && a.rpc === b.rpc && PORTS.every((port) => (a.ports?.[port] ?? 0) === (b.ports?.[port] ?? 0))
+  );
 }

@@ -26,3 +26,9 @@ test('a log without addresses gets one only for a node that is not where it is c
   expect(movedMembers([store], running, new Map([[store.node, elsewhere]]))).toEqual([]);
   expect(movedMembers([store], running, new Map([[store.node, old]]))).toEqual(running);
 });
+
+test('a node without client ports has not moved, although the log leaves those ports out', () => {
+  const address = { host: 'db2', rpc: 1 };
+  const running = { ...store, address: { ...address, ports: { rw: 0, ro: 0, dump: 0, mysql: 0, http: 0 } } };
+  expect(movedMembers([{ ...store, address }], [running], new Map())).toEqual([]);
+});
