@@ -39,6 +39,11 @@ export async function requireKnownRedoFormat(datadir: string): Promise<void> {
 export async function lastSavedCommit(datadir: string, uuids: readonly string[]): Promise<string> {
   if (uuids.length === 0) return '';
   const { inUse, spare } = await redoFiles(datadir);
+  // A power cut must not take back the commit that is found, or the node would be re-cloned for lacking it.
+  for (const path of inUse) {
+    await using file = await open(path);
+    await file.datasync();
+  }
   const { saved } = await search(writtenPart(inUse), uuids);
   if (saved !== '') return saved;
   // A spare file keeps its records until it is used again. They lie before the checkpoint, so their commits are complete.

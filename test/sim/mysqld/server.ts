@@ -150,8 +150,9 @@ export class SimMysqldServer extends PlainServer implements MysqldServer {
   }
 
   protected lastCommitInRedoLog(): Promise<string> {
-    return this.#do('read the redo log', () => {
+    return this.#do('sync and read the redo log', () => {
       const { engine, serverUuid } = this.#node.disk;
+      engine.flush();
       const last = serverUuid === null ? undefined : engine.gtidSet.intervalsOf(serverUuid).at(-1);
       return last === undefined ? '' : `${serverUuid}:${last}`;
     });
