@@ -355,6 +355,7 @@ class AgentRunner implements Agent {
     watch.tune(watchMode(this.#role, view, this.#masterEpoch, views.calm));
     return {
       slowdown: this.#slowdown?.factor ?? 1,
+      diskPendingMs: this.#disk.pendingMs,
       paused: isPaused(this.#context),
       self: this.#options.self.id,
       logReplicaUpdates: this.#options.logReplicaUpdates === true,

@@ -11,7 +11,7 @@ import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { RecloneFacts, RecloneKind } from '../mysqld/clone/reclone-plan.ts';
 import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
 import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
-import { SERVING_SILENT_MS_MAX } from './health/health.ts';
+import { HEALTH_AGE_MS_MAX, SERVING_SILENT_MS_MAX } from './health/health.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import { SOURCE_CHANNEL } from './mysqld/source-channel.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './mysqld/xa.ts';
@@ -100,6 +100,8 @@ export type Observation = Readonly<{
   lease: LeaseTimes;
   /** The factor by which an overloaded host postpones the killing of mysqld (health/slowdown.ts). */
   slowdown?: number;
+  /** How long the disk has left a write unanswered that this node began as master. */
+  diskPendingMs?: number;
   /** An operator has paused automatic failover, by the last view. */
   paused?: boolean;
 }>;
@@ -411,6 +413,7 @@ export function electable(o: Observation, mysqld: Running, view: View): string |
   const { probeAgeMs = mysqld.silentMs } = mysqld;
   if (probeAgeMs > Math.min(slowed(o, PROBE_AGE_MS_MAX), SERVING_SILENT_MS_MAX))
     return `mysqld has not answered for ${seconds(probeAgeMs)}`;
+  if ((o.diskPendingMs ?? 0) > HEALTH_AGE_MS_MAX) return 'a write to its data directory still hangs';
   if (mysqld.waitingMs > 0) return 'commits wait on the local mysqld';
   if (o.suspended) return 'the machine was suspended a moment ago';
   if (mysqld.xa?.difference && ruleHolds('xa-prepared-as-logged')) return mysqld.xa.difference.words;

@@ -16,6 +16,7 @@ export class DiskProbe {
   readonly #written: () => Promise<number | null>;
   readonly #clock: Clock;
   #running = false;
+  #begunAt = 0;
   #okAt: MonoMs;
   #error = '';
   /** The disk's write counter at the last check, and when it last grew. */
@@ -35,6 +36,7 @@ export class DiskProbe {
   begin(): void {
     if (this.#running) return;
     this.#running = true;
+    this.#begunAt = this.#clock.now();
     this.#write().then(
       () => {
         this.#okAt = this.#clock.now();
@@ -74,6 +76,11 @@ export class DiskProbe {
   /** The time since the disk was last seen writing anything; Infinity if it never was. */
   get writesAgeMs(): number {
     return this.#clock.now() - this.#grewAt;
+  }
+
+  /** How long the write that is under way has taken so far; 0 if there is none. */
+  get pendingMs(): number {
+    return this.#running ? this.#clock.now() - this.#begunAt : 0;
   }
 
   get okAgeMs(): number {

@@ -20,6 +20,12 @@ table('an overloaded host', [
     /4.0 s/,
   ],
   ['A master with a slow disk is not killed.', asMaster({ unhealthy: { ...late, isSlow: true } }), 'wait', /late/],
+  [
+    'A former master does not campaign while its disk hangs.',
+    observe({ view: closed(), diskPendingMs: 4_000 }),
+    'wait',
+    /still hangs/,
+  ],
   ['A master with a hung disk is killed.', asMaster({ unhealthy: late }), 'recover', /late/],
   [
     'A replica that answers only pings is not killed.',
