@@ -1,7 +1,10 @@
 // Decides how many bytes of binlog may be in flight.
 
-/** A renewal waits for the data before it, so that should take no longer than this. It exceeds any round trip. */
-const IN_FLIGHT_MS = 600;
+/**
+ * A renewal waits for the data before it, so that should take no longer than this. Within these limits it is two round
+ * trips, because a distant link would otherwise be idle most of the time.
+ */
+const IN_FLIGHT_MS = { min: 600, max: 800 } as const;
 /** After this long without data, the last measurement is useless, because TCP starts slowly again. */
 const IDLE_MS = 1_000;
 /** This much is allowed before anything is measured. It takes 0.2 s at 10 Mbit/s. */
@@ -21,8 +24,9 @@ export class ByteBudget {
   }
 
   /** `bytes` were in flight at `began`, and the last of them was confirmed at `ended`. */
-  measured(bytes: number, began: number, ended: number): void {
-    this.#bytes = Math.min(BYTES_MAX, (bytes * IN_FLIGHT_MS) / Math.max(1, ended - began));
+  measured(bytes: number, began: number, ended: number, roundTripMs = 0): void {
+    const inFlightMs = Math.min(IN_FLIGHT_MS.max, Math.max(IN_FLIGHT_MS.min, 2 * roundTripMs));
+    this.#bytes = Math.min(BYTES_MAX, (bytes * inFlightMs) / Math.max(1, ended - began));
     this.#measuredAt = ended;
   }
 }

@@ -23,6 +23,8 @@ export type AppendResult = Readonly<{
   accepted: boolean;
   code: ErrorCode | null;
   reason: string;
+  /** The longest round trip to a voter at that time. */
+  roundTripMs?: number;
 }>;
 
 /** What sync needs from the replicated log, which runs in the same process. */
@@ -49,6 +51,7 @@ type Append = Readonly<{ kind: 'append'; epoch: Epoch; follows: number; items: r
 /** The part of binlogsvr's ReplicatedLog that sync calls. Both run in one process, so an append is a function call. */
 export interface AppendLog {
   readonly state: StoreState & Readonly<{ epoch: number; open: boolean }>;
+  readonly roundTripMs: number;
   lead(timeoutMs: number): Promise<void>;
   /** The most instances that a leader has proposed beyond the last one that it knows to be chosen. */
   readonly inFlightMax: number;
@@ -80,7 +83,7 @@ export function appendStoreOf(log: AppendLog): AppendStore {
       const proposed = log.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', APPEND_MS);
       inFlight.add(proposed);
       try {
-        return await proposed;
+        return { ...(await proposed), roundTripMs: log.roundTripMs };
       } finally {
         inFlight.delete(proposed);
       }

@@ -169,7 +169,7 @@ export class SyncStream {
     if (lastCommit !== null) this.#ack(lastCommit);
     const ended = clock.now();
     this.#window.measured(ended - began);
-    this.#budget.measured(inFlightBytes, began, ended);
+    this.#budget.measured(inFlightBytes, began, ended, result.roundTripMs);
     events.applied(batch, ended);
     if (this.#isPaused && this.reader.pendingBytes < PENDING_BYTES_MAX / 2) {
       this.#isPaused = false;

@@ -19,6 +19,7 @@ export type RoundTripsPort = Readonly<{
 type Link = {
   asked: Readonly<{ id: number; at: number; chosenUpTo: number }>;
   samples: readonly number[];
+  ms: number;
   instances: number;
 };
 
@@ -32,8 +33,7 @@ export class RoundTrips {
 
   /** Returns the longest round trip to any of `nodes`. One that is not connected or not measured yet counts as 0. */
   longestMs(nodes: readonly NodeId[]): number {
-    const measured = nodes.map((node) => this.#links.get(node)?.samples ?? []).filter(({ length }) => length > 0);
-    return Math.max(0, ...measured.map((samples) => Math.min(ROUND_TRIP_MS_MAX, ...samples)));
+    return nodes.reduce((longest: number, node) => Math.max(longest, this.#links.get(node)?.ms ?? 0), 0);
   }
 
   /** Returns how many instances were chosen during the last round trip. The peer seems to lag by that many. */
@@ -42,7 +42,7 @@ export class RoundTrips {
   }
 
   peerUp(node: NodeId): void {
-    if (!this.#links.has(node)) this.#links.set(node, { asked: this.#ask(node), samples: [], instances: 0 });
+    if (!this.#links.has(node)) this.#links.set(node, { asked: this.#ask(node), samples: [], ms: 0, instances: 0 });
   }
 
   peerDown(node: NodeId): void {
@@ -53,6 +53,7 @@ export class RoundTrips {
     const link = this.#links.get(node);
     if (link?.asked.id !== id) return;
     link.samples = [...link.samples, this.#port.clock.now() - link.asked.at].slice(-SAMPLES_MAX);
+    link.ms = Math.min(ROUND_TRIP_MS_MAX, ...link.samples);
     link.instances = this.#port.chosenUpTo() - link.asked.chosenUpTo;
   }
 

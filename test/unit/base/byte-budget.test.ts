@@ -25,3 +25,9 @@ test('One chunk on a fast network lifts the budget, and a pause resets it.', () 
   expect(budget.bytesAt(10)).toBeGreaterThanOrEqual(2 * 1024 * 1024);
   expect(budget.bytesAt(5000)).toBe(CHUNK_BYTES);
 });
+
+test('At 400 ms and 10 Mbit/s, a second chunk may follow the first.', () => {
+  const budget = new ByteBudget();
+  budget.measured(CHUNK_BYTES, 0, 620, 400);
+  expect(budget.bytesAt(620)).toBeGreaterThan(CHUNK_BYTES);
+});
