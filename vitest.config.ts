@@ -43,7 +43,7 @@ const NEED_TOOLS = [
   'test/unit/bench/{bench,network}.test.ts',
   'test/unit/binlogsvr/store/{log-store-full,migration/store-migration}.test.ts',
   'test/unit/chaos/{netem,wall-clock}.test.ts',
-  'test/unit/cli/import/dump-file.test.ts',
+  'test/unit/migrate/import/dump-file.test.ts',
   'test/unit/deploy/{manifests,monitoring}.test.ts',
   'test/unit/node/logger.test.ts',
   'test/unit/support/{power-cut,small-disk}.test.ts',

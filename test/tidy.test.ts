@@ -40,7 +40,8 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   chaos: ['base'],
   backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr'],
   node: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
-  cli: ['base', 'proto', 'mysql', 'mysqld', 'chaos', 'backup', 'node', 'binlogsvr', 'sync', 'proxy'],
+  migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'node'],
+  cli: ['base', 'proto', 'mysql', 'mysqld', 'chaos', 'backup', 'node', 'migrate', 'binlogsvr', 'sync', 'proxy'],
 };
 
 type Import = Readonly<{ from: string; typeOnly: boolean }>;

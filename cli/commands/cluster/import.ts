@@ -2,13 +2,13 @@
 import { PhxError } from '../../../base/errors.ts';
 import { countOf, durationText } from '../../../base/text/wording.ts';
 import { seriesOf } from '../../../binlogsvr/election/mysql-series.ts';
+import { likenessOf, TrialServer } from '../../../migrate/copy/trial-server.ts';
+import type { ByteSession } from '../../../migrate/import/byte-session.ts';
+import type { Collations } from '../../../migrate/import/collations.ts';
+import { DumpFile } from '../../../migrate/import/dump-file.ts';
+import { checkDump, type ImportOptions, importDump } from '../../../migrate/import/import-dump.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { mysqlFileOfNode } from '../../../node/node-dir.ts';
-import { likenessOf, TrialServer } from '../../copy/trial-server.ts';
-import type { ByteSession } from '../../import/byte-session.ts';
-import type { Collations } from '../../import/collations.ts';
-import { DumpFile } from '../../import/dump-file.ts';
-import { checkDump, type ImportOptions, importDump } from '../../import/import-dump.ts';
 import { localConfig } from '../../local/local-config.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import type { Collations } from '../../import/collations.ts';
+import type { Collations } from '../../../migrate/import/collations.ts';
 import { withWhere } from '../../program-flags.ts';
 import type { ImportFlags } from './import.ts';
 

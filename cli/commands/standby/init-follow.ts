@@ -1,12 +1,12 @@
 /** `phxsql init --follow`: copies a running server, which becomes the first node of a standby cluster. */
 
 import { PhxError } from '../../../base/errors.ts';
+import { copyLogically } from '../../../migrate/copy/logical-copy.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
 import { cannotFollow, copySource } from '../../../mysqld/host/copy-source.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { normaliseSettingName } from '../../../mysqld/settings/mysql-settings.ts';
-import { copyLogically } from '../../copy/logical-copy.ts';
 import { say } from '../../output.ts';
 import { showingProgress } from '../backup/watched.ts';
 import { type FirstNode, initFirstNode, type NodeFlags } from '../cluster/init.ts';

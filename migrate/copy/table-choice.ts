@@ -1,7 +1,7 @@
 /** Reads --table and --into of `phxsql restore`. Each character of a name in the results is one byte. */
-import { PhxError } from '../../../base/errors.ts';
-import type { TableName } from '../../copy/rows.ts';
-import { bytesOf, shown } from '../../import/tokens.ts';
+import { PhxError } from '../../base/errors.ts';
+import { bytesOf, shown } from '../import/tokens.ts';
+import type { TableName } from './rows.ts';
 
 const PART = '(?:`((?:[^`]|``)+)`|([^`.]+))';
 const NAME = new RegExp(`^${PART}(?:\\.${PART})?$`);

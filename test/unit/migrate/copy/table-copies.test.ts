@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { parseTableChoice } from '../../../../cli/commands/backup/table-choice.ts';
-import { renamedTable } from '../../../../cli/copy/renamed-table.ts';
+import { renamedTable } from '../../../../migrate/copy/renamed-table.ts';
+import { parseTableChoice } from '../../../../migrate/copy/table-choice.ts';
 
 it.each([
   [['shop.orders'], 'shop.old', { schema: 'shop', tables: ['orders'], into: { schema: 'shop', name: 'old' } }],

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { DumpFile } from '../../../../cli/import/dump-file.ts';
+import { DumpFile } from '../../../../migrate/import/dump-file.ts';
 import { hasProgram } from '../../../support/tier.ts';
 
 const SQL = Array.from({ length: 500 }, (_, i) => `DO ${i};\n`).join('');
