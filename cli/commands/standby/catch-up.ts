@@ -4,17 +4,31 @@ import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { SourceWatch } from './source-watch.ts';
+import type { Position, SourceWatch } from './source-watch.ts';
 import type { StandbyState } from './standby-client.ts';
 
 const POLL_MS = 20;
 /** A source that could take writes counts as finished once it has committed nothing for this long. */
-const QUIET_MS = 1_000;
+const QUIET_MS = 10_000;
 /** Writes on the source are stopped only when the standby needs less than this to catch up. */
 const CLOSE_MS = 300;
 /** The master reports on its channel every half second, so it is idle if nothing has moved for this long. */
 const IDLE_MS = 1_500;
 const SAY_EVERY_MS = 3_000;
+
+/** Why a promotion waits for the source, and what to do if that does not end. */
+const NOT_READ_ONLY = [
+  'the source is not read-only yet',
+  'Set read_only = ON on the source, and stop its replication if it is a replica. Then run the command again.',
+] as const;
+const ADMINISTRATOR_WRITES = [
+  'the source still takes writes in spite of read_only',
+  'An account with SUPER or CONNECTION_ADMIN writes there. Stop it, or set super_read_only = ON.',
+] as const;
+const STILL_WRITES = [
+  'the source still takes writes',
+  'Stop the applications first. With a MySQL source, use --when-read-only or --stop-source-writes. --force leaves later writes behind.',
+] as const;
 
 export type CatchUpOptions = Readonly<{
   look: () => Promise<Pick<StandbyState, 'following' | 'logged'>>;
@@ -24,6 +38,12 @@ export type CatchUpOptions = Readonly<{
 }>;
 
 type Positions = Pick<SourceWatch, 'position'>;
+
+const behindText = (lacks: GtidSet): string =>
+  `the standby lacks ${countOf(lacks.count(), 'transaction')} of the source`;
+
+const tooLate = (why: string, hint: string): PhxError =>
+  new PhxError('TIMEOUT', `Nothing was promoted: ${why}.`, { hint });
 
 /** All waits share one deadline. */
 export class CatchUp {
@@ -48,22 +68,34 @@ export class CatchUp {
     }
   }
 
-  /** Waits until writes on the source have ended and the log has all of them. @throws PhxError TIMEOUT, UNAVAILABLE */
-  async untilComplete(source: Positions): Promise<void> {
+  /**
+   * Waits until writes on the source have ended and the log has all of them. A quiet period that begins before the
+   * deadline may end after it, so that a short timeout can succeed. @throws PhxError TIMEOUT, UNAVAILABLE
+   */
+  async untilComplete(source: Positions, needsReadOnly = false): Promise<void> {
     const { clock } = this.#options;
-    let last = GtidSet.EMPTY;
+    let last: Position | undefined;
     let movedAt = clock.now();
+    let movedWhileReadOnly = false;
     for (;;) {
       const askedAt = clock.now();
-      const { executed, isFinal } = await source.position();
-      if (!last.equals(executed)) movedAt = clock.now();
-      last = executed;
+      const position = await source.position();
+      const { executed, isReadOnly, isFinal } = position;
+      // read_only does not stop an administrator, so it counts only if a second look finds nothing new.
+      const staysReadOnly = isReadOnly && last?.isReadOnly === true;
+      if (last === undefined || !last.executed.equals(executed)) {
+        movedAt = clock.now();
+        movedWhileReadOnly = staysReadOnly;
+      }
+      last = position;
+      if (needsReadOnly && !isReadOnly) {
+        const [why, hint] = NOT_READ_ONLY;
+        await this.#pause(`${why}, and ${behindText((await this.#lacking(executed)).lacks)}`, hint);
+        continue;
+      }
       await this.#untilLogged(executed);
-      if (isFinal || askedAt - movedAt >= QUIET_MS) return;
-      await this.#pause(
-        'the source still takes writes',
-        'Stop the applications first, or use --stop-source-writes with a MySQL source. --force leaves later writes behind.',
-      );
+      if (isFinal || (staysReadOnly && !movedWhileReadOnly) || askedAt - movedAt >= QUIET_MS) return;
+      await this.#pauseForQuiet(movedAt, movedWhileReadOnly ? ADMINISTRATOR_WRITES : STILL_WRITES);
     }
   }
 
@@ -89,23 +121,32 @@ export class CatchUp {
 
   async #untilLogged(executed: GtidSet): Promise<void> {
     for (;;) {
-      const { following, logged } = await this.#options.look();
-      const lacks = executed.subtract(logged);
+      const { lacks, hint } = await this.#lacking(executed);
       if (lacks.isEmpty) return;
-      const behind = `the standby lacks ${countOf(lacks.count(), 'transaction')} of the source`;
-      const hint = 'Fix the cause that `phxsql status` shows. --force promotes the cluster without them.';
-      if (following?.state === 'stopped' && following.error !== '') {
-        throw new PhxError('UNAVAILABLE', `Nothing was promoted: ${behind}, and has stopped: ${following.error}`, {
-          hint,
-        });
-      }
-      await this.#pause(behind, following?.error ? hint : undefined);
+      await this.#pause(behindText(lacks), hint);
     }
+  }
+
+  /** @throws PhxError UNAVAILABLE if the standby has stopped before it has all of `executed` */
+  async #lacking(executed: GtidSet): Promise<Readonly<{ lacks: GtidSet; hint?: string }>> {
+    const { following, logged } = await this.#options.look();
+    const lacks = executed.subtract(logged);
+    if (lacks.isEmpty || !following?.error) return { lacks };
+    const hint = 'Fix the cause that `phxsql status` shows. --force promotes the cluster without them.';
+    if (following.state !== 'stopped') return { lacks, hint };
+    const message = `Nothing was promoted: ${behindText(lacks)}, and has stopped: ${following.error}`;
+    throw new PhxError('UNAVAILABLE', message, { hint });
+  }
+
+  async #pauseForQuiet(movedAt: number, [why, hint]: readonly [string, string]): Promise<void> {
+    if (movedAt >= this.#deadline) throw tooLate(why, hint);
+    this.#say(`${why}, and has not been quiet for ${QUIET_MS / 1000} s`);
+    await delay(this.#options.clock, POLL_MS);
   }
 
   async #pause(why: string, hint = 'Try again with a longer --timeout.'): Promise<void> {
     const { clock } = this.#options;
-    if (clock.now() >= this.#deadline) throw new PhxError('TIMEOUT', `Nothing was promoted: ${why}.`, { hint });
+    if (clock.now() >= this.#deadline) throw tooLate(why, hint);
     this.#say(why);
     await delay(clock, POLL_MS);
   }

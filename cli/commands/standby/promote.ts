@@ -13,7 +13,8 @@ import { CatchUp } from './catch-up.ts';
 import { type Position, SourceWatch } from './source-watch.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
 
-export type PromoteOptions = Where & Readonly<{ force?: true; stopSourceWrites?: true; timeout: number; json?: true }>;
+export type PromoteOptions = Where &
+  Readonly<{ force?: true; stopSourceWrites?: true; whenReadOnly?: true; timeout: number; json?: true }>;
 
 const POLL_MS = 10;
 /** This allows for a failover in the middle of the promotion. */
@@ -23,8 +24,9 @@ export async function promote(flags: PromoteOptions): Promise<void> {
   await using cluster = await StandbyClient.open(flags);
   const { source } = await cluster.look();
   if (source === null) throw notAStandby();
-  if (flags.stopSourceWrites && source.kind === 'phxsql') {
-    throw new PhxError('CONFIG_INVALID', '--stop-source-writes works only with a MySQL source.', {
+  if ((flags.stopSourceWrites || flags.whenReadOnly) && source.kind === 'phxsql') {
+    const flag = flags.whenReadOnly ? '--when-read-only' : '--stop-source-writes';
+    throw new PhxError('CONFIG_INVALID', `${flag} works only with a MySQL source.`, {
       hint: 'Stop the applications of the source cluster, and run the command without it.',
     });
   }
@@ -59,7 +61,7 @@ async function catchUp(cluster: StandbyClient, watch: SourceWatch | null, flags:
       await watch.stopWrites();
       say('the source has super_read_only = ON now');
     }
-    await waits.untilComplete(watch);
+    await waits.untilComplete(watch, flags.whenReadOnly);
   } catch (error) {
     await watch.resumeWrites().then(
       (resumed) => resumed && say('the source accepts writes again'),
@@ -101,7 +103,9 @@ export type Outcome = Readonly<{
   unapplied: string;
   /** When the source last sent anything. It is null if the present master has never heard from it. */
   lastContact: string | null;
+  /** Unless this is true, `missing` holds only for the moment of the promotion. */
   sourceIsReadOnly: boolean;
+  sourceIsSuperReadOnly: boolean;
 }>;
 
 function outcomeOf(source: Source, end: StandbyState, last: Following | null, position: Position | null): Outcome {
@@ -115,19 +119,32 @@ function outcomeOf(source: Source, end: StandbyState, last: Following | null, po
       .subtract(logged)
       .toString(),
     lastContact: last === null || last.heardAt === 0 ? null : new Date(last.heardAt).toISOString(),
-    sourceIsReadOnly: position?.isFinal === true,
+    sourceIsReadOnly: position?.isReadOnly === true,
+    sourceIsSuperReadOnly: position?.isFinal === true,
   };
 }
 
 export function outcomeText(outcome: Outcome): string {
-  const { master, source, missing, sourceIsReadOnly } = outcome;
+  const { master, source, missing } = outcome;
   const done = `The cluster accepts writes now, with node ${master} as the master. It no longer follows ${source}.`;
-  if (missing === null) return [done, ...unknownLossText(outcome)].join('\n');
+  return [done, ...(missing === null ? unknownLossText(outcome) : knownLossText(outcome, missing))].join('\n');
+}
+
+function knownLossText(outcome: Outcome, missing: string): readonly string[] {
+  const { gtidSet, sourceIsReadOnly, sourceIsSuperReadOnly } = outcome;
+  const lacks = missing === '' ? [] : [`It lacks ${transactionsText(missing)}`];
+  if (!sourceIsReadOnly) {
+    return [
+      ...lacks,
+      'The source can still take writes, and they will not reach this cluster.',
+      'Keep applications away from it. This query there lists what is missing here:',
+      missingQuery(gtidSet),
+    ];
+  }
   return [
-    done,
-    missing === '' ? 'It has every transaction of the source.' : `It lacks ${transactionsText(missing)}`,
-    ...(sourceIsReadOnly ? [] : ['The source can still take writes, and they will not reach this cluster.']),
-  ].join('\n');
+    ...(missing === '' ? ['It has every transaction of the source.'] : lacks),
+    ...(sourceIsSuperReadOnly ? [] : ['Accounts with SUPER or CONNECTION_ADMIN can still write to the source.']),
+  ];
 }
 
 function unknownLossText({ gtidSet, unapplied, lastContact }: Outcome): readonly string[] {
@@ -136,9 +153,11 @@ function unknownLossText({ gtidSet, unapplied, lastContact }: Outcome): readonly
     `The source could not be asked, so its last transactions may be missing.${contact}`,
     ...(unapplied === '' ? [] : [`The cluster received but could not apply ${transactionsText(unapplied)}`]),
     'If the source comes back, keep applications away from it. This query there lists what is missing here:',
-    `  SELECT GTID_SUBTRACT(@@GLOBAL.gtid_executed, '${gtidSet}');`,
+    missingQuery(gtidSet),
   ];
 }
+
+const missingQuery = (gtidSet: string): string => `  SELECT GTID_SUBTRACT(@@GLOBAL.gtid_executed, '${gtidSet}');`;
 
 const transactionsText = (gtids: string): string =>
   `${countOf(GtidSet.parse(gtids).count(), 'transaction')} of the source: ${gtids}`;

@@ -12,9 +12,18 @@ import { SourceSession } from './source-session.ts';
 const ER_SPECIFIC_ACCESS_DENIED = 1227;
 /** New writes on the source wait while super_read_only waits for running ones, so that wait is kept short. */
 const LOCK_WAIT_SECONDS = 3;
+const READ_ONLY_SQL = 'SELECT @@GLOBAL.read_only AS plain, @@GLOBAL.super_read_only AS super';
 
-/** `executed` need not list a hosted service's own writes. `isFinal` is true if the source cannot commit anything more. */
-export type Position = Readonly<{ executed: GtidSet; isFinal: boolean }>;
+export type Position = Readonly<{
+  /** It need not list a hosted service's own writes. */
+  executed: GtidSet;
+  /** The source has read_only = ON and does not replicate, so only its administrators can write. */
+  isReadOnly: boolean;
+  /** It has super_read_only = ON as well, so it cannot commit anything more. */
+  isFinal: boolean;
+}>;
+
+const WRITABLE = { isReadOnly: false, isFinal: false } as const;
 
 /** It asks all addresses that answer, because one of them may lag. */
 export class SourceWatch implements Disposable {
@@ -38,16 +47,20 @@ export class SourceWatch implements Disposable {
 
   async position(): Promise<Position> {
     // The GTIDs are read second, so that they include whatever was committed before the source became read-only.
-    const finals = await Promise.all(this.#sessions.map((session) => this.#isFinal(session)));
+    const modes = await Promise.all(this.#sessions.map((session) => this.#modeOf(session)));
     const sets = await Promise.all(this.#sessions.map((session) => session.gtids('executed')));
     const ignored = await Promise.all(this.#provider.map((writes) => writes.look()));
     const union = (some: readonly GtidSet[]): GtidSet => some.reduce((all, set) => all.union(set), GtidSet.EMPTY);
-    return { executed: union(sets).subtract(union(ignored)), isFinal: !finals.includes(false) };
+    return {
+      executed: union(sets).subtract(union(ignored)),
+      isReadOnly: modes.every(({ isReadOnly }) => isReadOnly),
+      isFinal: modes.every(({ isFinal }) => isFinal),
+    };
   }
 
   async stopWrites(): Promise<void> {
     for (const session of this.#sessions) {
-      const [was] = await session.query('SELECT @@GLOBAL.read_only AS plain, @@GLOBAL.super_read_only AS super');
+      const [was] = await session.query(READ_ONLY_SQL);
       if (Number(was?.['super']) === 1) continue;
       await session.query(`SET SESSION lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
       await session.query('SET GLOBAL super_read_only = ON').catch((error: unknown) => {
@@ -71,11 +84,13 @@ export class SourceWatch implements Disposable {
   }
 
   /** A dump port always calls itself read-only, and a read-only replica still applies what its own source sends. */
-  async #isFinal(session: SourceSession): Promise<boolean> {
-    if (this.#kind === 'phxsql') return false;
-    const [row] = await session.query('SELECT @@GLOBAL.super_read_only AS super');
-    if (Number(row?.['super']) !== 1) return false;
-    return (await session.query('SHOW REPLICA STATUS')).every((channel) => channel['Replica_SQL_Running'] === 'No');
+  async #modeOf(session: SourceSession): Promise<Omit<Position, 'executed'>> {
+    if (this.#kind === 'phxsql') return WRITABLE;
+    const [row] = await session.query(READ_ONLY_SQL);
+    if (Number(row?.['plain']) !== 1) return WRITABLE;
+    const channels = await session.query('SHOW REPLICA STATUS');
+    if (channels.some((channel) => channel['Replica_SQL_Running'] !== 'No')) return WRITABLE;
+    return { isReadOnly: true, isFinal: Number(row?.['super']) === 1 };
   }
 
   [Symbol.dispose](): void {

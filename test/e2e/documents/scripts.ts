@@ -358,7 +358,7 @@ export const MOVING_IN: readonly Step[] = [
     phxsql follow mysql://mover@old --password-file mover.password
     phxsql promote --stop-source-writes`),
   // These are refused, because the cluster is no standby any more.
-  { command: 'phxsql promote --timeout 600', codes: [1] },
+  { command: 'phxsql promote --when-read-only --timeout 600', codes: [1] },
   { command: 'phxsql promote --force', codes: [1] },
 ];
 

@@ -49,6 +49,8 @@ describe.runIf(FULL)('a standby that is made from the configuration of a node', 
 
     const promoted = await phxsql('promote', '--config', file);
     expect(promoted.code, promoted.stderr).toBe(0);
+    expect(promoted.stdout).toContain('The source can still take writes');
+    expect(promoted.stdout).not.toContain('every transaction');
     await query('INSERT INTO shop.orders VALUES (1, 3)');
     expect(await rows()).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }]);
   });

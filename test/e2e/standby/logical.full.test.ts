@@ -115,7 +115,7 @@ describe.runIf(FULL && noOtherMysql() === '').each([
   }) => {
     const { rw } = await standby.master();
     application.ports.push(rw.port);
-    const promoted = standby.cli(['promote']);
+    const promoted = standby.cli(['promote', '--when-read-only']);
     const waitsFrom = application.ackTimes.length;
     await eventually('more writes', 30_000, () => application.ackTimes.length > waitsFrom + 800);
     const first = application.ackTimes.length - 1;

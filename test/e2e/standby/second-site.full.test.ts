@@ -85,6 +85,7 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
   });
 
   test('promote waits until the writes have ended, and the cluster then has every row', async () => {
+    expect(await standby.refused('promote', '--when-read-only')).toContain('works only with a MySQL source');
     const promoted = standby.cli(['promote', '--json']);
     await writers.firstAckAfter(Date.now(), 60_000);
     await writers.stop();

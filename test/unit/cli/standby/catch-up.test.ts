@@ -32,7 +32,11 @@ function site(endMs: number, lagMs: number, isFinal: boolean, change: Partial<Fo
     ...change,
   };
   const look = async () => ({ following, logged: upTo(Math.max(0, Math.min(endMs, now - lagMs))) });
-  const source = { position: async () => ({ executed: upTo(Math.min(endMs, now)), isFinal: isFinal && now >= endMs }) };
+  const position = async () => {
+    const hasEnded = isFinal && now >= endMs;
+    return { executed: upTo(Math.min(endMs, now)), isReadOnly: hasEnded, isFinal: hasEnded };
+  };
+  const source = { position };
   return { waits: new CatchUp({ look, clock, timeoutMs: 10_000, say: () => {} }), source, now: () => now };
 }
 
@@ -43,10 +47,43 @@ test('promote waits for a read-only source only until the log has its transactio
   expect(now()).toBeLessThan(2_300);
 });
 
-test('a source that can still write must be quiet for a second', async () => {
+test('a source that can still write must be quiet for 10 s, which may end after the timeout', async () => {
   const { waits, source, now } = site(2_000, 0, false);
   await waits.untilComplete(source);
-  expect(now()).toBeGreaterThanOrEqual(3_000);
+  expect(now()).toBe(12_000);
+});
+
+/** The source commits at the given times, and has read_only without super_read_only from `readOnlyAt` on. */
+function hostedSite(commits: readonly number[], readOnlyAt: number) {
+  const { waits, now } = site(Infinity, 0, false);
+  const position = async () => ({
+    executed: upTo(100 * commits.filter((at) => at <= now()).length),
+    isReadOnly: now() >= readOnlyAt,
+    isFinal: false,
+  });
+  return { waits, source: { position }, now };
+}
+
+test('one commit every 3 s is not taken for the end of the writes', async () => {
+  const { waits, source } = hostedSite([3_000, 6_000, 9_000, 12_000], Infinity);
+  await expect(waits.untilComplete(source)).rejects.toThrow(/the source still takes writes/);
+});
+
+test.each([false, true])('read_only ends the wait at once (--when-read-only: %s)', async (needsReadOnly) => {
+  const { waits, source, now } = hostedSite([3_000, 6_000], 6_000);
+  await waits.untilComplete(source, needsReadOnly);
+  expect(now()).toBe(6_020);
+});
+
+test('--when-read-only does not accept a source that is only quiet', async () => {
+  const { waits, source } = hostedSite([], Infinity);
+  await expect(waits.untilComplete(source, true)).rejects.toThrow(/the source is not read-only yet/);
+});
+
+test('a source that is seen to commit in spite of read_only must be quiet as well', async () => {
+  const { waits, source, now } = hostedSite([1_010, 4_000], 1_000);
+  await waits.untilComplete(source, true);
+  expect(now()).toBe(14_000);
 });
 
 test('nothing is promoted while the source writes, or while the standby lags', async () => {
