@@ -23,6 +23,10 @@ export type Finding = Subject &
     groups: Groups;
     /** The master when the subject was last compared. */
     master: number;
+    /** The node whose data counted as right when this was found (trust.ts). Older builds omit it. */
+    reference?: number | undefined;
+    /** The nodes that could not read the table. Nothing is known of their rows, whichever group they are in. */
+    unreadable?: readonly number[] | undefined;
     what: string;
     at: number;
   }>;
@@ -90,27 +94,24 @@ export const checkStateOf = (json: string): CheckState =>
 export const groupOf = (groups: Groups, node: number): readonly number[] | undefined =>
   groups.find((group) => group.includes(node));
 
-/** The nodes that are known to differ from `node`. Where it was not compared, the master of that time stands in. */
-export function differingFrom(
-  findings: readonly Pick<Finding, 'groups' | 'master'>[],
-  node: number,
-): readonly number[] {
-  const differing = findings.flatMap(({ groups, master }) => {
-    const own = groupOf(groups, node) ?? groupOf(groups, master);
-    return own === undefined ? [] : groups.filter((group) => group !== own).flat();
-  });
-  return [...new Set(differing)].sort((a, b) => a - b);
+type Sides = Pick<Finding, 'aspect' | 'groups' | 'unreadable'>;
+
+/** The groups whose data a finding shows to differ. A FULLTEXT search is not exact, so it never counts against a node. */
+export function sidesOf({ aspect, groups, unreadable = [] }: Sides): Groups {
+  if (aspect === 'fulltext') return [];
+  return groups.map((group) => group.filter((node) => !unreadable.includes(node))).filter(({ length }) => length > 0);
 }
 
-/**
- * Whether a replica may replace its data without an operator. A former master may have the only right copy. So may a
- * node that was never found equal, because it may have been master before the check began. If most nodes differ from
- * the master, nobody can tell which side is right.
- */
-export function mayRepairItself({ findings, masters, wereEqual }: CheckState, node: number, master: number): boolean {
-  if (masters.includes(node) || !wereEqual.includes(node)) return false;
-  const isDisputed = ({ groups }: Finding): boolean =>
-    groupOf(groups, master) === undefined ||
-    groups.some((group) => !group.includes(master) && group.length * 2 > groups.flat().length);
-  return differingFrom(findings, master).includes(node) && !findings.some(isDisputed);
+/** The nodes that are known to differ from `node`. Where it was not compared, the trusted node of that time stands in. */
+export function differingFrom(
+  findings: readonly (Sides & Pick<Finding, 'master' | 'reference'>)[],
+  node: number,
+): readonly number[] {
+  const differing = findings.flatMap((finding) => {
+    const { master, reference = master } = finding;
+    const sides = sidesOf(finding);
+    const own = groupOf(sides, node) ?? groupOf(sides, reference) ?? groupOf(sides, master);
+    return own === undefined ? [] : sides.filter((side) => side !== own).flat();
+  });
+  return [...new Set(differing)].sort((a, b) => a - b);
 }

@@ -3,6 +3,7 @@
 import { nodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
+import { type Suspect, suspicionOf } from '../base/trust.ts';
 import type {
   AgentReport,
   CertificateStatus,
@@ -27,7 +28,7 @@ import { Candidacy } from './election/candidacy.ts';
 import { Candidates, candidacy, flowStatus } from './election/candidates.ts';
 import { isApplierHeldUp } from './election/excused-lag.ts';
 import { LeaseService } from './election/lease-service.ts';
-import { seriesObjection, withUnreadableObjects } from './election/mysql-series.ts';
+import { seriesObjection } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
 import { Switchover } from './election/switchover.ts';
 import { forceRefusal } from './members/force-quorum.ts';
@@ -105,6 +106,7 @@ export class NodeServices {
     this.#progress = new MysqldProgress(replicatedLog, clock, log);
     this.#candidacy = new Candidacy(clock);
     const state = (): ReplicatedState => replicatedLog.state;
+    const suspects = (): readonly Suspect[] => replicatedLog.membership.trust.suspects;
     const agent = (): AgentReport | null => (this.view().agentAlive ? this.agentReport : null);
     this.#succession = new Succession({
       self,
@@ -127,7 +129,7 @@ export class NodeServices {
         const peer = replicatedLog.peers().find((each) => sameStore(each, { node, storeId }));
         return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
       },
-      unreadable: () => withUnreadableObjects(replicatedLog.membership.connected),
+      suspects,
       succession: this.#succession,
       orders: {
         orderSwitchover: (to, epoch, id) => {
@@ -148,6 +150,7 @@ export class NodeServices {
       clock,
       state,
       send: (to, message) => transport.send(to, message),
+      suspects,
       own: () => ({
         executed: this.#progress.executedIndex,
         refusal: candidacy(this.view()),
@@ -185,6 +188,7 @@ export class NodeServices {
 
   view(): View {
     const replicatedLog = this.replicatedLog;
+    const { trust } = replicatedLog.membership;
     return buildView({
       node: this.#node,
       state: replicatedLog.state,
@@ -206,16 +210,15 @@ export class NodeServices {
         takeoverInMs: replicatedLog.takeoverInMs,
         removed: replicatedLog.removal.self,
         takesOver: this.#succession.takesOver,
-        unreadable: [
-          ...(this.#report?.report.unreadable?.length ? [this.#node] : []),
-          ...withUnreadableObjects(replicatedLog.membership.connected),
-        ],
+        suspects: trust.suspects,
+        quorum: replicatedLog.quorum,
         seriesObjection: seriesObjection(
           ...([this.#runs, replicatedLog.state, replicatedLog.membership.connected, this.#candidacy.wantedMs] as const),
         ),
         isUp: (node, storeId) =>
           replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
+      trust,
       repair: this.check.order,
       pause: pauseAt(replicatedLog.state, this.#clock.wall()),
       nowMs: this.#clock.now(),
@@ -247,6 +250,7 @@ export class NodeServices {
     let executedUpTo: number;
     try {
       executedUpTo = await this.#succession.executedAll(nodeId(to), epoch, timeoutMs / 2);
+      this.#switchover.requireTrusted(to);
     } catch (error) {
       return this.lease.refusal(error);
     }
@@ -311,12 +315,15 @@ export class NodeServices {
 
   #flowStatus(): FlowStatus {
     const { state, roundTripMs } = this.replicatedLog;
-    return flowStatus(this.#candidates.least(), this.#sync?.delayMs ?? 0, {
+    const least = this.#candidates.least();
+    return flowStatus(least, this.#sync?.delayMs ?? 0, {
       takeoverMs: this.#takeoverMs,
       roundTripMs,
       restarts: state.source !== '' || state.xa.prepared.length > 0,
       isInDoubt:
-        pauseAt(state, this.#clock.wall()) !== null || !this.#candidates.othersHaveTheLog(this.replicatedLog.peers()),
+        suspicionOf(this.replicatedLog.membership.trust.suspects, least?.node ?? 0) !== '' ||
+        pauseAt(state, this.#clock.wall()) !== null ||
+        !this.#candidates.othersHaveTheLog(this.replicatedLog.peers()),
     });
   }
 

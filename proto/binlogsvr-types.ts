@@ -2,6 +2,7 @@
 
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
 import type { NodePorts } from '../base/topology.ts';
+import type { Trust } from '../base/trust.ts';
 import type * as Wire from './binlogsvr.generated.ts';
 
 type ReadonlyList<T> = T extends (infer Item)[] ? readonly Item[] : T;
@@ -151,6 +152,7 @@ export type View = Message<
   'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing',
   {
     membership?: MembershipView | null;
+    trust?: Trust | null;
     members?: readonly MemberStatus[];
     agent: AgentReport | null;
     sync: SyncStatus | null;

@@ -831,6 +831,11 @@ export interface StoreName {
 export interface SubscribeRequest {
 }
 
+export interface Suspect {
+  'node': (number);
+  'why': (string);
+}
+
 export interface SwitchoverOutcome {
   'accepted': (boolean);
   'code': (string);
@@ -912,6 +917,11 @@ export interface TailTransactions {
 export interface TransferRequest {
   'epoch': (number);
   'to': (number);
+}
+
+export interface Trust {
+  'suspects': (Suspect)[];
+  'unlike': (number)[];
 }
 
 export interface Turn {
@@ -1052,6 +1062,10 @@ export interface View {
    * Absent unless an operator has paused automatic failover.
    */
   'pause': (Pause | null);
+  /**
+   * Older builds omit this.
+   */
+  'trust': (Trust | null);
 }
 
 export interface Xa {

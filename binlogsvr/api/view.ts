@@ -1,5 +1,6 @@
 // Builds and compares views. A view is a node's summary of the cluster's state and its own.
 
+import type { Trust } from '../../base/trust.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
@@ -39,6 +40,7 @@ export type ViewFacts = Readonly<{
   membership?: MembershipView;
   repair?: RepairOrder | null;
   pause?: Pause | null;
+  trust?: Trust;
   nowMs: number;
 }>;
 
@@ -77,6 +79,7 @@ export function buildView(facts: ViewFacts): View {
     source: state.source,
     logVersion: state.logVersion,
     differing: differingNodes(state),
+    trust: facts.trust ?? null,
     repair: facts.repair ?? null,
     pause: facts.pause ?? null,
   };
@@ -101,6 +104,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.agentAlive !== b.agentAlive ||
     a.quorum !== b.quorum ||
     a.needsClone !== b.needsClone ||
+    a.trust?.suspects.length !== b.trust?.suspects.length ||
     a.repair?.id !== b.repair?.id ||
     a.pause?.since !== b.pause?.since ||
     a.configVersion !== b.configVersion ||

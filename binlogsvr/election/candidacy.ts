@@ -2,19 +2,21 @@
 
 import type { NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { type Suspect, suspicionOf } from '../../base/trust.ts';
 import type { MembershipView } from '../../proto/binlogsvr-types.ts';
-import { differingNodes } from '../state/check-rule.ts';
 import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../state/membership.ts';
+import { pauseAt } from '../state/pause.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member } from '../state/values.ts';
 
 /** The other nodes give a connected, preferred node this long to campaign first. */
 export const PREFER_MS = 1000;
 /**
- * A node whose data differs from the master's gives a connected node with the master's data this long to campaign. That
- * is enough for it to catch up, or for the master to restart its mysqld.
+ * A suspect node gives the trusted ones this long to campaign. That is enough for one to catch up, or for the master's
+ * node to restart.
  */
-export const EQUAL_FIRST_MS = 30_000;
+export const TRUSTED_FIRST_MS = 30_000;
 /** After it has begun a switchover, this node does not campaign for this long. */
 const LEAVE_MS = 10_000;
 
@@ -29,8 +31,9 @@ export type CandidacyFacts = Readonly<{
   isUp: (node: NodeId, storeId: string) => boolean;
   /** Of mysql-series.ts. */
   seriesObjection?: string | null;
-  /** The nodes whose MySQL cannot read some objects. */
-  unreadable?: readonly number[];
+  suspects: readonly Suspect[];
+  /** This node is connected to a majority. */
+  quorum: boolean;
   /** Of succession.ts. */
   takesOver?: number;
 }>;
@@ -40,8 +43,8 @@ export class Candidacy {
   readonly #clock: Clock;
   /** Since when a new master is wanted, by this node's clock. */
   #wantedSince: number | null = null;
-  /** Since when this node has been leaving the election to one that has the master's data. */
-  #yieldsSince: number | null = null;
+  /** Since when any node could have been elected. That takes a majority, and failover must not be paused. */
+  #electingSince: number | null = null;
   #switchover: Readonly<{ to: NodeId; epoch: number; id: number; until: number }> | null = null;
 
   constructor(clock: Clock) {
@@ -58,19 +61,16 @@ export class Candidacy {
     const now = this.#clock.now();
     const wanted = !state.open || facts.takeoverInMs <= 0;
     this.#wantedSince = wanted ? (this.#wantedSince ?? now) : null;
-    const equal = wanted ? this.#equalRival(facts) : null;
-    this.#yieldsSince = equal === null ? null : (this.#yieldsSince ?? now);
-    const yields = this.#yieldsSince !== null && now - this.#yieldsSince < EQUAL_FIRST_MS;
-    const why = facts.unreadable?.includes(self)
-      ? 'its MySQL cannot read some objects'
-      : "its data differs from the last master's";
+    const isElecting = wanted && pauseAt(state, this.#clock.wall()) === null;
+    this.#electingSince = isElecting && facts.quorum ? (this.#electingSince ?? now) : null;
+    const trustedGoFirst = isElecting && now - (this.#electingSince ?? now) < TRUSTED_FIRST_MS;
     const membership = memberAt(state, self);
     const order = this.#switchover;
     const mine = order !== null && order.id !== 0 && state.open && state.master === self && state.epoch === order.epoch;
     return {
       kind: facts.removed ? 'removed' : membership === undefined ? 'none' : kindOf(membership),
       election: membership === undefined ? 'neutral' : electionOf(membership),
-      standRefusal: this.#refusal(facts, now) || (yields ? `${why}, so node ${equal} goes first` : ''),
+      standRefusal: this.#refusal(facts, now) || (trustedGoFirst ? yieldsToTrusted(facts) : ''),
       standInMs: this.#othersPreferred(facts) ? PREFER_MS - (now - (this.#wantedSince ?? now)) : 0,
       handOverTo: mine ? order.to : 0,
       handOverId: mine ? order.id : 0,
@@ -103,31 +103,26 @@ export class Candidacy {
     return lately ? `it is switching over to node ${leaving.to}` : '';
   }
 
-  /** If this node should be elected last, returns a connected node that can be elected before it. */
-  #equalRival(facts: CandidacyFacts): NodeId | null {
-    return electedLast(facts).includes(facts.self) ? (rivals(facts)[0]?.node ?? null) : null;
-  }
-
   /** A switchover to this node is no election, so it need not wait. */
   #othersPreferred(facts: CandidacyFacts): boolean {
     const membership = memberAt(facts.state, facts.self);
     if (membership === undefined || electionOf(membership) === 'prefer' || facts.takesOver) return false;
-    const preferred = rivals(facts).some((each) => electionOf(each) === 'prefer');
+    const preferred = trustedRivals(facts).some(
+      (each) => electionOf(each) === 'prefer' && facts.isUp(each.node, each.storeId),
+    );
     return preferred && (this.#wantedSince === null || this.#clock.now() - this.#wantedSince < PREFER_MS);
   }
 }
 
-/** The nodes that differ from the master, or cannot read some objects. */
-export const electedLast = ({
-  state,
-  unreadable = [],
-}: Pick<CandidacyFacts, 'state' | 'unreadable'>): readonly number[] => [...differingNodes(state), ...unreadable];
-
-/** The other members that are connected, may be elected, and need not come last. */
-function rivals(facts: CandidacyFacts): readonly Member[] {
-  const { self, state, isUp } = facts;
-  const last = electedLast(facts);
-  return state.members.filter(
-    (each) => each.node !== self && isElectable(each) && !last.includes(each.node) && isUp(each.node, each.storeId),
-  );
+/** A suspect also waits for a trusted node that is not connected, because that node may only be restarting. */
+function yieldsToTrusted(facts: CandidacyFacts): string {
+  const why = suspicionOf(facts.suspects, facts.self);
+  if (why === '' || !ruleHolds('suspect-is-elected-last')) return '';
+  const trusted = trustedRivals(facts);
+  const first = trusted.find(({ node, storeId }) => facts.isUp(node, storeId)) ?? trusted[0];
+  return first === undefined ? '' : `${why}, so node ${first.node} goes first, for up to ${TRUSTED_FIRST_MS / 1000} s`;
 }
+
+/** The other members that are trusted and may be elected. */
+const trustedRivals = ({ self, state, suspects }: CandidacyFacts): readonly Member[] =>
+  state.members.filter((each) => each.node !== self && isElectable(each) && suspicionOf(suspects, each.node) === '');

@@ -2,9 +2,9 @@
 
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
+import { type Suspect, suspicionOf } from '../../base/trust.ts';
 import type { FlowStatus, PeerStatus, View } from '../../proto/binlogsvr-types.ts';
 import type { Progress } from '../peers/peer-transport.ts';
-import { differingNodes } from '../state/check-rule.ts';
 import { isElectable, votersOf } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { AppendTimes } from './append-times.ts';
@@ -42,6 +42,7 @@ export type CandidatesPort = Readonly<{
   self: NodeId;
   clock: Clock;
   state: () => ReplicatedState;
+  suspects: () => readonly Suspect[];
   send: (to: NodeId, message: Progress) => void;
   /** Returns this node's own progress report. */
   own: () => Omit<Progress, 'kind'>;
@@ -143,8 +144,8 @@ export class Candidates {
   }
 
   /**
-   * The least-lagged node that may be elected; null: there is none, or this node is not the master. A node that differs
-   * from the master counts only if there is no other.
+   * The least-lagged node that may be elected; null: there is none, or this node is not the master. A suspect
+   * counts only if there is no other.
    */
   least(): Candidate | null {
     const { self, clock, state } = this.#p;
@@ -161,8 +162,8 @@ export class Candidates {
       const isStuck = Math.min(lagMs, at - movedAt) >= LONG_TRANSACTION_MS;
       all.push({ node: member.node, lagMs, hasLargeTransaction: isStuck || this.#lastLarge > progress.executed });
     }
-    const differing = differingNodes(state());
-    const rank = ({ node }: Candidate): number => Number(differing.includes(node));
+    const suspects = this.#p.suspects();
+    const rank = ({ node }: Candidate): number => Number(suspicionOf(suspects, node) !== '');
     return all.sort((a, b) => rank(a) - rank(b) || a.lagMs - b.lagMs)[0] ?? null;
   }
 }

@@ -53,10 +53,6 @@ export function seriesObjection(
   return null;
 }
 
-/** Returns this node and the connected ones, as far as their MySQL cannot read some objects. */
-export const withUnreadableObjects = (hellos: readonly PeerHello[]): readonly number[] =>
-  hellos.filter(({ runs }) => runs?.unreadable === true).map(({ node }) => node);
-
 /** The series all members have reached, or why there is none to be finalized. `isFinal`: that was done before. */
 export function seriesToFinalize(
   self: number,

@@ -1,11 +1,12 @@
 // Chooses the next master for a switchover.
 
 import type { NodeId } from '../../base/brands.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { type Suspect, suspicionOf } from '../../base/trust.ts';
 import type { SuccessorSays } from '../peers/peer-transport.ts';
 import { electionOf, isElectable, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member } from '../state/values.ts';
-import { electedLast } from './candidacy.ts';
 
 /** What a master knows of another member. */
 export type SuccessorFacts = Readonly<{
@@ -22,24 +23,33 @@ export const SUCCESSOR_LAG_MAX = 64;
 /** The most that its MySQL may lag when the master begins to close. Nobody can write for at least that long. */
 export const SUCCESSOR_LAG_MS_MAX = 250;
 
+/** Returns why the cluster may not choose that node as a successor by itself, or ''. */
+export function trustObjection(suspects: readonly Suspect[], node: number): string {
+  const why = suspicionOf(suspects, node);
+  if (why === '' || !ruleHolds('suspect-must-be-named')) return '';
+  return `node ${node} takes over only with phxsql switchover --to ${node}, because ${why}`;
+}
+
 /**
- * Chooses the successor: an electable, connected member that has the log and, if asked, agrees. Members that differ
- * from the master or are among `unreadable` come last. Among the rest, preferred members come first, then the one that is furthest, then the
- * lowest number. The apply rule ensures that its MySQL has executed everything (I4).
+ * Chooses the successor: a trusted, electable and connected member that has the log and, if asked, agrees. Preferred
+ * members come first, then the one that is furthest, then the lowest number. The apply rule ensures that its MySQL has
+ * executed everything (I4).
  */
 export function chooseSuccessor(
   state: ReplicatedState,
   from: NodeId,
   chosenUpTo: number,
   factsOf: (member: Member) => SuccessorFacts,
-  unreadable: readonly number[] = [],
+  suspects: readonly Suspect[],
 ): Readonly<{ node: NodeId } | { node: null; reason: string }> {
   const faults: string[] = [];
   const able: { member: Member; has: number }[] = [];
   for (const member of state.members) {
     if (member.node === from) continue;
     const { connected, chosenUpTo: has, word } = factsOf(member);
+    const objection = trustObjection(suspects, member.node);
     if (!isElectable(member)) faults.push(`node ${member.node} is ${unelectable(member)}`);
+    else if (objection !== '') faults.push(objection);
     else if (!connected) faults.push(`node ${member.node} is not connected`);
     else if (has + SUCCESSOR_LAG_MAX < chosenUpTo)
       faults.push(`node ${member.node} is ${chosenUpTo - has} values behind`);
@@ -49,9 +59,7 @@ export function chooseSuccessor(
       faults.push(`node ${member.node} is ${Math.round(word.lagMs)} ms behind`);
     else able.push({ member, has: word?.executed ?? has });
   }
-  const last = electedLast({ state, unreadable });
-  const rank = (member: Member): number =>
-    (last.includes(member.node) ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
+  const rank = (member: Member): number => (electionOf(member) === 'prefer' ? 0 : 1);
   able.sort((a, b) => rank(a.member) - rank(b.member) || b.has - a.has || a.member.node - b.member.node);
   const best = able[0];
   if (best !== undefined) return { node: best.member.node };

@@ -3,12 +3,12 @@
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import type { Suspect } from '../../base/trust.ts';
 import type { AgentReport, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import { electedLast } from './candidacy.ts';
 import type { Succession } from './succession.ts';
-import { chooseSuccessor, SUCCESSOR_LAG_MS_MAX } from './successor.ts';
+import { chooseSuccessor, SUCCESSOR_LAG_MS_MAX, trustObjection } from './successor.ts';
 
 /** Replicas get this long to answer before the successor is chosen from those that did. */
 const CHOICE_MS = 500;
@@ -32,8 +32,7 @@ export type SwitchoverPort = Readonly<{
   /** The store the log names for that node is connected; how far it said it is. */
   peer: (node: NodeId, storeId: string) => Readonly<{ connected: boolean; chosenUpTo: number }>;
   agent: () => AgentReport | null;
-  /** The nodes whose MySQL cannot read some objects. */
-  unreadable?: () => readonly number[];
+  suspects: () => readonly Suspect[];
   succession: Succession;
   orders: SwitchoverOrders;
 }>;
@@ -49,6 +48,8 @@ export class Switchover {
   readonly #p: SwitchoverPort;
   #busy = '';
   #lastId = 0;
+  /** The successor that an operator has named for the last switchover, or 0. */
+  #namedNode = 0;
 
   constructor(port: SwitchoverPort) {
     this.#p = port;
@@ -65,6 +66,7 @@ export class Switchover {
         throw new PhxError('NOT_LEADER', `${who}: send the request to that node`);
       }
       await this.#alone(to === 0 ? 'a switchover' : `a switchover to node ${to}`, async () => {
+        this.#namedNode = to;
         const readyBy = clock.now() + timeoutMs * READY_SHARE;
         const successor = to === 0 ? await this.#choose(epoch, readyBy) : this.#named(to);
         await this.#carryOut(successor, epoch, readyBy, deadline);
@@ -89,10 +91,17 @@ export class Switchover {
     );
   }
 
+  /** The successor may have become suspect since it was chosen. @throws PhxError MEMBER_REFUSED */
+  requireTrusted(to: number): void {
+    const objection = to === this.#namedNode ? '' : trustObjection(this.#p.suspects(), to);
+    if (objection !== '') throw refused(objection);
+  }
+
   async #alone(what: string, work: () => Promise<void>): Promise<void> {
     if (this.#busy !== '')
       throw new PhxError('BUSY', `${what}: ${this.#busy} is in progress, and only one can run at a time`);
     this.#busy = what;
+    this.#namedNode = 0;
     try {
       await work();
     } finally {
@@ -110,10 +119,9 @@ export class Switchover {
   }
 
   async #choose(epoch: number, readyBy: number): Promise<NodeId> {
-    const { clock, state, self, succession, chosenUpTo, peer } = this.#p;
+    const { clock, state, self, succession, chosenUpTo, peer, suspects } = this.#p;
     const electable = state().members.filter((each) => each.node !== self && isElectable(each));
-    const nodes = electable.map(({ node }) => node);
-    const unreadable = this.#p.unreadable?.() ?? [];
+    const nodes = electable.map(({ node }) => node).filter((node) => trustObjection(suspects(), node) === '');
     const choose = () =>
       chooseSuccessor(
         state(),
@@ -123,16 +131,11 @@ export class Switchover {
           ...peer(node, storeId),
           word: succession.wordOf(node, epoch),
         }),
-        unreadable,
+        suspects(),
       );
     const all = (): boolean => nodes.every((node) => succession.wordOf(node, epoch)?.refusal === '');
     await succession.until(nodes, epoch, all, Math.min(readyBy, clock.now() + CHOICE_MS));
-    const last = electedLast({ state: state(), unreadable });
-    const hasEqual = (): boolean =>
-      electable.some(({ node, storeId }) => !last.includes(node) && peer(node, storeId).connected);
-    // Such a node is taken only if no other becomes ready in time.
-    const isGood = (node: NodeId | null): boolean => node !== null && !(last.includes(node) && hasEqual());
-    await succession.until(nodes, epoch, () => isGood(choose().node), readyBy);
+    await succession.until(nodes, epoch, () => nodes.length === 0 || choose().node !== null, readyBy);
     const chosen = choose();
     if (chosen.node === null) throw refused(`nobody can take over: ${chosen.reason}`);
     return chosen.node;

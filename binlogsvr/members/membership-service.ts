@@ -3,11 +3,13 @@
 import { instanceId, type NodeId } from '../../base/brands.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { type Trust, trustOf } from '../../base/trust.ts';
 import type { MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
 import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallback-campaign.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
 import type { PeerHello, Software } from '../peers/peer-transport.ts';
+import { loggedCheck } from '../state/check-rule.ts';
 import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
 import { judgeMembership, kindOf, memberAt, memberOf, votersOf, votes, wasRemoved } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
@@ -85,6 +87,16 @@ export class Membership {
   /** Every connected peer's last hello. */
   get connected(): readonly PeerHello[] {
     return this.#port.hellos();
+  }
+
+  /** Says whose data is trusted, by the log and the hellos. A witness and a node that is stopping name no MySQL. */
+  get trust(): Trust {
+    const { self, state, hello, hellos } = this.#port;
+    const reports = [hello(), ...hellos()].flatMap(({ node, runs }) =>
+      runs?.mysql ? [{ node, unreadable: runs.unreadable === true }] : [],
+    );
+    const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
+    return trustOf({ self, members, master: state().master, findings: loggedCheck(state()).findings, reports });
   }
 
   tick(now: number): void {
@@ -302,10 +314,16 @@ export class Membership {
 
   async #switchAway(deadline: number): Promise<void> {
     const { self, clock, conditions, state, storeOf, peerChosen, chosenUpTo } = this.#port;
-    const successor = chooseSuccessor(state(), self, chosenUpTo(), ({ node, storeId }) => ({
-      connected: storeOf(node) === storeId,
-      chosenUpTo: peerChosen(node),
-    }));
+    const successor = chooseSuccessor(
+      state(),
+      self,
+      chosenUpTo(),
+      ({ node, storeId }) => ({
+        connected: storeOf(node) === storeId,
+        chosenUpTo: peerChosen(node),
+      }),
+      this.trust.suspects,
+    );
     if (successor.node === null) throw refused(`no node can take over from this one: ${successor.reason}`);
     if (this.#switchover === null) throw refused('this node is the master and cannot switch over: stop it first');
     this.#port.log.info('switching over before this node leaves or enters maintenance', { to: successor.node });

@@ -2,6 +2,7 @@
 
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
+import { ownSuspicion } from '../../base/trust.ts';
 import { POD_NODES_MAX } from '../../node/status/size-status.ts';
 import { wantedVotersIn } from '../../node/status/status.ts';
 import { added, joined, removed, serving } from '../member/goals.ts';
@@ -86,7 +87,8 @@ async function requireHealthy(size: number, { access, clock }: ReachOptions): Pr
 
 function faultOf(seen: Seen, node: number): string {
   const view = statusIn(seen, node)?.view;
-  if (view?.differing?.includes(node)) return "its data differs from the master's";
+  const suspicion = view === undefined ? '' : ownSuspicion(view);
+  if (suspicion !== '') return suspicion;
   if (view?.quorum === false) return 'it sees no majority';
   return unfinished(seen, node, 'voter');
 }

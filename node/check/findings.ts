@@ -1,5 +1,6 @@
 /** Keeps the list of confirmed differences up to date. All functions are pure. */
 import { type Aspect, type Finding, type Groups, groupOf, type Subject, subjectKey } from '../../base/check-state.ts';
+import { referenceOf } from '../../base/trust.ts';
 import { groupsOf } from './compare.ts';
 
 /**
@@ -42,7 +43,8 @@ export function withMismatch(findings: readonly Finding[], found: Finding): read
     nodes.some((b) => areApart(found, a, b) && !findings.some((each) => areApart(each, a, b))),
   );
   if (findings.length >= FINDINGS_MAX + (tellsMore ? 32 : 0)) return findings;
-  return [...findings, { ...found, what: found.what.slice(0, WHAT_CHARS_MAX) }];
+  const reference = referenceOf(findings, found.master);
+  return [...findings, { ...found, reference, what: found.what.slice(0, WHAT_CHARS_MAX) }];
 }
 
 function changed(findings: readonly Finding[], change: (finding: Finding) => Finding): readonly Finding[] {

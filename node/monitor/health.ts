@@ -1,4 +1,5 @@
 // The health checks that load balancers call, as pure functions. routes.ts maps paths to them.
+import { ownSuspicion } from '../../base/trust.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { NodeNews } from './news.ts';
@@ -100,6 +101,8 @@ function whyNoReplica(status: NodeStatus | string): string {
   if (typeof status === 'string') return `its log store does not answer: ${status}`;
   const { agent, membership } = status.view;
   if (membership?.maintenance) return 'it is in maintenance';
+  const suspicion = ownSuspicion(status.view);
+  if (suspicion !== '') return suspicion;
   if (agent === null) return 'its agent has not reported yet';
   return `${agent.role}${agent.reason === '' ? ', not serving reads' : `: ${agent.reason}`}`;
 }

@@ -1,13 +1,17 @@
 /** Decides which nodes are healthy replicas, and which have been unhealthy for so long that their sessions must end. */
 
 import type { MonoMs } from '../../base/brands.ts';
+import { ownSuspicion } from '../../base/trust.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import type { LostReplica, ReplicaBackend } from './view.ts';
 
-/** A node serves reads if its agent is alive and says so, and the node is not in maintenance. */
-export const servesReads = ({ agent, agentAlive, membership }: View): boolean =>
-  agent !== null && agentAlive && agent.servingReads && agent.role !== 'master' && !membership?.maintenance;
+/** A node serves reads if its agent is alive and says so, it is not in maintenance, and its data is trusted. */
+export function servesReads(view: View): boolean {
+  const { agent, agentAlive, membership } = view;
+  if (agent === null || !agentAlive || !agent.servingReads || agent.role === 'master') return false;
+  return !membership?.maintenance && ownSuspicion(view) === '';
+}
 
 export function isFresh(times: MasterViewTimes, node: NodeKnown, now: MonoMs): boolean {
   return node.view !== null && now <= freshUntil(times, node);
@@ -57,6 +61,8 @@ function whyLost(times: MasterViewTimes, node: NodeKnown, now: MonoMs): string {
   if (!isFresh(times, node, now) || node.view === null) return 'no word from it';
   const { agent, agentAlive, membership } = node.view;
   if (membership?.maintenance) return 'it is in maintenance';
+  const suspicion = ownSuspicion(node.view);
+  if (suspicion !== '') return suspicion;
   if (agent === null || !agentAlive) return 'its agent says nothing';
   if (agent.role !== 'replica') return `it is ${agent.role}`;
   return agent.sqlRunning ? 'its MySQL does not answer' : 'it does not replicate';

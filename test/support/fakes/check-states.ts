@@ -20,3 +20,5 @@ export const checkJson = (state: Partial<CheckState>): string => JSON.stringify(
 export const differIn = (groups: Groups) => ({
   check: { version: 1, json: checkJson({ findings: [findingOf(groups)] }) },
 });
+
+export const suspectsOf = (...nodes: readonly number[]) => nodes.map((node) => ({ node, why: 'its data differs' }));

@@ -1,11 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
-import { Candidacy, type CandidacyFacts, EQUAL_FIRST_MS, PREFER_MS } from '../../../../binlogsvr/election/candidacy.ts';
+import {
+  Candidacy,
+  type CandidacyFacts,
+  PREFER_MS,
+  TRUSTED_FIRST_MS,
+} from '../../../../binlogsvr/election/candidacy.ts';
 import { chooseSuccessor, SUCCESSOR_LAG_MAX, SUCCESSOR_LAG_MS_MAX } from '../../../../binlogsvr/election/successor.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { Member } from '../../../../binlogsvr/state/values.ts';
-import { differIn } from '../../../support/fakes/check-states.ts';
+import { suspectsOf } from '../../../support/fakes/check-states.ts';
 
 const members: readonly Member[] = [
   { node: nodeId(1), storeId: 's1' },
@@ -32,6 +37,8 @@ const facts = (change: Partial<CandidacyFacts> = {}): CandidacyFacts => ({
   state: state(),
   takeoverInMs: 1000,
   removed: false,
+  suspects: [],
+  quorum: true,
   isUp: () => true,
   ...change,
 });
@@ -65,35 +72,33 @@ describe('campaigning', () => {
     expect(new Candidacy(clock).view(facts({ takesOver: 3 })).standInMs).toBe(0);
   });
 
-  test('a node that cannot read some objects lets another go first, unless that cannot either', () => {
-    const refusal = (unreadable: readonly number[]): string =>
-      new Candidacy(clock).view(facts({ state: state({ open: false }), unreadable })).standRefusal;
-    expect([[1], [1, 2], [2]].map(refusal)).toEqual([
-      'its MySQL cannot read some objects, so node 2 goes first',
-      '',
-      '',
-    ]);
+  test('a suspect lets another node go first, unless that is suspect too', () => {
+    const refusal = (nodes: readonly number[]): string =>
+      new Candidacy(clock).view(facts({ state: state({ open: false }), suspects: suspectsOf(...nodes) })).standRefusal;
+    expect([[1], [1, 2], [2]].map(refusal)).toEqual(['its data differs, so node 2 goes first, for up to 30 s', '', '']);
   });
 
-  test('a switchover prefers a node that can read all objects', () => {
+  test('a suspect is never chosen as the successor', () => {
     const voters = state({ members: [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` })) });
-    const chosen = (unreadable: readonly number[]) =>
-      chooseSuccessor(voters, nodeId(1), 9, () => ({ connected: true, chosenUpTo: 9 }), unreadable).node;
-    expect([[], [2], [2, 3]].map(chosen)).toEqual([2, 3, 2]);
+    const chosen = (nodes: readonly number[]) =>
+      chooseSuccessor(voters, nodeId(1), 9, () => ({ connected: true, chosenUpTo: 9 }), suspectsOf(...nodes)).node;
+    expect([[], [2], [2, 3]].map(chosen)).toEqual([2, 3, null]);
   });
 
-  test('a node that differs from the master lets an equal one go first, from when that is connected', () => {
-    const differing = differIn([[1], [2]]);
+  test('a suspect waits for a trusted node that is away, and only the time with a majority counts', () => {
+    const suspects = suspectsOf(2);
     const standing = new Candidacy(clock);
-    const refusal = (open: boolean, isUp: boolean): string =>
-      standing.view(facts({ self: nodeId(2), state: state({ ...differing, open }), isUp: () => isUp })).standRefusal;
-    expect([refusal(true, true), refusal(false, false)]).toEqual(['', '']);
-    now += 10 * EQUAL_FIRST_MS;
+    const refusal = (open: boolean, quorum: boolean): string =>
+      standing.view(facts({ self: nodeId(2), state: state({ open }), suspects, quorum, isUp: () => false }))
+        .standRefusal;
+    expect(refusal(true, true)).toBe('');
+    expect(refusal(false, false)).toContain('node 1 goes first');
+    now += 10 * TRUSTED_FIRST_MS;
     expect(refusal(false, true)).toContain('node 1 goes first');
-    now += EQUAL_FIRST_MS;
+    now += TRUSTED_FIRST_MS;
     expect(refusal(false, true)).toBe('');
     // Nobody waits for it although it is preferred.
-    expect(new Candidacy(clock).view(facts({ state: state({ ...differing, open: false }) })).standInMs).toBe(0);
+    expect(new Candidacy(clock).view(facts({ state: state({ open: false }), suspects })).standInMs).toBe(0);
   });
 
   test.each([
@@ -128,10 +133,16 @@ describe('campaigning', () => {
 describe('the successor', () => {
   const all = members.map(({ node }) => Number(node));
   const choose = (up: readonly number[], has: Readonly<Record<number, number>> = {}, from = 1) =>
-    chooseSuccessor(state(), nodeId(from), 1000, ({ node }) => ({
-      connected: up.includes(node),
-      chosenUpTo: has[node] ?? 1000,
-    }));
+    chooseSuccessor(
+      state(),
+      nodeId(from),
+      1000,
+      ({ node }) => ({
+        connected: up.includes(node),
+        chosenUpTo: has[node] ?? 1000,
+      }),
+      [],
+    );
   test('is the preferred one, else another electable one, never a witness or a learner', () => {
     expect(choose(all)).toEqual({ node: 2 });
     expect(choose(all, {}, 2)).toEqual({ node: 1 });
@@ -144,11 +155,17 @@ describe('the successor', () => {
     const says = (executed: number, lagMs = 0, refusal = '') =>
       ({ kind: 'successorSays', epoch: 3, executed: instanceId(executed), lagMs, refusal }) as const;
     const asked = (words: Readonly<Record<number, ReturnType<typeof says> | null>>) =>
-      chooseSuccessor(three, nodeId(1), 1000, ({ node }) => ({
-        connected: true,
-        chosenUpTo: 1000,
-        word: words[node] ?? null,
-      }));
+      chooseSuccessor(
+        three,
+        nodeId(1),
+        1000,
+        ({ node }) => ({
+          connected: true,
+          chosenUpTo: 1000,
+          word: words[node] ?? null,
+        }),
+        [],
+      );
     expect(asked({ 6: says(900), 7: says(950) })).toEqual({ node: 7 });
     expect(asked({ 2: says(900), 6: says(1000), 7: says(950) })).toEqual({ node: 2 });
     const none = asked({ 2: says(1000, 0, 'replication stopped'), 6: says(990, SUCCESSOR_LAG_MS_MAX + 1) });

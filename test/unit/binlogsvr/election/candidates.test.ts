@@ -11,7 +11,7 @@ import {
 import type { Progress } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
-import { differIn } from '../../../support/fakes/check-states.ts';
+import { suspectsOf } from '../../../support/fakes/check-states.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const at = (ms: number): MonoMs => monoMs(ms);
@@ -38,7 +38,7 @@ describe('the record of when appends were applied', () => {
   });
 });
 
-function world(over: Partial<ReplicatedState> = {}) {
+function world(over: Partial<ReplicatedState> = {}, suspects = suspectsOf()) {
   const clock = new HandClock();
   const sent: [number, Progress][] = [];
   const state: ReplicatedState = {
@@ -56,6 +56,7 @@ function world(over: Partial<ReplicatedState> = {}) {
     ...over,
   };
   const candidates = new Candidates({
+    suspects: () => suspects,
     self: nodeId(1),
     clock,
     state: () => state,
@@ -96,8 +97,8 @@ describe('the least-lagged candidate', () => {
     expect(candidates.least()).toEqual({ node: 3, lagMs: 0, hasLargeTransaction: false });
   });
 
-  test('is one that differs from the master only if there is no other', async () => {
-    const { clock, candidates, append, says } = world(differIn([[1, 3], [2]]));
+  test('is a suspect only if there is no other', async () => {
+    const { clock, candidates, append, says } = world({}, suspectsOf(2));
     append(10);
     await clock.pass(300);
     says(2, 10);

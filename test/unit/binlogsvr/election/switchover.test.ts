@@ -7,7 +7,7 @@ import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
-import { differIn } from '../../../support/fakes/check-states.ts';
+import { suspectsOf } from '../../../support/fakes/check-states.ts';
 
 /** A clock moved by hand. */
 class Hand implements Clock {
@@ -55,6 +55,7 @@ class Trio {
   readonly agents: Record<number, Agent> = { 1: {}, 2: { takesOver: 3 }, 3: { takesOver: 3 } };
   readonly executed: Record<number, number> = { 1: 9, 2: 9, 3: 9 };
   readonly lagMs: Record<number, number> = { 1: 0, 2: 0, 3: 0 };
+  suspects = suspectsOf();
   readonly cut = new Set<number>();
   readonly standing = new Candidacy(this.clock);
   /** What node 1's agent does with an order. */
@@ -78,6 +79,7 @@ class Trio {
       });
     }
     this.service = new Switchover({
+      suspects: () => this.suspects,
       self: nodeId(1),
       clock: this.clock,
       log: silentLogger,
@@ -134,14 +136,26 @@ describe('a switchover', () => {
 
   test.each([
     [1000, 3],
-    [4000, 2],
-  ])('waits for a node with the same data that is ready after %i ms, and goes to node %i', async (ms, master) => {
-    trio.state = { ...trio.state, ...differIn([[1, 3], [2]]) };
+    [4000, 1],
+  ])('passes over a suspect: if the trusted node is ready after %i ms, node %i is master', async (ms, master) => {
+    trio.suspects = suspectsOf(2);
     trio.lagMs[3] = 900;
     trio.clock.after(ms, () => {
       trio.lagMs[3] = 0;
     });
-    expect(await trio.of(trio.service.switchover(0, 5000))).toMatchObject({ accepted: true, master });
+    expect(await trio.of(trio.service.switchover(0, 5000))).toMatchObject({ accepted: master === 3, master });
+  });
+
+  test.each([
+    [2, true],
+    [0, false],
+  ])('to node %i may go on if the successor becomes suspect meanwhile: %s', async (named, accepted) => {
+    trio.onOrder = (to) => {
+      trio.suspects = suspectsOf(to);
+      trio.service.requireTrusted(to);
+      trio.transferred(to);
+    };
+    expect(await trio.of(trio.service.switchover(named, 5000))).toMatchObject({ accepted });
   });
 
   test('goes to the least-lagged node if none is named', async () => {
@@ -204,7 +218,15 @@ describe('a switchover', () => {
       accepted: false,
       reason: 'undone, node 1 goes on as master: a statement holds the lock',
     });
-    const facts = { self: nodeId(1), state: trio.state, takeoverInMs: 1000, removed: false, isUp: () => true };
+    const facts = {
+      self: nodeId(1),
+      state: trio.state,
+      takeoverInMs: 1000,
+      removed: false,
+      suspects: [],
+      quorum: true,
+      isUp: () => true,
+    };
     expect(trio.standing.view(facts)).toMatchObject({ handOverTo: 0, handOverId: 0 });
   });
 
