@@ -18,6 +18,8 @@ export type Definition = Readonly<{
   after: readonly string[];
 }>;
 
+export type ObjectName = Pick<Definition, 'kind' | 'schema' | 'name'>;
+
 export type Failure = Readonly<{ definition: Definition; refusal: Refusal }>;
 
 /** The mode of what SHOW CREATE TABLE says after PLAIN_SESSION. */
@@ -56,7 +58,7 @@ export const qualified = ({ schema, name }: Pick<Definition, 'schema' | 'name'>)
   `${quoted(schema)}.${quoted(name)}`;
 
 /** Such as `table shop.orders`. */
-export const labelOf = ({ kind, schema, name }: Definition): string =>
+export const labelOf = ({ kind, schema, name }: ObjectName): string =>
   shown(`${kind.toLowerCase()} ${kind === 'DATABASE' || kind === 'TABLESPACE' ? name : `${schema}.${name}`}`);
 
 export async function userSchemas(session: ByteSession): Promise<readonly string[]> {
@@ -65,10 +67,23 @@ export async function userSchemas(session: ByteSession): Promise<readonly string
   return rows.map(([name = '']) => name);
 }
 
+/** Lists what the schemas hold, without opening any table. */
+export async function listObjects(session: ByteSession, schemas: readonly string[]): Promise<readonly ObjectName[]> {
+  const found: ObjectName[] = [];
+  for (const [kind, list] of LISTS) {
+    for (const schema of schemas) {
+      for (const [name = ''] of await session.rows(`SELECT ${list(sqlText(schema))}`))
+        found.push({ kind, schema, name });
+    }
+  }
+  return found;
+}
+
 /** Returns the definitions in an order in which they can be created, except that a view may need a later one. */
 export async function readDefinitions(
   session: ByteSession,
   schemas: readonly string[],
+  isWanted: (object: ObjectName) => boolean = () => true,
 ): Promise<readonly Definition[]> {
   // Stored code comes in the character set in which it was written.
   await session.run(`${PLAIN_SESSION}, character_set_results = binary`);
@@ -82,12 +97,8 @@ export async function readDefinitions(
     collations.set(schema, collation);
     found.push({ kind: 'DATABASE', schema, name: schema, sql, before: [], after: [] });
   }
-  for (const [kind, list] of LISTS) {
-    for (const [schema, collation] of collations) {
-      for (const [name = ''] of await session.rows(`SELECT ${list(sqlText(schema))}`)) {
-        found.push(await definitionOf(session, kind, schema, name, collation));
-      }
-    }
+  for (const { kind, schema, name } of (await listObjects(session, schemas)).filter(isWanted)) {
+    found.push(await definitionOf(session, kind, schema, name, collations.get(schema) as string));
   }
   await session.run(PLAIN_SESSION);
   return [...tablespacesOf(found), ...found];

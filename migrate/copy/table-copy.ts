@@ -7,7 +7,15 @@ import type { ByteSession } from '../import/byte-session.ts';
 import { readExisting } from '../import/existing.ts';
 import { Report } from '../import/report.ts';
 import { quoted, shown } from '../import/tokens.ts';
-import { type Definition, labelOf, PLAIN_SESSION, qualified, readDefinitions, userSchemas } from './definitions.ts';
+import {
+  type Definition,
+  labelOf,
+  listObjects,
+  PLAIN_SESSION,
+  qualified,
+  readDefinitions,
+  userSchemas,
+} from './definitions.ts';
 import { renamedTable } from './renamed-table.ts';
 import { columnsOf, copyRows, prepareToRead, prepareToWrite, requireLabels, type TableName } from './rows.ts';
 import { dotted, type Move, movesOf, type TableChoice } from './table-choice.ts';
@@ -39,6 +47,8 @@ export async function copyTables(
   const definitions = await readDefinitions(
     past,
     (await userSchemas(past)).filter((schema) => schema === choice.schema),
+    // The server may lack the files of other tables, and showing a view opens its tables.
+    ({ kind, name }) => kind === 'TABLE' && (choice.tables?.includes(name) ?? true),
   );
   const tables = new Map(definitions.filter(({ kind }) => kind === 'TABLE').map((table) => [table.name, table]));
   const moves = movesOf(choice, choice.tables ?? [...tables.keys()]);
@@ -95,8 +105,8 @@ export async function copyTables(
     throw error;
   }
   // A foreign key to a live table would refuse or follow the application's deletes.
-  const leftOut = definitions
-    .filter(({ kind }) => choice.tables === null && !/^(DATABASE|TABLE)/.test(kind))
+  const leftOut = (await listObjects(past, [choice.schema]))
+    .filter(({ kind }) => choice.tables === null && kind !== 'TABLE')
     .map(labelOf);
   await cluster.run(`USE ${quoted(into.schema)}`);
   for (const { to, foreignKeys } of jobs) {
