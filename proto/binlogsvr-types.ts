@@ -1,6 +1,7 @@
 /** The messages of binlogsvr.proto, which describes their fields, and the interfaces of binlogsvr's client. */
 
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
+import type { Damage } from '../base/damage.ts';
 import type { NodePorts } from '../base/topology.ts';
 import type { Trust } from '../base/trust.ts';
 import type * as Wire from './binlogsvr.generated.ts';
@@ -107,11 +108,13 @@ export type AgentReport = Message<
   | 'stopping'
   | 'slow'
   | 'silent'
+  | 'damageKept'
   | 'dataBytes',
   {
     role: AgentRole;
     turns?: readonly TurnAccount[];
     activity?: readonly ActivityNote[];
+    damage?: readonly Damage[];
     following?: Following | null;
     settings?: SettingsReport | null;
     ddl?: RunningDdl | null;
@@ -149,7 +152,7 @@ export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 
 export type View = Message<
   Wire.View,
-  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing',
+  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing' | 'replaceDamaged',
   {
     membership?: MembershipView | null;
     trust?: Trust | null;

@@ -123,6 +123,14 @@ export interface AgentReport {
    * True while a replica's mysqld answers nothing. The other fields then say what it answered last.
    */
   'silent': (boolean);
+  /**
+   * What this node cannot read, by mysqld's error log.
+   */
+  'damage': (Damage)[];
+  /**
+   * Why damaged data was not replaced at the last attempt, or ''.
+   */
+  'damageKept': (string);
 }
 
 export interface Answer {
@@ -240,6 +248,12 @@ export interface Consumer {
   'lagTransactions': (number);
   'lagBytes': (number);
   'lagMs': (number);
+}
+
+export interface Damage {
+  'schema': (string);
+  'name': (string);
+  'why': (string);
 }
 
 export interface DisconnectReply {
@@ -1066,6 +1080,10 @@ export interface View {
    * Older builds omit this.
    */
   'trust': (Trust | null);
+  /**
+   * Why this replica should now replace its damaged data with a clone, or ''.
+   */
+  'replaceDamaged': (string);
 }
 
 export interface Xa {

@@ -275,6 +275,7 @@ export interface Software {
   'build': (string);
   'mysql': (string);
   'unreadable': (boolean);
+  'damaged': (boolean);
 }
 
 export interface SuccessorAsk {

@@ -15,6 +15,7 @@ import {
   wordsOf,
 } from './fulltext.ts';
 import { type NodeReader, Obstacle } from './node-reader.ts';
+import { Readability } from './readability.ts';
 import type { Snapshot } from './readers.ts';
 import {
   fullName,
@@ -77,6 +78,7 @@ export class Comparison {
   tooLargeBytes = 0;
   /** For each aspect that was compared completely: the nodes that took part throughout, grouped by their data. */
   readonly outcome = new Map<Aspect, Groups>();
+  readonly readability: Readability;
   readonly #options: ComparisonOptions;
   #stage: Aspect | 'done' = 'definition';
   #shape: Readonly<{ snapshot: Snapshot; table: Table }> | null = null;
@@ -92,6 +94,7 @@ export class Comparison {
 
   constructor(subject: Subject, options: ComparisonOptions) {
     this.subject = subject;
+    this.readability = new Readability(subject);
     this.#options = options;
     this.after = options.after ?? null;
     this.#isWhole = this.after === null;
@@ -103,18 +106,30 @@ export class Comparison {
 
   /** The table that the next snapshot has to lock, so that no DDL can pass for a difference in its rows. */
   get pinned(): Subject | null {
-    return this.#suspect?.range === undefined ? null : this.subject;
+    return this.#suspect?.range === undefined || this.readability.skipped !== null ? null : this.subject;
   }
 
   /** @throws PhxError if a session is lost; the step can be repeated */
   async step(snapshot: Snapshot): Promise<Step> {
     try {
-      return await (this.subject.schema === '' ? this.#objects(snapshot) : this.#table(snapshot));
+      return await (this.subject.schema === '' ? this.#objects(snapshot) : this.#whereReadable(snapshot));
     } catch (error) {
       if (!(error instanceof Obstacle)) throw error;
       this.hindered(error);
       return AGAIN;
     }
+  }
+
+  /** A table that some node cannot read counts as skipped, whatever the other nodes have read. */
+  async #whereReadable(snapshot: Snapshot): Promise<Step> {
+    const step = await this.readability.attempt(snapshot, (each) => this.#table(each), this.#stage !== 'fulltext');
+    const { skipped } = this.readability;
+    if (typeof step !== 'string' && skipped === null) return step;
+    if (step === 'decided') this.#stage = 'done';
+    if (skipped !== null) this.outcome.clear();
+    if (this.isDone) this.skipped ??= skipped;
+    // A statement that has failed keeps its lock on the table until the snapshot is closed.
+    return typeof step === 'string' || step.needsSnapshot ? AGAIN : {};
   }
 
   /** Takes an obstacle of a step, or of the snapshot that was to lock `pinned`. */

@@ -3,6 +3,7 @@ import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { delay, unlessAborted } from '../../base/async.ts';
 import type { Subject } from '../../base/check-state.ts';
+import { marked } from '../../base/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
@@ -62,11 +63,13 @@ export class Obstacle extends Error {
   override readonly name = 'Obstacle';
   readonly kind: 'changed' | 'locked' | 'slow' | 'refused';
   readonly errno: number;
+  readonly node: number;
 
   constructor(node: number, errno: number, kind = OBSTACLES[errno] ?? 'refused') {
     super(kind === 'locked' ? `DDL or a lock is in the way on node ${node}` : `MySQL error ${errno} on node ${node}`);
     this.kind = kind;
     this.errno = errno;
+    this.node = node;
   }
 }
 
@@ -211,10 +214,9 @@ export class NodeReader {
   /** The same with what InnoDB remembers of their last change, which takes ten times as long. */
   async tablesWithChanges(): Promise<readonly ListedTable[]> {
     const age = 'TIMESTAMPDIFF(SECOND, COALESCE(UPDATE_TIME, CREATE_TIME), NOW())';
-    const [rows = []] = await this.#run([
-      `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t, IF(${age} < ${RECENT_S}, CONCAT(${age}, ' ', DATA_LENGTH), NULL) AS recent
-         FROM ${USER_TABLES}`,
-    ]);
+    const sql = `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t, IF(${age} < ${RECENT_S}, CONCAT(${age}, ' ', DATA_LENGTH), NULL) AS recent
+      FROM ${USER_TABLES}`;
+    const [rows = []] = await this.#run([marked({ schema: '', name: 'the statistics of its tables' }, sql)]);
     return rows.map(({ s, t, recent }) => {
       const [seconds, bytes = 0] = recent === null ? [] : String(recent).split(' ').map(Number);
       // The times are whole seconds, so the change may be up to a second later than they say.
@@ -227,7 +229,7 @@ export class NodeReader {
   async present({ schema, name }: Subject): Promise<Readonly<{ gtids: string; unchangedMs: number; bytes: number }>> {
     const figures = `SELECT TIMESTAMPDIFF(SECOND, UPDATE_TIME, NOW()) AS age, DATA_LENGTH AS bytes
       FROM information_schema.TABLES WHERE ${THIS_TABLE}`;
-    const results = await this.#run([figures, EXECUTED_SQL], [schema, name]);
+    const results = await this.#run([marked({ schema, name }, figures), EXECUTED_SQL], [schema, name]);
     const { age = null, bytes = 0 } = results[0]?.[0] ?? {};
     const unchangedMs = age === null ? Number.POSITIVE_INFINITY : (Number(age) - 1) * 1000;
     return { gtids: gtidsIn(results), unchangedMs, bytes: Number(bytes) };
@@ -295,7 +297,11 @@ export class NodeReader {
     const limited = statements.map((sql) => sql.replace(/^SELECT /, `SELECT /*+ MAX_EXECUTION_TIME(${chunkMs}) */ `));
     this.#beginWatch(table);
     try {
-      const results = await this.#run([...limited, 'ROLLBACK TO SAVEPOINT chunk'], [], chunkMs + STATEMENT_MS_MAX);
+      const results = await this.#run(
+        [...limited.map((sql) => marked(table, sql)), 'ROLLBACK TO SAVEPOINT chunk'],
+        [],
+        chunkMs + STATEMENT_MS_MAX,
+      );
       return results.slice(0, -1);
     } finally {
       this.#endWatch();

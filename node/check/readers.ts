@@ -1,6 +1,7 @@
 /** Finds the nodes that can be compared, keeps a session on each, and opens snapshots on them. */
 import type { NodeId } from '../../base/brands.ts';
 import type { Subject } from '../../base/check-state.ts';
+import type { Damage } from '../../base/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
@@ -43,6 +44,8 @@ export type Opened = Readonly<{
   epoch: number;
   readers: readonly [NodeReader, ...NodeReader[]];
   leftOut: ReadonlyMap<number, string>;
+  /** What each node reports that it cannot read. Reading that again could crash its mysqld. */
+  damage?: ReadonlyMap<number, readonly Damage[]>;
 }>;
 
 /** All readers see the data after `gtids`. `beganAt` is a moment before any of them opened its snapshot. */
@@ -121,7 +124,8 @@ export class Readers implements AsyncDisposable {
     }
     const readerOf = (id: number): NodeReader => this.#sessions.get(id)?.reader as NodeReader;
     const replicas = well.filter((id) => id !== master).map(readerOf);
-    return { epoch: newest?.epoch ?? 0, readers: [readerOf(master), ...replicas], leftOut };
+    const damage = new Map([...faults.keys()].map((id) => [id, statuses.get(id as NodeId)?.view.agent?.damage ?? []]));
+    return { epoch: newest?.epoch ?? 0, readers: [readerOf(master), ...replicas], leftOut, damage };
   }
 
   /**
@@ -144,7 +148,7 @@ export class Readers implements AsyncDisposable {
       if (present.length === 0) throw new PhxError('UNAVAILABLE', why);
       const absent = [...missed].map(([node, reason]) => [node, `got no snapshot (${reason})`] as const);
       const leftOut = new Map([...opened.leftOut, ...absent]);
-      return await work({ epoch, readers: [first, ...present], leftOut, gtids, beganAt, masterHeldMs });
+      return await work({ ...opened, readers: [first, ...present], leftOut, gtids, beganAt, masterHeldMs });
     } catch (error) {
       // A hold that was refused, or a master that has changed, is no reason to give up.
       const isOver = error instanceof PhxError && error.code === 'WRONG_EPOCH';
