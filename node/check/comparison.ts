@@ -2,6 +2,7 @@
 import { ASPECTS, type Aspect, type Groups, groupOf, type Skipped, type Subject } from '../../base/check-state.ts';
 import type { Clock } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { ChunkSize } from './chunk-size.ts';
 import { groupsOf, rowDifference } from './compare.ts';
 import { type Definition, differingParts } from './definition.ts';
 import {
@@ -14,7 +15,7 @@ import {
   sampleSql,
   wordsOf,
 } from './fulltext.ts';
-import { type NodeReader, Obstacle } from './node-reader.ts';
+import { ER_PACKET_OVERFLOWED, type NodeReader, Obstacle, workMeter } from './node-reader.ts';
 import { Readability } from './readability.ts';
 import type { Snapshot } from './readers.ts';
 import {
@@ -28,10 +29,6 @@ import {
   type Table,
 } from './table.ts';
 
-/** The size of a chunk is adjusted so that reading it takes about this long. */
-const CHUNK_MS = 50;
-const CHUNK_ROWS_FIRST = 1_000;
-const CHUNK_ROWS_MAX = 50_000;
 /** A FULLTEXT index is given up for this time if its table was written during so many searches. */
 const BUSY_SEARCHES_MAX = 3;
 /** These errors mean that no master has created mysql.phxsql_describe yet, or granted it. */
@@ -70,9 +67,8 @@ const AGAIN: Step = { needsSnapshot: true };
  */
 export class Comparison {
   readonly subject: Subject;
-  /** The key up to which the rows have been compared. */
-  after: KeyValue | null;
   rows = 0;
+  /** Why some or all of the subject was not compared. */
   skipped: Omit<Skipped, 'table'> | null = null;
   /** The size of a table without a key that was too large to be read, or 0. */
   tooLargeBytes = 0;
@@ -80,6 +76,7 @@ export class Comparison {
   readonly outcome = new Map<Aspect, Groups>();
   readonly readability: Readability;
   readonly #options: ComparisonOptions;
+  #after: KeyValue | null;
   #stage: Aspect | 'done' = 'definition';
   #shape: Readonly<{ snapshot: Snapshot; table: Table }> | null = null;
   /** What differed at the last snapshot. */
@@ -87,7 +84,8 @@ export class Comparison {
   #rowGroups: Groups | null = null;
   #isWhole: boolean;
   #indexes: readonly FulltextIndex[] = [];
-  #rowsPerChunk = CHUNK_ROWS_FIRST;
+  readonly #size = new ChunkSize();
+  #omitsJson = false;
   #keylessBytes = 0;
   #obstacles = 0;
   #busySearches = 0;
@@ -96,8 +94,13 @@ export class Comparison {
     this.subject = subject;
     this.readability = new Readability(subject);
     this.#options = options;
-    this.after = options.after ?? null;
-    this.#isWhole = this.after === null;
+    this.#after = options.after ?? null;
+    this.#isWhole = this.#after === null;
+  }
+
+  /** The key up to which the rows have been compared in full, or null if there is none to resume from. */
+  get after(): KeyValue | null {
+    return this.#omitsJson ? null : this.#after;
   }
 
   get isDone(): boolean {
@@ -138,10 +141,18 @@ export class Comparison {
     this.#obstacles += 1;
     if (this.subject.schema === '' && NO_PROCEDURE.has(errno)) {
       this.#skip('the first master of this version creates the procedure that reads them', false);
-    } else if (kind === 'slow' && this.#stage === 'fulltext') this.#stage = 'done';
+    } else if (errno === ER_PACKET_OVERFLOWED) this.#overflowed(message);
+    else if (kind === 'slow' && this.#stage === 'fulltext') this.#stage = 'done';
     else if (kind === 'slow' && this.#shape?.table.key.length === 0) this.#skipAsTooLarge();
     else if (this.#obstacles > this.#options.obstaclesMax) this.#skip(message, kind === 'slow' || kind === 'refused');
-    else if (kind === 'slow') this.#rowsPerChunk = Math.ceil(this.#rowsPerChunk / 20);
+    else if (kind === 'slow') this.#size.timedOut();
+  }
+
+  /** In a row, only a JSON document can be too large to be hashed. The other columns are still compared. */
+  #overflowed(why: string): void {
+    if (this.#stage !== 'rows' || this.#omitsJson) this.#stage = 'done';
+    this.skipped = { why, lasting: true };
+    this.#omitsJson = true;
   }
 
   #skip(why: string, lasting: boolean): Step {
@@ -187,16 +198,18 @@ export class Comparison {
       const values = textsOf(tables, (table) => (table === null ? '' : signatureOf(table)));
       const table = tables.get(readers[0].node) ?? null;
       if (table === null || groupsOf(values).length > 1) return this.#withoutCommonShape(snapshot, values);
-      if (this.#shape !== null && signatureOf(this.#shape.table) !== signatureOf(table)) {
+      const before = this.#shape?.table ?? table;
+      if (signatureOf(before) !== signatureOf(table)) {
         this.#suspect = null;
-        this.#isWhole = this.after === null;
-        this.#indexes = [];
+        this.#isWhole = this.#after === null;
+        this.#stage = 'definition';
       }
-      if (this.after !== null && !isKeyOf(table, this.after)) this.after = null;
+      const hasSameKey = JSON.stringify(before.key) === JSON.stringify(table.key);
+      if (this.#after !== null && !(hasSameKey && isKeyOf(table, this.#after))) this.#after = null;
       this.#shape = { snapshot, table };
     }
     const { table } = this.#shape;
-    if (this.#stage === 'rows') return this.#chunk(snapshot, table);
+    if (this.#stage === 'rows') return this.#chunk(snapshot, this.#omitsJson ? withoutJson(table) : table);
     if (this.#stage === 'fulltext') return this.#fulltext(snapshot, table);
     const definitions = await onAll(ofSameSeries(readers), (reader) => reader.definition(table));
     this.#indexes = definitions.get(readers[0].node)?.fulltext ?? [];
@@ -220,18 +233,19 @@ export class Comparison {
   }
 
   async #chunk({ readers }: Snapshot, table: Table): Promise<Step> {
-    const { clock, everyChunk, keylessBytesMax } = this.#options;
+    const { everyChunk, keylessBytesMax } = this.#options;
     const [master] = readers;
     const hasKey = table.key.length > 0;
     if (!hasKey && keylessBytesMax !== undefined) {
       this.#keylessBytes = (await master.present(table)).bytes;
       if (this.#keylessBytes > keylessBytesMax) return this.#skipAsTooLarge();
     }
-    const began = clock.now();
-    const { after } = this;
+    const workMs = workMeter(readers);
+    const after = this.#after;
+    const size = this.#size.next(Math.max(...readers.map(({ roundTripMs }) => roundTripMs)), table.partitions ?? 1);
     const range = this.#suspect?.range ?? {
       after,
-      upTo: hasKey ? await master.bound(table, after, this.#rowsPerChunk) : null,
+      upTo: hasKey ? await master.bound(table, after, size) : null,
     };
     const sums = await onAll(readers, (reader) => reader.checksum(table, range));
     const values = textsOf(sums, ({ text }) => text);
@@ -243,18 +257,17 @@ export class Comparison {
     this.#suspect = null;
     this.#obstacles = 0;
     this.#rowGroups = known.flatMap((group) => groupsOf(new Map([...values].filter(([node]) => group.includes(node)))));
-    const factor = Math.min(4, Math.max(0.5, CHUNK_MS / Math.max(1, clock.now() - began)));
-    this.#rowsPerChunk = Math.min(CHUNK_ROWS_MAX, Math.ceil(this.#rowsPerChunk * factor));
+    this.#size.took(workMs());
     const rows = sums.get(master.node)?.rows ?? 0;
-    this.rows += rows;
-    this.after = range.upTo;
+    this.rows = (after === null ? 0 : this.rows) + rows;
+    this.#after = range.upTo;
     if (range.upTo === null) this.#endRows(this.#rowGroups);
     return isReported ? { rows, mismatch: rowMismatch(readers, table, range, values) } : { rows };
   }
 
   /** A search says nothing new about an index whose table differs. */
   #endRows(groups: Groups): void {
-    if (this.#isWhole) this.outcome.set('rows', groups);
+    if (this.#isWhole && !this.#omitsJson) this.outcome.set('rows', groups);
     if (this.#indexes.length === 0) this.outcome.set('fulltext', [groups.flat()]);
     const isEqual = groups.length === 1 && this.outcome.get('definition')?.length === 1;
     this.#stage = isEqual && this.#indexes.length > 0 ? 'fulltext' : 'done';
@@ -295,6 +308,11 @@ const ofSameSeries = ([master, ...replicas]: Snapshot['readers']): Snapshot['rea
   master,
   ...replicas.filter(({ series }) => series === master.series),
 ];
+
+const withoutJson = (table: Table): Table => ({
+  ...table,
+  columns: table.columns.filter(({ type }) => type !== 'json'),
+});
 
 async function onAll<T>(
   readers: readonly NodeReader[],

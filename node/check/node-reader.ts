@@ -19,12 +19,14 @@ import {
   objectsOf,
 } from './definition.ts';
 import type { FulltextIndex } from './fulltext.ts';
+import { sessionSql } from './session.ts';
 import {
   boundSql,
   checksumSql,
   fullName,
   type KeyRange,
   type KeyValue,
+  keyOf,
   rowsSql,
   type Table,
   tableOf,
@@ -36,6 +38,7 @@ const STATEMENT_MS_MAX = 60_000;
 const WATCH_MS = 100;
 const PROBE_MS_MAX = 50;
 const ER_ACCESS_DENIED = 1045;
+export const ER_PACKET_OVERFLOWED = 1301;
 const ER_QUERY_TIMEOUT = 3024;
 
 /** These hold no data of users. */
@@ -43,6 +46,7 @@ const USER_TABLES = `information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
   AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 const THIS_TABLE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?';
 const EXECUTED_SQL = 'SELECT @@GLOBAL.gtid_executed AS gtids';
+const CLOCK_SQL = 'SELECT UNIX_TIMESTAMP(NOW(6)) * 1000 AS ms';
 /** Tables that changed longer ago than this are compared in their turn. */
 const RECENT_S = 3600;
 
@@ -66,11 +70,16 @@ export class Obstacle extends Error {
   readonly node: number;
 
   constructor(node: number, errno: number, kind = OBSTACLES[errno] ?? 'refused') {
-    super(kind === 'locked' ? `DDL or a lock is in the way on node ${node}` : `MySQL error ${errno} on node ${node}`);
+    super(`${obstacleText(kind, errno)} on node ${node}`);
     this.kind = kind;
     this.errno = errno;
     this.node = node;
   }
+}
+
+function obstacleText(kind: Obstacle['kind'], errno: number): string {
+  if (kind === 'locked') return 'DDL or a lock is in the way';
+  return errno === ER_PACKET_OVERFLOWED ? 'a value is larger than max_allowed_packet' : `MySQL error ${errno}`;
 }
 
 const OBSTACLES: Readonly<Record<number, Obstacle['kind']>> = {
@@ -124,15 +133,9 @@ export class NodeReader {
     let reader: NodeReader | undefined;
     try {
       reader = new NodeReader(address, options, await logIn(address, options));
-      // With wait_timeout, the server closes the snapshot of a caller that has frozen.
-      const [, , [row] = []] = await reader.#run([
-        `SET SESSION time_zone = '+00:00', sql_mode = '', autocommit = 1, lock_wait_timeout = 5, max_execution_time = 0,
-           sql_select_limit = 18446744073709551615, sql_big_selects = 1, information_schema_stats_expiry = 0,
-           net_write_timeout = 600, wait_timeout = ${Math.ceil(options.chunkMs / 1000) + 30}`,
-        'SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ',
-        `SELECT SUBSTRING_INDEX(@@version, '.', 2) AS series`,
-      ]);
-      reader.#series = String(row?.['series']);
+      const series = `SELECT SUBSTRING_INDEX(@@version, '.', 2) AS series`;
+      const results = await reader.#run([...sessionSql(options.chunkMs), series]);
+      reader.#series = String(results.at(-1)?.[0]?.['series']);
       await reader.requireAccess();
       return reader;
     } catch (error) {
@@ -162,6 +165,11 @@ export class NodeReader {
    */
   get busyMs(): number {
     return this.#busyMs;
+  }
+
+  /** The shortest time that a statement and its answer have spent on the way. */
+  get roundTripMs(): number {
+    return Number.isFinite(this.#roundTripMs) ? this.#roundTripMs : 0;
   }
 
   /**
@@ -237,18 +245,19 @@ export class NodeReader {
 
   /** Returns null if there is no such table. */
   async table({ schema, name }: Subject): Promise<Table | null> {
-    const [columns = [], primary = []] = await this.#run(
+    const [columns = [], primary = [], [counted] = []] = await this.#run(
       [
         `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
            FROM information_schema.COLUMNS JOIN (SELECT 1 FROM ${USER_TABLES} AND ${THIS_TABLE} LIMIT 1) AS base
           WHERE ${THIS_TABLE} ORDER BY ORDINAL_POSITION`,
-        `SELECT COLUMN_NAME AS name, SUB_PART AS part FROM information_schema.STATISTICS
-          WHERE ${THIS_TABLE} AND INDEX_NAME = 'PRIMARY' ORDER BY SEQ_IN_INDEX`,
+        `SELECT COLUMN_NAME AS name, SUB_PART AS part, COLLATION AS direction FROM information_schema.STATISTICS
+          WHERE ${THIS_TABLE} AND INDEX_NAME = 'PRIMARY' AND INDEX_TYPE = 'BTREE' ORDER BY SEQ_IN_INDEX`,
+        `SELECT COUNT(*) AS n FROM information_schema.PARTITIONS WHERE ${THIS_TABLE}`,
       ],
-      [schema, name, schema, name, schema, name],
+      [schema, name, schema, name, schema, name, schema, name],
     );
     if (columns.length === 0) return null;
-    return tableOf(
+    const table = tableOf(
       schema,
       name,
       columns.map((row) => ({
@@ -257,22 +266,36 @@ export class NodeReader {
         charset: row['charset'] === null ? null : String(row['charset']).replace('utf8mb3', 'utf8'),
         virtual: Number(row['computed']) === 1,
       })),
-      primary.map((row) => ({ name: String(row['name']), part: row['part'] === null ? null : Number(row['part']) })),
+      primary.map((row) => ({
+        name: String(row['name']),
+        part: row['part'] === null ? null : Number(row['part']),
+        isDescending: row['direction'] === 'D',
+      })),
     );
+    return { ...table, partitions: Number(counted?.['n']) };
   }
 
   async definition({
     schema,
     name,
   }: Subject): Promise<Readonly<{ parts: Definition; fulltext: readonly FulltextIndex[] }>> {
-    const [rows = []] = await this.#run([DEFINITION_SQL], definitionValues(schema, name));
+    const [rows = [], warnings] = await this.#run([DEFINITION_SQL, 'SHOW WARNINGS'], definitionValues(schema, name));
+    this.#requireWholeValues(warnings);
     return { parts: definitionOf(rows), fulltext: fulltextIndexes(rows) };
   }
 
   /** The objects of one of OBJECT_KINDS. */
   async objects(kind: string): Promise<Definition> {
-    const [rows = []] = await this.#run([`CALL mysql.${DESCRIBE_PROCEDURE}(?)`, 'ROLLBACK TO SAVEPOINT chunk'], [kind]);
+    const statements = [`CALL mysql.${DESCRIBE_PROCEDURE}(?)`, 'SHOW WARNINGS', 'ROLLBACK TO SAVEPOINT chunk'];
+    const [rows = [], , warnings] = await this.#run(statements, [kind]);
+    this.#requireWholeValues(warnings);
     return objectsOf(rows);
+  }
+
+  /** MySQL only warns when it replaces a long text with NULL, and two different texts would then look equal. */
+  #requireWholeValues(warnings: readonly Row[] = []): void {
+    if (warnings.some((row) => row['Code'] === ER_PACKET_OVERFLOWED))
+      throw new Obstacle(this.node, ER_PACKET_OVERFLOWED);
   }
 
   /** The key of the last of the `rows` rows that follow `after`, or null if fewer are left. */
@@ -283,6 +306,7 @@ export class NodeReader {
 
   async checksum(table: Table, range: KeyRange): Promise<Readonly<{ rows: number; text: string }>> {
     const [[row] = []] = await this.read(table, [checksumSql(table, range)]);
+    if (Number(row?.['sum']) < 0) throw new Obstacle(this.node, ER_PACKET_OVERFLOWED);
     return { rows: Number(row?.['n']), text: `${row?.['n']}:${row?.['sum']}` };
   }
 
@@ -382,15 +406,16 @@ export class NodeReader {
   ): Promise<readonly (readonly Row[])[]> {
     const { clock } = this.#options;
     const began = clock.now();
+    let serverMs = Number.NaN;
     this.#running += 1;
     try {
-      const sql = statements.join(';\n');
+      const sql = [CLOCK_SQL, ...statements, CLOCK_SQL].join(';\n');
       // mysql2 never answers a statement whose connection was destroyed meanwhile.
       const answer = this.#connection.query({ sql, values: [...values], timeout });
       const [result] = await unlessAborted(this.#closed.signal, 'the session has ended', answer);
-      const results = (statements.length === 1 ? [result] : result) as readonly unknown[];
-      this.#roundTripMs = Math.min(this.#roundTripMs, clock.now() - began);
-      return results.map((each) => (Array.isArray(each) ? (each as Row[]) : []));
+      const results = (result as readonly unknown[]).map((each) => (Array.isArray(each) ? (each as Row[]) : []));
+      serverMs = Number(results.at(-1)?.[0]?.['ms']) - Number(results[0]?.[0]?.['ms']);
+      return results.slice(1, -1);
     } catch (error) {
       if (this.#gaveWay) throw new Obstacle(this.node, 0, 'locked');
       if (isAnswer(error)) throw new Obstacle(this.node, error.errno);
@@ -398,9 +423,22 @@ export class NodeReader {
       throw new PhxError('UNAVAILABLE', `read node ${this.node}: ${reasonOf(error)}`);
     } finally {
       this.#running -= 1;
-      this.#busyMs += Math.max(0, clock.now() - began - this.#roundTripMs);
+      this.#account(clock.now() - began, serverMs);
     }
   }
+
+  /** The server's own clock tells its work from a slow link. After an error or a jump of that clock, we estimate. */
+  #account(tookMs: number, serverMs: number): void {
+    const isMeasured = serverMs >= 0 && serverMs <= tookMs;
+    if (isMeasured) this.#roundTripMs = Math.min(this.#roundTripMs, tookMs - serverMs);
+    this.#busyMs += isMeasured ? serverMs : Math.max(0, tookMs - this.#roundTripMs);
+  }
+}
+
+/** Returns a function that tells how long the busiest of the servers has worked since this call. */
+export function workMeter(readers: readonly NodeReader[]): () => number {
+  const before = readers.map(({ busyMs }) => busyMs);
+  return () => Math.max(...readers.map(({ busyMs }, i) => busyMs - (before[i] ?? 0)));
 }
 
 /** The server has refused a statement, and the session lives on. */
@@ -430,5 +468,3 @@ function loginOf({ clusterSecret }: Security): ConnectionOptions {
 
 const gtidsIn = (results: readonly (readonly Row[])[]): string =>
   String(results.at(-1)?.[0]?.['gtids'] ?? '').replaceAll('\n', '');
-
-const keyOf = ({ key }: Table, row: Row): KeyValue => key.map((_, i) => String(row[`k${i}`]));

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/ports.ts';
 import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
 import { isDisputed, judge } from './compare.ts';
 import { Comparison, type Mismatch } from './comparison.ts';
-import { Obstacle } from './node-reader.ts';
+import { Obstacle, workMeter } from './node-reader.ts';
 import type { Difference, Progress, ProgressFile } from './progress.ts';
 import type { Opened, Readers, Snapshot } from './readers.ts';
 
@@ -143,13 +143,14 @@ export class Verification {
       this.#current ??= new Comparison(subject, { clock, after, everyChunk: true, obstaclesMax: OBSTACLES_MAX });
       const comparison = this.#current;
       while (!comparison.isDone) {
-        const began = clock.now();
+        const [began, workMs] = [clock.now(), workMeter(snapshot.readers)];
         const { rows, mismatch, needsSnapshot } = await comparison.step(snapshot);
-        const tookMs = clock.now() - began;
+        // The servers also rest while we wait for the network.
+        const restMs = (workMs() * 100) / load - (clock.now() - began);
         if (mismatch !== undefined) await this.#found(table, mismatch, snapshot.readers[0].node);
         if (rows !== undefined) this.#advance(table, rows, comparison);
         if (needsSnapshot) return;
-        if (load < 100) await delay(clock, (tookMs * (100 - load)) / load);
+        if (restMs > 0) await delay(clock, restMs);
         if (!comparison.isDone && clock.now() > until) return;
       }
       this.#finish(table, comparison);

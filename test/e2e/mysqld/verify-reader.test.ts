@@ -1,54 +1,27 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
-import { nodeId } from '../../../base/brands.ts';
-import { silentLogger } from '../../../base/ports.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
-import { makeAccounts, missingAccounts } from '../../../mysqld/accounts/accounts.ts';
 import { OBJECT_KINDS } from '../../../mysqld/accounts/describe-procedure.ts';
-import type { MysqldServer } from '../../../mysqld/mysqld-server.ts';
 import { differingParts } from '../../../node/check/definition.ts';
-import { NodeReader } from '../../../node/check/node-reader.ts';
+import type { NodeReader } from '../../../node/check/node-reader.ts';
 import type { KeyRange, KeyValue, Table } from '../../../node/check/table.ts';
-import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
+import { ReadServer, SECURITY } from '../../support/read-server.ts';
 import { eventually } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 
-const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };
 const ALL: KeyRange = { after: null, upTo: null };
 
 describe('the queries of phxsql verify on a real mysqld', () => {
-  let server: TestMysqld;
-  /** Runs without the binlog, because nothing sends acks in this test. */
+  let server: ReadServer;
   let admin: Connection;
   let reader: NodeReader;
   beforeAll(async () => {
-    server = await startTestMysqld();
-    admin = await createConnection(server.connectionOptions());
-    await admin.query('SET sql_log_bin = 0; SET GLOBAL super_read_only = 0; SET GLOBAL offline_mode = 0');
+    server = await ReadServer.start();
+    admin = server.admin;
     await admin.query(VERIFIED_TABLES);
-    const work = async (statements: readonly string[]) => {
-      const results: unknown[] = [];
-      for (const statement of statements) results.push((await admin.query(statement))[0]);
-      return results;
-    };
-    const made = {
-      admin: { work },
-      startup: { partialRevokes: false },
-      rootPassword: async () => '',
-    } as unknown as MysqldServer;
-    await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
-    reader = await open(60_000);
+    reader = await server.open();
   });
-  const open = (chunkMs: number): Promise<NodeReader> => {
-    const address = { id: nodeId(1), host: '127.0.0.1', rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: server.port };
-    return NodeReader.open(address, { security: SECURITY, clock: systemClock, chunkMs });
-  };
-  afterAll(async () => {
-    reader?.close();
-    admin?.destroy();
-    await server?.[Symbol.asyncDispose]();
-  });
+  afterAll(() => server?.[Symbol.asyncDispose]());
 
   const sumOf = async (table: Table, range = ALL): Promise<readonly [rows: bigint, sum: bigint]> => {
     await reader.snapshot();
@@ -207,11 +180,11 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     const table = { schema: 'o', name: 't' };
     await admin.query('INSERT INTO o.t VALUES (1, 1), (2, 2)');
     const endless = 'SELECT COUNT(*) FROM o.t WHERE SLEEP(600) = 0';
-    const limited = await open(50);
+    const limited = await server.open(50);
     await limited.snapshot();
     await expect(limited.read(table, [endless])).rejects.toMatchObject({ kind: 'slow' });
     limited.close();
-    const patient = await open(600_000);
+    const patient = await server.open(600_000);
     await patient.snapshot();
     const reading = expect(patient.read(table, [endless])).rejects.toMatchObject({ kind: 'locked' });
     await eventually('the read', 10_000, async () => {

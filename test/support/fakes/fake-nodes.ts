@@ -84,8 +84,13 @@ export class FakeNodes {
     const tables = this.data.get(node) as Map<string, string[]>;
     const subjects = (): Subject[] => [...tables.keys()].map((name) => ({ schema: 's', name }));
     const id = { name: 'id', type: 'int', charset: null, virtual: false };
+    const fake = this;
     const reader: Partial<NodeReader> = {
       node,
+      roundTripMs: 0,
+      get busyMs() {
+        return fake.busyMs;
+      },
       series: '9.7',
       requireAccess: async () => {},
       tables: async () => subjects(),

@@ -1,6 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { judge, rowDifference } from '../../../../node/check/compare.ts';
-import { boundSql, type ColumnRow, checksumSql, keyText, rowsSql, tableOf } from '../../../../node/check/table.ts';
+import {
+  boundSql,
+  type ColumnRow,
+  checksumSql,
+  isKeyOf,
+  keyOf,
+  keyText,
+  rowsSql,
+  tableOf,
+} from '../../../../node/check/table.ts';
 
 const column = (name: string, type: string): ColumnRow => ({ name, type, charset: null, virtual: false });
 const whole = (name: string) => ({ name, part: null });
@@ -16,9 +25,9 @@ describe('the statements of a chunk', () => {
   it('read the rows between two keys', () => {
     const sql = checksumSql(table, { after: ['-3', '41'], upTo: ['9', ''] });
     expect(sql).toContain('FROM `s`.`t` FORCE INDEX (PRIMARY) WHERE');
-    expect(sql).toContain("(`a` >= -3 AND (`a` > -3 OR (`a` = -3 AND `b` > _utf8mb4 X'41')))");
-    expect(sql).toContain("NOT (`a` >= 9 AND (`a` > 9 OR (`a` = 9 AND `b` > _utf8mb4 X'')))");
-    expect(boundSql(table, null, 100)).toMatch(/ORDER BY `a`, `b` LIMIT 1 OFFSET 99$/);
+    expect(sql).toContain("(`a` > -3 OR `a` = -3 AND `b` > _utf8mb4 X'41')");
+    expect(sql).toContain("(`a` < 9 OR `a` = 9 AND `b` <= _utf8mb4 X'')");
+    expect(boundSql(table, null, 100)).toMatch(/ORDER BY `t`.`a`, `t`.`b` LIMIT 1 OFFSET 99$/);
     expect(rowsSql(table, { after: null, upTo: null })).not.toContain('WHERE');
   });
 
@@ -36,11 +45,11 @@ describe('the statements of a chunk', () => {
 
   it('use only the leading key columns that compare like literals', () => {
     const columns = [column('a', 'int'), column('e', 'enum'), column('n', 'int'), column('t', 'text')];
-    const keyOf = (...names: { name: string; part: number | null }[]) =>
+    const usable = (...names: { name: string; part: number | null }[]) =>
       tableOf('s', 't', columns, names).key.map(({ name }) => name);
-    expect(keyOf(whole('a'), whole('e'), whole('n'))).toEqual(['a']);
-    expect(keyOf(whole('e'))).toEqual([]);
-    expect(keyOf({ name: 't', part: 10 })).toEqual([]);
+    expect(usable(whole('a'), whole('e'), whole('n'))).toEqual(['a']);
+    expect(usable(whole('e'))).toEqual([]);
+    expect(usable({ name: 't', part: 10 })).toEqual([]);
     expect(checksumSql(tableOf('s', 't', columns, []), { after: null, upTo: null })).not.toContain('FORCE INDEX');
   });
 
@@ -48,8 +57,20 @@ describe('the statements of a chunk', () => {
     const odd = tableOf('s`', 't', [column('a`b', 'int'), { ...column('g', 'int'), virtual: true }], []);
     const sql = checksumSql(odd, { after: null, upTo: null });
     expect(sql).toContain('FROM `s```.`t`');
-    expect(sql).toContain('CAST(`a``b` AS BINARY)');
+    expect(sql).toContain('`a``b` IS NULL');
     expect(sql).not.toContain('`g`');
+  });
+
+  it('resume from a position that an earlier release saved, unless that read the table in another order', () => {
+    const columns = [column('a', 'int'), { ...column('b', 'varchar'), charset: 'latin1' }];
+    const ascending = tableOf('s', 't', columns, ['a', 'b'].map(whole));
+    const mixed = tableOf('s', 't', columns, [whole('a'), { ...whole('b'), isDescending: true }]);
+    const saved = ['5', 'C3A9'];
+    expect(boundSql(ascending, saved, 1)).toContain("`b` > _utf8mb4 X'C3A9'");
+    expect(isKeyOf(mixed, saved)).toBe(false);
+    const position = keyOf(mixed, { k0: '5', k1: 'C3A9', own1: 'E9' });
+    expect(boundSql(mixed, position, 1)).toContain("`b` < _latin1 X'E9'");
+    expect(keyText(mixed, position)).toBe('(5, "é")');
   });
 
   it('keys are shown as people write them', () => {

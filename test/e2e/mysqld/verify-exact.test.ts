@@ -1,0 +1,65 @@
+// Compares two real servers whose data or settings differ in small ways.
+
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { SMALLEST_CHANGES } from '../../support/differential/smallest-changes.ts';
+import { type Compared, compared, ReadServer } from '../../support/read-server.ts';
+
+let first: ReadServer;
+let second: ReadServer;
+const onBoth = (sql: string): Promise<unknown> => Promise.all([first, second].map(({ admin }) => admin.query(sql)));
+
+beforeAll(async () => {
+  [first, second] = await Promise.all([ReadServer.start(1), ReadServer.start(2)]);
+  await onBoth('CREATE DATABASE e; USE e');
+});
+afterEach(() => onBoth("SET GLOBAL init_connect = '', GLOBAL max_allowed_packet = DEFAULT"));
+afterAll(() => Promise.all([first, second].map((server) => server?.[Symbol.asyncDispose]())));
+
+const compare = (name: string, schema = 'e'): Promise<Compared> => compared([first, second], { schema, name });
+
+const EQUAL = { aspects: [], comparison: { skipped: null } };
+const ODD_SETTINGS = `SET GLOBAL max_allowed_packet = 1024, GLOBAL init_connect = "SET NAMES latin1;
+  SET sql_mode = 'ANSI,PAD_CHAR_TO_FULL_LENGTH,NO_BACKSLASH_ESCAPES', time_zone = '+05:00', timestamp = 1, autocommit = 0,
+    sql_select_limit = 0, max_join_size = 1, completion_type = 'RELEASE', sql_quote_show_create = 0,
+    show_gipk_in_create_table_and_information_schema = OFF"`;
+
+test('the smallest change of each type is found, and the settings of a server neither hide nor cause a difference', async () => {
+  await onBoth(`CREATE TABLE 订单 (id INT PRIMARY KEY, ${SMALLEST_CHANGES.map(([type], i) => `c${i} ${type}`)}, CHECK (id > 0));
+    INSERT INTO 订单 VALUES (1, ${SMALLEST_CHANGES.map(([, from]) => from)})`);
+  await second.admin.query(ODD_SETTINGS);
+  expect(await compare('订单')).toMatchObject({ aspects: [], comparison: { skipped: null, rows: 1 } });
+  await first.admin.query(ODD_SETTINGS);
+  expect(await (await first.open()).tables()).toEqual([{ schema: 'e', name: '订单' }]);
+  for (const [i, [type, from, to]] of SMALLEST_CHANGES.entries()) {
+    await second.admin.query(`UPDATE 订单 SET c${i} = ${to}`);
+    expect.soft((await compare('订单')).aspects, `${type} ${to}`).toEqual(['rows']);
+    await second.admin.query(`UPDATE 订单 SET c${i} = ${from}`);
+  }
+  expect(await compare('订单')).toMatchObject(EQUAL);
+});
+
+test('a row that is longer than max_allowed_packet is compared, and so is a primary key that MySQL hides', async () => {
+  const columns = Array.from({ length: 30 }, (_, i) => `c${i} VARCHAR(160) DEFAULT '${'x'.repeat(160)}'`);
+  await onBoth(`SET sql_generate_invisible_primary_key = ON; CREATE TABLE wide (${columns});
+    SET sql_generate_invisible_primary_key = OFF; INSERT INTO wide VALUES (); ${ODD_SETTINGS}`);
+  expect(await compare('wide')).toMatchObject(EQUAL);
+  await second.admin.query('UPDATE wide SET my_row_id = 2');
+  expect((await compare('wide')).aspects).toEqual(['rows']);
+});
+
+test('a JSON value or a routine that MySQL cannot print is reported as not compared', async () => {
+  for (const [i, { admin }] of [first, second].entries()) {
+    await admin.query(`CREATE TABLE documents (id INT PRIMARY KEY, n INT, j JSON);
+      INSERT INTO documents VALUES (1, 1, JSON_ARRAY(REPEAT('a', 3000000), ${i}));
+      CREATE FUNCTION f () RETURNS LONGTEXT DETERMINISTIC RETURN '${'a'.repeat(1_100_000)}${i}'`);
+  }
+  expect((await compare('documents')).aspects).toEqual(['rows']);
+  await onBoth('SET GLOBAL max_allowed_packet = 1048576');
+  const skipped = { why: expect.stringContaining('a value is larger than max_allowed_packet'), lasting: true };
+  expect(await compare('routines', '')).toMatchObject({ aspects: [], comparison: { skipped } });
+  const documents = await compare('documents');
+  expect(documents).toMatchObject({ aspects: [], comparison: { skipped } });
+  expect(documents.comparison.outcome.has('rows')).toBe(false);
+  await second.admin.query('UPDATE documents SET n = 2');
+  expect(await compare('documents')).toMatchObject({ aspects: ['rows'], comparison: { skipped } });
+});
