@@ -52,7 +52,7 @@ const NEED_TOOLS = [
 /** These end-to-end tests can run in parallel, because they mostly wait and measure no times. */
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
-  'test/e2e/{agent,documents,mysqld,package,page,proxy}/**/*.test.ts',
+  'test/e2e/{agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
   'test/e2e/cluster/{adopt,reprovision,row-apply,split,upgrade,xa-failover}.test.ts',
   'test/e2e/{backup/point-in-time,failures/power-cut,standby/promotion}.test.ts',
 ];

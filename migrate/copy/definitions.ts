@@ -5,6 +5,7 @@ import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, type Refusal, refusalIn } from '../import/byte-session.ts';
 import { fitTableOptions } from '../import/table-options.ts';
 import { edited, quoted, shown } from '../import/tokens.ts';
+import { withExactFloats } from './float-defaults.ts';
 
 export type Kind = 'DATABASE' | 'TABLESPACE' | 'TABLE' | 'FUNCTION' | 'PROCEDURE' | 'VIEW' | 'TRIGGER' | 'EVENT';
 
@@ -24,9 +25,14 @@ export type Failure = Readonly<{ definition: Definition; refusal: Refusal }>;
 
 /** The mode of what SHOW CREATE TABLE says after PLAIN_SESSION. */
 export const SHOWN_MODE: TextMode = { charset: 'utf8mb4', backslashEscapes: true, ansiQuotes: false };
-/** A definition shows a TIMESTAMP default in the session's time zone, so it is read and created in the same one. */
-export const PLAIN_SESSION =
-  "SET NAMES utf8mb4, sql_mode = 'NO_ENGINE_SUBSTITUTION', time_zone = '+00:00', sql_quote_show_create = ON";
+/**
+ * A definition shows a TIMESTAMP default in the session's time zone, so it is read and created in the same one. Without
+ * explicit_defaults_for_timestamp, such a column would gain ON UPDATE CURRENT_TIMESTAMP.
+ */
+export const PLAIN_SESSION = `SET NAMES utf8mb4, sql_mode = 'NO_ENGINE_SUBSTITUTION', time_zone = '+00:00',
+  sql_quote_show_create = ON, explicit_defaults_for_timestamp = ON, timestamp = DEFAULT`;
+/** It ends a SET statement. A copy keeps a foreign key that refers to a key that is not unique. */
+export const ANY_FOREIGN_KEY = '/*!80400 , restrict_fk_on_non_standard_key = OFF */';
 
 /** For each kind, in the order of creation, the query that lists the objects of a schema. */
 const LISTS: readonly (readonly [Kind, (schema: string) => string])[] = [
@@ -116,6 +122,12 @@ async function definitionOf(
   const settings = ['sql_mode', 'time_zone', 'character_set_client', 'collation_connection'].flatMap((setting) =>
     row[setting] === undefined ? [] : `${setting} = ${sqlText(row[setting])}`,
   );
+  if (kind === 'EVENT') {
+    // MySQL would drop or disable an event whose time has passed by now.
+    const [[created] = []] = await session.rows(`SELECT UNIX_TIMESTAMP(CREATED) FROM information_schema.EVENTS
+      WHERE EVENT_SCHEMA = ${sqlText(schema)} AND EVENT_NAME = ${sqlText(name)}`);
+    settings.push(`timestamp = ${created ?? 'DEFAULT'}`);
+  }
   const thenCollation = row['database collation'] ?? collation;
   const collate = (to: string): readonly string[] =>
     thenCollation === collation ? [] : [`ALTER DATABASE COLLATE ${to}`];
@@ -125,10 +137,25 @@ async function definitionOf(
     ...(settings.length > 0 ? [`SET ${settings.join(', ')}`] : []),
   ];
   const after = settings.length > 0 ? [PLAIN_SESSION, ...collate(collation)] : [];
-  return { kind, schema, name, sql: kind === 'TABLE' ? withoutDirectory(sql) : sql, before, after };
+  return {
+    kind,
+    schema,
+    name,
+    sql: kind === 'TABLE' ? await portableTable(session, qualified({ schema, name }), sql) : sql,
+    before,
+    after,
+  };
 }
 
-export function withoutDirectory(text: string): string {
+/** Turns what SHOW CREATE TABLE says into a statement that builds the same table on another machine. */
+export const portableTable = (session: ByteSession, table: string, sql: string): Promise<string> =>
+  withExactFloats(session, table, withoutDirectory(sql));
+
+/** SHOW CREATE DATABASE has this option only in a comment, so the schema can be filled first. */
+export const isReadOnly = ({ kind, sql }: Definition): boolean =>
+  kind === 'DATABASE' && sql.includes('/* READ ONLY = 1 */');
+
+function withoutDirectory(text: string): string {
   if (!text.includes('DIRECTORY')) return text;
   const sql = Buffer.from(text, 'latin1');
   return edited(sql, fitTableOptions(sql, [...tokensOf(sql, SHOWN_MODE)], SHOWN_MODE).edits).toString('latin1');
@@ -137,7 +164,7 @@ export function withoutDirectory(text: string): string {
 /** The general tablespaces that the tables lie in. */
 function tablespacesOf(definitions: readonly Definition[]): readonly Definition[] {
   const names = definitions.flatMap(({ kind, sql }) =>
-    kind === 'TABLE' ? (/^\) \/\*!50100 TABLESPACE `(?!innodb_)(\w+)`/m.exec(sql)?.[1] ?? []) : [],
+    kind === 'TABLE' ? (/^\) \/\*!50100 TABLESPACE `(?!innodb_)([^`]+)`/m.exec(sql)?.[1] ?? []) : [],
   );
   return [...new Set(names)].map((name) => {
     return { kind: 'TABLESPACE', schema: '', name, sql: `CREATE TABLESPACE ${quoted(name)}`, before: [], after: [] };

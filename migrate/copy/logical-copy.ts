@@ -15,27 +15,34 @@ import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { ByteSession, Refusal } from '../import/byte-session.ts';
 import { Report } from '../import/report.ts';
-import { shown } from '../import/tokens.ts';
+import { quoted, shown } from '../import/tokens.ts';
 import {
+  ANY_FOREIGN_KEY,
   createDefinitions,
   type Definition,
+  isReadOnly,
   labelOf,
+  portableTable,
   qualified,
   withoutCounter,
-  withoutDirectory,
 } from './definitions.ts';
 import {
   columnsOf,
+  copyHistograms,
   copyRows,
   partsOf,
   prepareToRead,
   prepareToWrite,
   type RowCopy,
   requireLabels,
+  type SessionDefaults,
+  sessionDefaultsOf,
   type TableName,
 } from './rows.ts';
-import { copyAccounts } from './server-accounts.ts';
+import { copyAccountsExactly } from './server-accounts.ts';
+import { copyServerExtras } from './server-extras.ts';
 import { creationTimes, type Snapshot, takeSnapshot } from './snapshot.ts';
+import { offsetOfRows } from './time-zones.ts';
 import { UNSYNCED_ARGS } from './trial-server.ts';
 
 const SESSIONS = 4;
@@ -72,20 +79,33 @@ export async function copyLogically(options: LogicalCopy): Promise<Report> {
       async () => sessions.use(await ByteSession.open('the copy', server.login)),
     ];
     const [control, admin] = [await toSource(), await toCopy()];
+    await admin.run(`SET innodb_strict_mode = OFF, sql_require_primary_key = OFF ${ANY_FOREIGN_KEY}`);
+    const defaults = await sessionDefaultsOf(control);
     const pairs: Pair[] = [];
     for (let i = 0; i < SESSIONS; i += 1)
-      pairs.push(await prepared({ reader: await toSource(), writer: await toCopy() }));
+      pairs.push(await prepared({ reader: await toSource(), writer: await toCopy() }, defaults));
     const snapshot = await takeSnapshot(control, pairs.map(({ reader }) => reader) as [ByteSession], say);
-    await prepareToRead(control);
+    await prepareToRead(control, defaults);
     const report = new Report();
     const check = (table: Definition): Promise<void> => requireUnchanged(control, table, snapshot);
     // An event, or a later statement of the source, may name a time zone.
     const zones = TIME_ZONE_TABLES.map((name) => ({ schema: 'mysql', name }));
-    await copyParts(await planParts(control, admin, zones), pairs, async () => {}, report, {});
-    const triggers = await createAllButTriggers(admin, snapshot, options);
+    await copyParts(await planParts(control, admin, zones, () => null), pairs, async () => {}, report, {});
+    await copyServerExtras(control, admin, report);
+    const plan = (some: readonly Definition[]): Promise<readonly Part<Definition>[]> =>
+      planParts(
+        control,
+        admin,
+        some.filter(({ kind }) => kind === 'TABLE'),
+        ({ sql }) => offsetOfRows(sql, defaults.timeZone),
+      );
+    const { early = [], late = [] } = await stopwordsFirst(admin, snapshot);
+    await create(admin, early, options);
+    await copyParts(await plan(early), pairs, check, report, {});
+    const triggers = await createAllButTriggers(admin, late, options);
     const tables = snapshot.definitions.filter(({ kind }) => kind === 'TABLE');
     for (const table of tables) await requireLabels(control, table, report);
-    const parts = await planParts(control, admin, tables);
+    const parts = await plan(late);
     await requireFreeDisk(
       datadir,
       parts.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -94,7 +114,10 @@ export async function copyLogically(options: LogicalCopy): Promise<Report> {
     say(`copying ${countOf(tables.length, 'table')} in ${SESSIONS} sessions`);
     await copyParts(parts, pairs, check, report, options);
     await create(admin, triggers, options);
-    await copyAccounts(admin, snapshot.accounts, report);
+    for (const table of tables) await copyHistograms(control, admin, table, table);
+    await copyAccountsExactly(control, admin, snapshot.accounts, report);
+    for (const { name } of snapshot.definitions.filter(isReadOnly))
+      await admin.run(`ALTER DATABASE ${quoted(name)} READ ONLY = 1`);
     await admin.run(`SET GLOBAL gtid_purged = ${sqlText(snapshot.gtidSet.toString())}`);
     await admin.run('ALTER INSTANCE ENABLE INNODB REDO_LOG');
     sessions.dispose();
@@ -133,17 +156,32 @@ async function startServer({
   return server;
 }
 
-async function prepared(pair: Pair): Promise<Pair> {
-  await prepareToRead(pair.reader);
+async function prepared(pair: Pair, defaults: SessionDefaults): Promise<Pair> {
+  await prepareToRead(pair.reader, defaults);
   await pair.reader.run('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ');
-  await prepareToWrite(pair.writer);
+  await prepareToWrite(pair.writer, defaults);
   return pair;
+}
+
+/** A FULLTEXT index reads its stopwords when it is created, so their table must have its rows by then. */
+async function stopwordsFirst(
+  admin: ByteSession,
+  { definitions }: Snapshot,
+): Promise<Partial<Record<'early' | 'late', readonly Definition[]>>> {
+  const [stopwords = []] = await admin.rows(
+    'SELECT @@innodb_ft_server_stopword_table, @@innodb_ft_user_stopword_table',
+  );
+  return Object.groupBy(definitions, ({ kind, schema, name }) =>
+    kind === 'DATABASE' || kind === 'TABLESPACE' || (kind === 'TABLE' && stopwords.includes(`${schema}/${name}`))
+      ? 'early'
+      : 'late',
+  );
 }
 
 /** Returns the triggers, which must not fire for the copied rows. They are tried too, so that no fault shows only later. */
 async function createAllButTriggers(
   admin: ByteSession,
-  { definitions }: Snapshot,
+  definitions: readonly Definition[],
   options: LogicalCopy,
 ): Promise<readonly Definition[]> {
   await create(admin, definitions, options);
@@ -169,15 +207,19 @@ async function planParts<Table extends TableName>(
   control: ByteSession,
   admin: ByteSession,
   tables: readonly Table[],
+  offsetOf: (table: Table) => RowCopy['offset'],
 ): Promise<readonly Part<Table>[]> {
+  if (tables.length === 0) return [];
   const sizes = await control.rows('SELECT TABLE_SCHEMA, TABLE_NAME, DATA_LENGTH FROM information_schema.TABLES');
   const bytesOf = new Map(sizes.map(([schema = '', name = '', bytes]) => [qualified({ schema, name }), Number(bytes)]));
   const parts: Part<Table>[] = [];
   for (const table of tables) {
     const bytes = bytesOf.get(qualified(table)) ?? 0;
     const columns = await columnsOf(admin, table);
+    const offset = offsetOf(table);
     const wheres = await partsOf(control, table, Math.ceil(bytes / PART_BYTES));
-    for (const where of wheres) parts.push({ from: table, to: table, columns, where, bytes: bytes / wheres.length });
+    for (const where of wheres)
+      parts.push({ from: table, to: table, columns, where, offset, bytes: bytes / wheres.length });
   }
   return parts.sort((a, b) => b.bytes - a.bytes);
 }
@@ -207,8 +249,8 @@ async function copyParts<Table extends TableName>(
         advance(bytes);
       };
       await copyRows(reader, writer, { ...part, onInsert }).catch((error: unknown) => {
-        if (!(error instanceof Refusal)) throw error;
-        if (TABLE_HAS_CHANGED.has(error.errno)) throw changed(part.from);
+        if (!(error instanceof PhxError) || error.code === 'UNAVAILABLE') throw error;
+        if (error instanceof Refusal && TABLE_HAS_CHANGED.has(error.errno)) throw changed(part.from);
         throw new PhxError('MYSQL_UNSUITABLE', `Cannot copy ${shown(qualified(part.from))}. ${error.message}`);
       });
       await check(part.from);
@@ -227,7 +269,10 @@ async function requireUnchanged(control: ByteSession, definition: Definition, { 
     control,
     `TABLE_SCHEMA = ${sqlText(definition.schema)} AND TABLE_NAME = ${sqlText(definition.name)}`,
   );
-  if (withoutCounter(withoutDirectory(sql)) !== withoutCounter(definition.sql) || now.get(name) !== created.get(name))
+  if (
+    withoutCounter(await portableTable(control, name, sql)) !== withoutCounter(definition.sql) ||
+    now.get(name) !== created.get(name)
+  )
     throw changed(definition);
 }
 

@@ -1,41 +1,86 @@
 /** Rewrites what SHOW CREATE TABLE says for a copy of the table under another name. */
 
-import { textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
+import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { elementsOf } from '../import/columns.ts';
-import { type Edit, edited } from '../import/tokens.ts';
+import { bytesOf, type Edit, edited, quoted, shown } from '../import/tokens.ts';
 import { qualified, SHOWN_MODE } from './definitions.ts';
 import type { TableName } from './rows.ts';
+import type { Move } from './table-choice.ts';
 
-/** `parent` is null if that table is in another schema. `sql` can follow ALTER TABLE … ADD. */
-export type ForeignKey = Readonly<{ name: string; parent: string | null; sql: string }>;
+const NAME_CHARS_MAX = 64;
+/** This leaves room for an ending such as `_ibfk_1000`. */
+const STEM_CHARS_MAX = NAME_CHARS_MAX - 10;
+
+/** The table is created as `temporary`, and becomes `to` when it is complete. */
+export type StagedMove = Move & Readonly<{ temporary: TableName }>;
+
+export type RenamedTable = Readonly<{
+  sql: string;
+  /** The foreign keys whose parents are not copied. */
+  leftOut: readonly string[];
+  /** The constraints that have other names in the copy. */
+  renamed: readonly Readonly<{ from: string; to: string }>[];
+}>;
+
+/** A schema allows each name only once among its checks, and once among its foreign keys. */
+export class ConstraintNames {
+  readonly #taken = new Set<string>();
+
+  /** Each row has the CONSTRAINT_TYPE and the name of a constraint that the schema has. */
+  constructor(existing: readonly (readonly string[])[]) {
+    for (const [type, name = ''] of existing) this.#take(type === 'CHECK' ? 'chk' : 'ibfk', name);
+  }
+
+  /** A name that MySQL has generated follows the table's name, as it does in RENAME TABLE. Any other stays if it can. */
+  choose(kind: 'chk' | 'ibfk', name: string, { from, to }: Move): string {
+    let chosen = name.startsWith(`${from.name}_${kind}_`) ? to.name + name.slice(from.name.length) : name;
+    const stem = bytesOf(shown(to.name).slice(0, STEM_CHARS_MAX));
+    for (let n = 1; !this.#take(kind, chosen); n += 1) chosen = `${stem}_${kind}_${n}`;
+    return chosen;
+  }
+
+  #take(kind: string, name: string): boolean {
+    const key = `${kind} ${shown(name).toLowerCase()}`;
+    if (this.#taken.has(key) || shown(name).length > NAME_CHARS_MAX) return false;
+    this.#taken.add(key);
+    return true;
+  }
+}
 
 /**
- * Returns a CREATE TABLE without foreign keys, and those keys. A schema allows each name of a constraint only once, so
- * checks keep their names only with `keepsNames`.
+ * A foreign key stays only if its parent is among `all` the copied tables, and then refers to the parent's copy. One to
+ * a live table would refuse or follow the application's deletes.
  */
 export function renamedTable(
-  shown: string,
-  to: TableName,
-  keepsNames: boolean,
-): Readonly<{ sql: string; foreignKeys: readonly ForeignKey[] }> {
-  const sql = Buffer.from(shown, 'latin1');
+  definition: string,
+  move: StagedMove,
+  all: readonly StagedMove[],
+  names: ConstraintNames,
+): RenamedTable {
+  const sql = Buffer.from(definition, 'latin1');
   const tokens = [...tokensOf(sql, SHOWN_MODE)];
-  const edits: Edit[] = [{ from: tokens[2]?.from ?? 0, to: tokens[2]?.to ?? 0, text: qualified(to) }];
-  const foreignKeys: ForeignKey[] = [];
-  let endOfLast = 0;
-  for (const element of elementsOf(tokens)) {
-    const [first, name, kind] = element;
-    const end = element.at(-1)?.to ?? 0;
-    if (first?.key === 'CONSTRAINT' && kind?.key === 'FOREIGN') {
-      const at = element.findIndex(({ key }) => key === 'REFERENCES') + 1;
-      const parent = element[at + 1]?.key === '.' ? null : textOf(sql, element[at], SHOWN_MODE);
-      foreignKeys.push({ name: textOf(sql, name, SHOWN_MODE), parent, sql: sql.toString('latin1', first.from, end) });
-      // A version comment may close after the last token of the element before, so only the comma is removed there.
-      edits.push({ from: sql.indexOf(',', endOfLast), to: end, text: '' });
-    } else if (first?.key === 'CONSTRAINT' && kind !== undefined && !keepsNames) {
-      edits.push({ from: first.from, to: kind.from, text: '' });
+  const edits: Edit[] = [{ ...(tokens[2] as Token), text: qualified(move.temporary) }];
+  const leftOut: string[] = [];
+  const renamed: RenamedTable['renamed'][number][] = [];
+  const elements = elementsOf(tokens);
+  for (const [i, element] of elements.entries()) {
+    const [first, nameToken, kind] = element;
+    if (first?.key !== 'CONSTRAINT' || nameToken === undefined) continue;
+    const name = textOf(sql, nameToken, SHOWN_MODE);
+    if (kind?.key === 'FOREIGN') {
+      const [parentToken, next] = element.slice(element.findIndex(({ key }) => key === 'REFERENCES') + 1);
+      const parent = all.find(({ from }) => next?.key !== '.' && from.name === textOf(sql, parentToken, SHOWN_MODE));
+      if (parent === undefined) {
+        // A version comment may close after the last token of the element before, so only the comma is removed there.
+        edits.push({ from: sql.indexOf(',', elements[i - 1]?.at(-1)?.to), to: element.at(-1)?.to ?? 0, text: '' });
+        leftOut.push(shown(name));
+        continue;
+      }
+      edits.push({ ...(parentToken as Token), text: qualified(parent.temporary) });
     }
-    endOfLast = end;
+    const chosen = names.choose(kind?.key === 'FOREIGN' ? 'ibfk' : 'chk', name, move);
+    edits.push({ ...nameToken, text: quoted(chosen) });
+    if (chosen !== name) renamed.push({ from: shown(name), to: shown(chosen) });
   }
-  return { sql: edited(sql, edits).toString('latin1'), foreignKeys };
+  return { sql: edited(sql, edits).toString('latin1'), leftOut, renamed };
 }

@@ -1,10 +1,15 @@
 /** Copies the accounts of a running server, in the way in which an import takes them from a dump. */
-import { planAccounts } from '../import/accounts.ts';
+
+import { sqlText } from '../../mysqld/sql-text.ts';
+import { isInternal, planAccounts } from '../import/accounts.ts';
 import type { ByteSession } from '../import/byte-session.ts';
 import { createAccounts } from '../import/create-accounts.ts';
 import { readExisting } from '../import/existing.ts';
-import { GrantTables, MYSQL_GRANT_TABLES } from '../import/grant-tables.ts';
+import { type GrantRow, type GrantTable, GrantTables, MYSQL_GRANT_TABLES } from '../import/grant-tables.ts';
 import type { Report } from '../import/report.ts';
+import { quoted } from '../import/tokens.ts';
+
+const OBJECT_GRANTS: readonly GrantTable[] = ['tables_priv', 'columns_priv', 'procs_priv', 'proxies_priv'];
 
 export async function readAccounts(session: ByteSession): Promise<GrantTables> {
   const tables = new GrantTables();
@@ -20,4 +25,38 @@ export async function copyAccounts(session: ByteSession, tables: GrantTables, re
   const { hasAccount } = await readExisting(session);
   const plans = planAccounts(tables, hasAccount, report, () => false);
   await createAccounts(session, plans, tables.charset, report);
+}
+
+/**
+ * Does the same on a private server, and writes into its grant tables what no statement can say: the age and the history
+ * of a password, and a grant on an object that has been dropped. Without that grant, its REVOKE would stop a standby.
+ */
+export async function copyAccountsExactly(
+  source: ByteSession,
+  copy: ByteSession,
+  tables: GrantTables,
+  report: Report,
+): Promise<void> {
+  const byStatement = new GrantTables();
+  for (const table of MYSQL_GRANT_TABLES)
+    if (!OBJECT_GRANTS.includes(table)) byStatement.set(table, tables.rowsOf(table));
+  await copyAccounts(copy, byStatement, report);
+  const { hasAccount } = await readExisting(copy);
+  const isCopied = ({ user = '', host = '' }: GrantRow): boolean => !isInternal(user) && hasAccount(user, host);
+  const literal = (value?: string): string => (value === undefined ? 'NULL' : `_binary${sqlText(value)}`);
+  const write = async (table: string, rows: readonly GrantRow[]): Promise<void> => {
+    for (const row of rows.filter(isCopied)) {
+      const values = Object.entries(row).map(([column, value]) => `${quoted(column)} = ${literal(value)}`);
+      await copy.run(`REPLACE INTO mysql.${table} SET ${values.join(', ')}`);
+    }
+  };
+  for (const table of OBJECT_GRANTS) await write(table, tables.rowsOf(table));
+  await copy.run('DELETE FROM mysql.password_history');
+  await write('password_history', await source.records('SELECT * FROM mysql.password_history'));
+  for (const { user, host, password_last_changed: changed } of tables.rowsOf('user').filter(isCopied)) {
+    await copy.run(
+      `UPDATE mysql.user SET password_last_changed = ${literal(changed)} WHERE user = ${literal(user)} AND host = ${literal(host)}`,
+    );
+  }
+  await copy.run('FLUSH PRIVILEGES');
 }

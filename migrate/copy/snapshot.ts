@@ -11,7 +11,7 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { type ByteSession, refusalIn } from '../import/byte-session.ts';
 import { type GrantTables, MYSQL_GRANT_TABLES } from '../import/grant-tables.ts';
-import { type Definition, qualified, readDefinitions, userSchemas, withoutCounter } from './definitions.ts';
+import { type Definition, isReadOnly, qualified, readDefinitions, userSchemas, withoutCounter } from './definitions.ts';
 import { readAccounts } from './server-accounts.ts';
 
 /** The source's writers wait at most this long for each attempt. */
@@ -60,9 +60,11 @@ async function tryOnce(
   lock: 'READ' | 'WRITE',
 ): Promise<Snapshot | string> {
   const before = await contentsOf(control);
+  // MySQL refuses a WRITE lock in a read-only schema.
+  const readOnly = new Set(before.definitions.filter(isReadOnly).map(({ schema }) => schema));
   const tables = before.definitions
     .filter(({ kind }) => kind === 'TABLE')
-    .map((table) => `${qualified(table)} ${lock}`);
+    .map((table) => `${qualified(table)} ${readOnly.has(table.schema) ? 'READ' : lock}`);
   let gtidSet: GtidSet;
   try {
     if (tables.length > 0 && !(await lockInTime(control, readers[0], tables)))

@@ -3,11 +3,12 @@ import { randomBytes } from 'node:crypto';
 import type { Watched } from '../../backup/progress.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import type { ByteSession } from '../import/byte-session.ts';
+import { type ByteSession, refusalIn } from '../import/byte-session.ts';
 import { readExisting } from '../import/existing.ts';
 import { Report } from '../import/report.ts';
 import { quoted, shown } from '../import/tokens.ts';
 import {
+  ANY_FOREIGN_KEY,
   type Definition,
   labelOf,
   listObjects,
@@ -16,15 +17,30 @@ import {
   readDefinitions,
   userSchemas,
 } from './definitions.ts';
-import { renamedTable } from './renamed-table.ts';
-import { columnsOf, copyRows, prepareToRead, prepareToWrite, requireLabels, type TableName } from './rows.ts';
+import { ConstraintNames, type RenamedTable, renamedTable } from './renamed-table.ts';
+import {
+  columnsOf,
+  copyHistograms,
+  copyRows,
+  prepareToRead,
+  prepareToWrite,
+  type RowCopy,
+  requireLabels,
+  sessionDefaultsOf,
+  type TableName,
+} from './rows.ts';
 import { dotted, type Move, movesOf, type TableChoice } from './table-choice.ts';
+import { offsetOfRows } from './time-zones.ts';
+
+/** With these settings, MySQL would refuse a table that was created without them, or add a column to it. */
+const RULES_FOR_NEW_TABLES = ['innodb_strict_mode', 'sql_require_primary_key', 'sql_generate_invisible_primary_key'];
 
 type OpenSession = () => Promise<ByteSession>;
 
 type Copied = Readonly<{
   tables: readonly Readonly<{ from: string; to: string; rows: number }>[];
   leftOut: readonly string[];
+  renamedConstraints: RenamedTable['renamed'];
   warnings: readonly string[];
 }>;
 
@@ -64,34 +80,32 @@ export async function copyTables(
   const warned = new Report();
   for (const { from } of moves) await requireLabels(past, tables.get(from.name) as Definition, warned);
   using cluster = await openCluster();
-  await cluster.run(PLAIN_SESSION);
+  await prepareToCreate(cluster);
   await requireFree(cluster, moves);
   const { into } = choice;
-  // Only a new schema, or one that has lost all its tables, is sure to have none of the constraints' names.
-  const keepsNames = into.name === null && !(await readExisting(cluster)).hasTable(into.schema);
   const [[charset = '', collation = ''] = []] =
     await past.rows(`SELECT DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME
     FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ${sqlText(choice.schema)}`);
   await cluster.run(`CREATE DATABASE IF NOT EXISTS ${quoted(into.schema)} CHARSET ${charset} COLLATE ${collation}`);
   const prefix = `phxsql_restoring_${randomBytes(4).toString('hex')}`;
-  const jobs = moves.map((move, i) => {
-    const temporary = { schema: into.schema, name: `${prefix}_${i}` };
-    return {
-      ...move,
-      temporary,
-      ...renamedTable((tables.get(move.from.name) as Definition).sql, temporary, keepsNames),
-    };
-  });
+  const staged = moves.map((move, i) => ({ ...move, temporary: { schema: into.schema, name: `${prefix}_${i}` } }));
+  const names = new ConstraintNames(
+    await cluster.rows(`SELECT CONSTRAINT_TYPE, CONSTRAINT_NAME FROM information_schema.TABLE_CONSTRAINTS
+      WHERE CONSTRAINT_SCHEMA = ${sqlText(into.schema)} AND CONSTRAINT_TYPE IN ('CHECK', 'FOREIGN KEY')`),
+  );
+  const jobs = staged.map((move) => ({
+    ...move,
+    ...renamedTable((tables.get(move.from.name) as Definition).sql, move, staged, names),
+  }));
+  const defaults = await sessionDefaultsOf(cluster);
   const copied: Copied['tables'][number][] = [];
   try {
     for (const { sql } of jobs) await cluster.run(sql);
-    await Promise.all([prepareToRead(past), prepareToWrite(cluster)]);
-    for (const { from, to, temporary } of jobs) {
-      copied.push({
-        from: dotted(from),
-        to: dotted(to),
-        rows: await fill(past, cluster, from, temporary, warned, watched),
-      });
+    await Promise.all([prepareToRead(past, defaults), prepareToWrite(cluster, defaults)]);
+    for (const { from, to, temporary, sql } of jobs) {
+      const copy = { from, to: temporary, offset: offsetOfRows(sql, defaults.timeZone) };
+      copied.push({ from: dotted(from), to: dotted(to), rows: await fill(past, cluster, copy, warned, watched) });
+      await copyHistograms(past, cluster, from, temporary);
     }
     await cluster.run(
       `RENAME TABLE ${jobs.map(({ temporary, to }) => `${qualified(temporary)} TO ${qualified(to)}`).join(', ')}`,
@@ -104,30 +118,29 @@ export async function copyTables(
     );
     throw error;
   }
-  // A foreign key to a live table would refuse or follow the application's deletes.
   const leftOut = (await listObjects(past, [choice.schema]))
     .filter(({ kind }) => choice.tables === null && kind !== 'TABLE')
     .map(labelOf);
-  await cluster.run(`USE ${quoted(into.schema)}`);
-  for (const { to, foreignKeys } of jobs) {
-    for (const { name, parent, sql } of foreignKeys) {
-      if (keepsNames && jobs.some(({ from }) => from.name === parent))
-        await cluster.run(`ALTER TABLE ${qualified(to)} ADD ${sql}`);
-      else leftOut.push(shown(`foreign key ${name}`));
-    }
-  }
+  leftOut.push(...jobs.flatMap((job) => job.leftOut.map((name) => `foreign key ${name}`)));
   return {
     tables: copied,
     leftOut: [...leftOut, ...(choice.tables === null ? [] : await triggersOf(past, choice))],
+    renamedConstraints: jobs.flatMap(({ renamed }) => renamed),
     warnings: warned.warnings,
   };
+}
+
+async function prepareToCreate(cluster: ByteSession): Promise<void> {
+  await cluster.run(`${PLAIN_SESSION}, foreign_key_checks = 0 ${ANY_FOREIGN_KEY}`);
+  // Root may set them only through this procedure, which refuses a variable that its MySQL is too old for.
+  for (const name of RULES_FOR_NEW_TABLES)
+    await cluster.run(`CALL mysql.phxsql_set_session('${name}', 'OFF')`).catch(refusalIn);
 }
 
 async function fill(
   past: ByteSession,
   cluster: ByteSession,
-  from: TableName,
-  to: TableName,
+  { from, to, offset }: Pick<RowCopy, 'from' | 'to' | 'offset'>,
   warned: Report,
   { signal, onProgress }: Watched,
 ): Promise<number> {
@@ -137,6 +150,7 @@ async function fill(
   return await copyRows(past, cluster, {
     from,
     to,
+    offset,
     columns: await columnsOf(past, from),
     onInsert: (bytes, warnings) => {
       signal?.throwIfAborted();

@@ -33,6 +33,8 @@ export type AccountPlan = Readonly<{
   create: string;
   /** It is tried if `create` fails, as it does when the cluster lacks the authentication plugin. */
   createWithoutPassword: string;
+  /** For an account with two passwords, `create` sets the older one, and this adds the current one. */
+  addCurrentPassword: string | null;
   /** The account is usable even if some of these fail. */
   grants: readonly string[];
   /** The account stays locked if one of these fails, because it could do more than before. */
@@ -43,7 +45,8 @@ export type AccountPlan = Readonly<{
 
 export const accountLabel = (user: string, host: string): string => shown(`${user}@${host}`);
 
-const isInternal = (user: string): boolean => /^(mysql\.(sys|session|infoschema)$|mariadb\.sys$|phxsql_)/.test(user);
+export const isInternal = (user: string): boolean =>
+  /^(mysql\.(sys|session|infoschema)$|mariadb\.sys$|phxsql_)/.test(user);
 
 /** MySQL prefers root@localhost and anonymous accounts to the accounts for `%`, so they would get those logins. */
 export const isReservedUser = (user: string): boolean => user === 'root' || user === '' || isInternal(user);
@@ -83,11 +86,14 @@ export function planAccounts(
     if (leftOut.length > 0) report.note('privilegesLeftOut', `${label}: ${leftOut.join(', ')}`);
     const metadata = JSON.stringify({ ...attributes.metadata, [UNFINISHED]: true });
     const options = `${accountOptions(row, attributes)} ACCOUNT LOCK ATTRIBUTE ${sqlText(metadata)}`;
+    const retained = attributes.additional_password;
+    const oldest = retained ? { ...row, authentication_string: retained } : row;
     return {
       label,
       name,
       where: `user = ${sqlText(user)} AND host = ${sqlText(host)}`,
-      create: `CREATE USER ${name} ${identified(row)} ${options}`,
+      create: `CREATE USER ${name} ${identified(oldest)} ${options}`,
+      addCurrentPassword: retained ? `ALTER USER ${name} ${identified(row)} RETAIN CURRENT PASSWORD` : null,
       createWithoutPassword: `CREATE USER ${name} IDENTIFIED BY RANDOM PASSWORD ${options}`,
       grants: [...kept, ...objectGrants(rowsOf, name), ...roleGrants(rowsOf, name)],
       restrictions: [
@@ -104,6 +110,7 @@ export function planAccounts(
 }
 
 const attributesSchema = z.object({
+  additional_password: z.string().optional(),
   metadata: z.record(z.string(), z.unknown()).optional(),
   Password_locking: z.object({ failed_login_attempts: z.int(), password_lock_time_days: z.int() }).optional(),
   Restrictions: z.array(z.object({ Database: z.string(), Privileges: z.array(z.string()) })).optional(),

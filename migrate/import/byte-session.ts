@@ -12,6 +12,10 @@ import { shown } from './tokens.ts';
  * switch to the character set of a SET NAMES, and binary data would be damaged.
  */
 const BYTES_AS_THEY_ARE: ConnectionOptions = { charset: 'BINARY', flags: ['-SESSION_TRACK', '-LOCAL_FILES'] };
+/** A server's defaults or its init_connect must not cut a result short, hide a column or refuse a long statement. */
+const WITHOUT_LIMITS = `SET sql_select_limit = 18446744073709551615, sql_big_selects = ON, max_execution_time = 0,
+  sql_safe_updates = OFF, sql_auto_is_null = OFF, completion_type = NO_CHAIN
+  /*!80030 , show_gipk_in_create_table_and_information_schema = ON */`;
 /** These warnings say that something is deprecated, or what an old name will mean one day. They change nothing. */
 const DEPRECATIONS: ReadonlySet<number> = new Set([1287, 1681, 3005, 3719, 3720, 3778]);
 /** MySQL gives only a note when it rounds or cuts a value. */
@@ -59,6 +63,7 @@ export class ByteSession implements Disposable {
       await connection.query(`SET NAMES ${FIRST_CHARSET}`);
       // A dump's own settings are read with the same assumption.
       await connection.query("SET sql_mode = 'NO_ENGINE_SUBSTITUTION', autocommit = 1");
+      await connection.query(WITHOUT_LIMITS);
       return new ByteSession(connection, server);
     } catch (error) {
       if (others.length > 0 && isRefusal(error)) return ByteSession.open(server, ...others);
@@ -105,10 +110,14 @@ export class ByteSession implements Disposable {
       .on('error', lost)
       .on('end', resolve)
       .on('result', (row) => {
-        const taken = take(row as unknown as RawRow);
-        if (taken === undefined) return;
+        try {
+          const taken = take(row as unknown as RawRow);
+          if (taken === undefined) return;
+          taken.then(() => connection.resume(), reject);
+        } catch (error) {
+          reject(error);
+        }
         connection.pause();
-        taken.then(() => connection.resume(), reject);
       });
     return promise.finally(() => connection.off('error', lost));
   }

@@ -27,11 +27,12 @@ export async function createAccounts(
   for (const plan of plans) {
     const unfinished = await session.rows(`SELECT 1 FROM mysql.user WHERE ${plan.where} AND ${IS_UNFINISHED}`);
     if (unfinished.length > 0) await session.run(`DROP USER ${plan.name}`);
-    const refusal = await refusalOf(plan.create);
+    let refusal = await refusalOf(plan.create);
     if (refusal !== null && (await refusalOf(plan.createWithoutPassword)) !== null) {
       report.warn(`${plan.label} could not be created (${refusal}).`);
       continue;
     }
+    if (plan.addCurrentPassword !== null) refusal ??= await refusalOf(plan.addCurrentPassword);
     if (refusal !== null) lockOut(plan, `Its password could not be carried over (${refusal}). Give it a new one.`);
     if (plan.hasSecondFactor) lockOut(plan, 'Its second factor was not carried over. Add that again.');
     created.push(plan);

@@ -132,7 +132,7 @@ async function mirror(cluster: ByteSession, server: TrialServer, statements: rea
   await server.learnTimeZones(cluster);
   await createDefinitions(admin, await readDefinitions(cluster, (await userSchemas(cluster)).filter(isNamed)));
   await copyAccounts(admin, await readAccounts(cluster), new Report());
-  await cluster.run('SET time_zone = DEFAULT');
+  await cluster.run('SET time_zone = DEFAULT, explicit_defaults_for_timestamp = DEFAULT');
 }
 
 function plannerFor(setting: Setting, report: Report, refuse: (doubt: PhxError) => void): Planner {

@@ -133,6 +133,10 @@ export class Planner {
       const [, database] = this.#nameAt(sql, head, 2);
       if (this.#isSystem(database)) return null;
       this.subject = shown(database);
+      if (sql.includes('/* READ ONLY = 1 */'))
+        this.#report.warn(
+          `${this.subject} was read-only, and is writable now. ALTER DATABASE … READ ONLY = 1 changes that.`,
+        );
       if (!words.startsWith('DROP')) return this.#define(sql, head, false);
       this.#refuseToDrop(line, database);
       this.#dropped.add(database);

@@ -61,6 +61,7 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
   const lines = [
     ...done.tables.map(({ from, to, rows }) => `Restored ${from} as ${to}, with ${countOf(rows, 'row')}.`),
     ...(done.leftOut.length === 0 ? [] : [`Left out: ${done.leftOut.join(', ')}.`]),
+    ...done.renamedConstraints.map(({ from, to }) => `The constraint ${from} is named ${to} in the copy.`),
     ...done.warnings.map((warning) => `warning: ${warning}`),
   ];
   await report(flags.json, done, lines.join('\n'));

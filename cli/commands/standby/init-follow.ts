@@ -2,6 +2,7 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import { copyLogically } from '../../../migrate/copy/logical-copy.ts';
+import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
 import { cannotFollow, copySource } from '../../../mysqld/host/copy-source.ts';
@@ -42,6 +43,7 @@ export async function initFollow(flags: FollowOptions): Promise<void> {
       ? []
       : [[name, variables[name] ?? usual]],
   );
+  const inherited = [...needed, ...unusualSettings(variables)];
   // The source's GRANT and REVOKE statements must mean the same here.
   const partialRevokes = variables['partial_revokes'] === 'ON';
   if (source.logsCascades) say(LOGGED_CASCADES);
@@ -49,7 +51,7 @@ export async function initFollow(flags: FollowOptions): Promise<void> {
   await initFirstNode(flags, {
     action: `follow ${source.name}`,
     settings: {
-      ...(needed.length === 0 ? {} : { mysqld: Object.fromEntries(needed) }),
+      ...(inherited.length === 0 ? {} : { mysqld: Object.fromEntries(inherited) }),
       ...(partialRevokes ? { server: { partial_revokes: true } } : {}),
     },
     provide: (node) => copy(source, { ...node, partialRevokes }, settingFaults(needed, node.settings), isLogical),
@@ -67,6 +69,11 @@ async function copy(
   const ofCopy = (isLogical ? logicalCopyFaults : copyFaults)(source.facts, node.install.version);
   const faults = [...ofCopy, ...source.binlogFaults, ...ofSettings];
   if (faults.length > 0) throw cannotFollow(source.name, faults);
+  const differing = differingSettings(source.facts.variables, node.settings).join(', ');
+  if (differing !== '')
+    say(
+      `warning: generated columns, FULLTEXT searches or DDL may work differently here, unless [mysqld] has the source's ${differing}.`,
+    );
   // A server that has executed nothing is refused before it is copied.
   const before = await source.position();
   const ofPosition = positionFaults(before.executed, before.executed, before.purged);

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { renamedTable } from '../../../../migrate/copy/renamed-table.ts';
+import { ConstraintNames, renamedTable } from '../../../../migrate/copy/renamed-table.ts';
+import { differingSettings, unusualSettings } from '../../../../migrate/copy/source-settings.ts';
 import { parseTableChoice } from '../../../../migrate/copy/table-choice.ts';
 
 it.each([
@@ -23,19 +24,41 @@ it.each([
   expect(() => parseTableChoice(tables, into)).toThrow(message);
 });
 
-it('removes the foreign keys and the names of check constraints from a renamed table', () => {
+it('keeps the foreign keys between copied tables, and the names of constraints that are free', () => {
   const shown = `CREATE TABLE \`t\` (
   \`a\` int DEFAULT NULL /*!80023 INVISIBLE */,
   CONSTRAINT \`near\` FOREIGN KEY (\`a\`) REFERENCES \`p\` (\`id\`) ON DELETE CASCADE,
   CONSTRAINT \`far\` FOREIGN KEY (\`a\`) REFERENCES \`other\`.\`p\` (\`id\`),
   CONSTRAINT \`positive\` CHECK ((\`a\` > 0))
 ) ENGINE=InnoDB`;
-  const { sql, foreignKeys } = renamedTable(shown, { schema: 's', name: 'u' }, false);
-  expect(sql).toBe(
-    'CREATE TABLE `s`.`u` (\n  `a` int DEFAULT NULL /*!80023 INVISIBLE */,\n  CHECK ((`a` > 0))\n) ENGINE=InnoDB',
-  );
-  expect(foreignKeys.map(({ name, parent }) => [name, parent])).toEqual([
-    ['near', 'p'],
-    ['far', null],
+  const move = (name: string) => ({
+    from: { schema: 's', name },
+    to: { schema: 's', name: `${name}2` },
+    temporary: { schema: 's', name: `${name}_tmp` },
+  });
+  const taken = new ConstraintNames([
+    ['CHECK', 'POSITIVE'],
+    ['CHECK', 't2_chk_1'],
+  ]);
+  expect(renamedTable(shown, move('t'), [move('t')], taken)).toEqual({
+    sql: 'CREATE TABLE `s`.`t_tmp` (\n  `a` int DEFAULT NULL /*!80023 INVISIBLE */,\n  CONSTRAINT `t2_chk_2` CHECK ((`a` > 0))\n) ENGINE=InnoDB',
+    leftOut: ['near', 'far'],
+    renamed: [{ from: 'positive', to: 't2_chk_2' }],
+  });
+  expect(renamedTable(shown, move('t'), [move('t'), move('p')], new ConstraintNames([]))).toEqual({
+    sql: expect.stringContaining(
+      '`near` FOREIGN KEY (`a`) REFERENCES `s`.`p_tmp` (`id`) ON DELETE CASCADE,\n  CONSTRAINT `positive`',
+    ),
+    leftOut: ['far'],
+    renamed: [],
+  });
+});
+
+it('names the settings in which a standby would differ from its source', () => {
+  const source = { innodb_ft_enable_stopword: 'OFF', ngram_token_size: '2', port: '1' };
+  expect(unusualSettings(source)).toEqual([['innodb_ft_enable_stopword', 'OFF']]);
+  expect(differingSettings(source, {})).toEqual(['innodb_ft_enable_stopword = "OFF"']);
+  expect(differingSettings(source, { 'innodb-ft-enable-stopword': false, ngram_token_size: 3 })).toEqual([
+    'ngram_token_size = "2"',
   ]);
 });
