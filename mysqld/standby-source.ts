@@ -6,6 +6,7 @@
  */
 import * as z from 'zod';
 import { addressText } from '../base/text/wording.ts';
+import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { View } from '../proto/binlogsvr-types.ts';
 
 /** These have the meaning of the mysql client's --ssl-mode. */
@@ -24,6 +25,8 @@ const SourceJson = z.object({
   promoting: z.boolean(),
   /** A hosted service's own tables in schema mysql, whose changes are not applied. Only a logical copy has them. */
   ignoredTables: z.array(z.string()).readonly().optional(),
+  /** The GTID set that an operator has given up. A master whose applier stops at one of them commits it as empty. */
+  skipped: z.string().optional(),
 });
 
 export type Source = Readonly<z.infer<typeof SourceJson>>;
@@ -34,6 +37,8 @@ export const encodeSource = (source: Source): string => JSON.stringify(SourceJso
 export function sourceIn({ source = '' }: Pick<View, 'source'>): Source | null {
   return source === '' ? null : SourceJson.parse(JSON.parse(source));
 }
+
+export const skippedOf = ({ skipped = '' }: Source): GtidSet => GtidSet.parse(skipped);
 
 /** Names the source for people, without its account. */
 export const sourceName = ({ kind, addresses }: Pick<Source, 'kind' | 'addresses'>): string =>

@@ -129,7 +129,11 @@ export type TableRepair = Message<Wire.TableRepair>;
 export type RepairOrder = Message<Wire.RepairOrder>;
 export type RecloneReport = Message<Wire.RecloneReport>;
 export type CheckReport = Message<Wire.CheckReport>;
-export type Following = Message<Wire.Following, never, { state: 'connecting' | 'following' | 'stopped' | 'promoting' }>;
+export type Following = Message<
+  Wire.Following,
+  'stoppedAt',
+  { state: 'connecting' | 'following' | 'stopped' | 'promoting' }
+>;
 
 export type RunningDdl = Message<Wire.RunningDdl>;
 

@@ -336,6 +336,10 @@ export interface Following {
    * How long ago the source committed the transaction that is being applied, or 0 if none is.
    */
   'lagMs': (number);
+  /**
+   * The source's transaction that `error` is about, or ''.
+   */
+  'stoppedAt': (string);
 }
 
 export interface ForceQuorumReply {

@@ -16,7 +16,8 @@ import {
   setEventStates,
   statesToLog,
 } from '../../mysqld/objects/event-states.ts';
-import { encodeSource, type Source, sourceIn, sourceName } from '../../mysqld/standby-source.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
+import { encodeSource, type Source, skippedOf, sourceIn, sourceName } from '../../mysqld/standby-source.ts';
 import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
 import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
 import {
@@ -70,6 +71,7 @@ export class SourceFollower {
   #received = GtidSet.EMPTY;
   #heardAt = 0;
   #error = '';
+  #stoppedAt = '';
   /** The promotion has opened this master for writes. */
   #isOpen = false;
 
@@ -95,6 +97,7 @@ export class SourceFollower {
       source: source === null ? '' : sourceName(source),
       state: this.#stateOf(source),
       error: this.#error,
+      stoppedAt: this.#stoppedAt,
       received: this.#received.toString(),
       heardAt: this.#heardAt,
       lagMs: this.#channel?.lagMs ?? 0,
@@ -103,7 +106,8 @@ export class SourceFollower {
 
   get warnings(): readonly string[] {
     const { error = '', source = '' } = this.report ?? {};
-    return error === '' ? [] : [`the standby does not follow ${source}: ${error}`];
+    const remedy = this.#stoppedAt === '' ? '' : '; phxsql skip-transaction can leave that transaction out';
+    return error === '' ? [] : [`the standby does not follow ${source}: ${error}${remedy}`];
   }
 
   /** A step that fails is repeated. @throws MysqldUnsafeError if mysqld has to be killed */
@@ -154,6 +158,11 @@ export class SourceFollower {
       this.#channel = null;
       return await this.#connect(source, 0, signal);
     }
+    const stoppedAt = channel?.applier === false ? (channel.failure?.gtid ?? '') : '';
+    if (stoppedAt !== '' && skippedOf(source).contains(stoppedAt)) {
+      await this.#skip(stoppedAt, signal);
+      return await this.#connect(source, 0, signal);
+    }
     if (channel === null || this.#connectedTo !== this.#seen) return await this.#connect(source, 0, signal);
     this.#received = this.#received.union(channel.received);
     this.#heardAt = Math.max(this.#heardAt, channel.heardAt);
@@ -172,7 +181,7 @@ export class SourceFollower {
       if (isWhole && (await this.#repair.begin(failure, received, source, this.#host, query))) return;
     }
     const error = channel.applierError || channel.receiverError;
-    if (error !== '') this.#setError(error);
+    if (error !== '') this.#setError(error, stoppedAt);
     if (channel.applierError !== '' && waitedMs < RETRY_MS) {
       // The relay log would grow without a limit.
       if (channel.receiver !== 'OFF') await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
@@ -183,6 +192,19 @@ export class SourceFollower {
     // A switchover that was undone leaves the channel stopped without an error.
     if (isStopped && (error === '' || waitedMs >= RETRY_MS)) await this.#connect(source, error === '' ? 0 : 1, signal);
     else if (hasOthers && waitedMs >= NEXT_ADDRESS_MS) await this.#connect(source, 1, signal);
+  }
+
+  /** Commits an empty transaction under `gtid`. That goes through the log, so no later master asks the source for it. */
+  async #skip(gtid: string, signal: AbortSignal): Promise<void> {
+    await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
+    try {
+      await this.#run([`SET gtid_next = ${sqlText(gtid)}`, 'BEGIN', 'COMMIT'], STATEMENT_MS_MAX, signal);
+    } finally {
+      // The agent's other statements use the same session.
+      if (!signal.aborted) await this.#run(['ROLLBACK', "SET gtid_next = 'AUTOMATIC'"], STATEMENT_MS_MAX, signal);
+    }
+    this.#context.log.event('applier', `skipped the source's transaction ${gtid} on request`, { gtid });
+    this.#setError('');
   }
 
   async #watchWorkers(signal: AbortSignal): Promise<void> {
@@ -271,11 +293,12 @@ export class SourceFollower {
     return unlessAborted(signal, 'its term as master ended, or mysqld did', this.#context.admin.work(statements, ms));
   }
 
-  #setError(error: string): void {
+  #setError(error: string, stoppedAt = ''): void {
     const { log } = this.#context;
     if (error === '' && this.#error !== '') log.event('mysqld', 'the standby follows its source again', {});
     if (error !== '' && this.#error === '') log.event('mysqld', 'the standby does not follow its source', { error });
     this.#error = error;
+    this.#stoppedAt = stoppedAt;
   }
 }
 

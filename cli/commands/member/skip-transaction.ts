@@ -1,4 +1,4 @@
-/** `phxsql skip-transaction`: records in the log that the cluster gives up a transaction that blocks the election. */
+/** `phxsql skip-transaction`: records in the log that the cluster gives up a transaction that it cannot apply. */
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -7,6 +7,7 @@ import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { print, printJson, say } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
+import { skipOnStandby } from '../standby/skip.ts';
 
 export type SkipOptions = Readonly<{ discardItsChanges?: true; json?: true; dir: string; config?: string }>;
 
@@ -18,6 +19,10 @@ export async function skipTransaction(text: string, flags: SkipOptions): Promise
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
   const answers = await clients.each((client) => client.status(clients.timeoutMs));
   const views = answers.flatMap((answer) => ('value' in answer ? [answer.value.view] : []));
+  if (views.some((view) => view.source && hasMaster(view))) {
+    await skipOnStandby(gtids, flags, flags.discardItsChanges === true);
+    return await finish(gtids, flags, 'Run phxsql verify --source to see whether the standby differs from its source.');
+  }
   const { what, nodes } = blockerIn(gtids, views);
   say(what);
   if (!flags.discardItsChanges) {
@@ -32,8 +37,14 @@ export async function skipTransaction(text: string, flags: SkipOptions): Promise
     voters.sort((a, b) => rank(a) - rank(b)),
     gtids,
   );
+  await finish(gtids, flags, 'Run phxsql status to see the new master, or the next transaction that blocks.');
+}
+
+const hasMaster = ({ open, takeoverDue }: View): boolean => open && !takeoverDue;
+
+async function finish(gtids: GtidSet, flags: SkipOptions, next: string): Promise<void> {
   if (flags.json) await printJson({ skipped: gtids.toString() });
-  else await print(`Skipped ${gtids}. Run phxsql status to see the new master, or the next transaction that blocks.`);
+  else await print(`Skipped ${gtids}. ${next}`);
   process.exit(0);
 }
 
@@ -61,7 +72,7 @@ export function blockerIn(gtids: GtidSet, views: readonly View[]): StoppedApplie
   const refuse = (why: string, hint: string): never => {
     throw new PhxError('MEMBER_REFUSED', `Nothing was skipped: ${why}.`, { hint });
   };
-  const master = views.find(({ open, takeoverDue }) => open && !takeoverDue)?.master;
+  const master = views.find(hasMaster)?.master;
   if (master !== undefined) {
     refuse(`node ${master} is master`, 'Replicas that cannot apply a transaction are re-cloned from the master.');
   }

@@ -23,7 +23,8 @@ export async function follow(url: string, flags: FollowFlags): Promise<void> {
     ...positionFaults(state.logged, executed, purged),
   ];
   if (faults.length > 0) throw cannotFollow(given.name, faults);
-  if (!(await cluster.change(state, given.encode(cluster.security.clusterSecret, state.source.ignoredTables)))) {
+  const { ignoredTables, skipped } = state.source;
+  if (!(await cluster.change(state, given.encode(cluster.security.clusterSecret, ignoredTables, skipped)))) {
     throw new PhxError('UNAVAILABLE', 'The cluster did not confirm the change.', { hint: 'Run the command again.' });
   }
   await report(flags.json, { source: given.name }, `The standby follows ${given.name} from now on.`);

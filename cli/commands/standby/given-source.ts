@@ -81,11 +81,21 @@ export class GivenSource {
   }
 
   /** Returns the source as the log of the cluster with this secret holds it. */
-  encode(clusterSecret: string, ignoredTables?: Source['ignoredTables']): string {
+  encode(clusterSecret: string, ignoredTables?: Source['ignoredTables'], skipped?: Source['skipped']): string {
     const { kind, addresses } = this.#url;
     const { user, password, sslMode, sslCa } = this.#login;
     const sealedPassword = sealPassword(password, clusterSecret);
-    return encodeSource({ kind, addresses, user, sealedPassword, sslMode, sslCa, promoting: false, ignoredTables });
+    return encodeSource({
+      kind,
+      addresses,
+      user,
+      sealedPassword,
+      sslMode,
+      sslCa,
+      promoting: false,
+      ignoredTables,
+      skipped,
+    });
   }
 }
 

@@ -43,10 +43,10 @@ export async function promote(flags: PromoteOptions): Promise<void> {
     return null;
   });
   if (!source.promoting) await catchUp(cluster, watch, flags);
-  const { following } = await cluster.look();
+  const last = await cluster.look();
   const end = await openForWrites(cluster);
   const position = (await watch?.position().catch(() => null)) ?? null;
-  const outcome = outcomeOf(source, end, following, position);
+  const outcome = outcomeOf(last.source ?? source, end, last.following, position);
   if (flags.json) await printJson(outcome);
   else await print(outcomeText(outcome));
   process.exit(outcome.missing !== '' && flags.force === undefined ? 3 : 0);
@@ -101,6 +101,8 @@ export type Outcome = Readonly<{
   missing: string | null;
   /** Those that the master had received but could not apply. */
   unapplied: string;
+  /** Those that the cluster has as empty transactions, because an operator skipped them. */
+  skipped: string;
   /** When the source last sent anything. It is null if the present master has never heard from it. */
   lastContact: string | null;
   /** Unless this is true, `missing` holds only for the moment of the promotion. */
@@ -118,6 +120,7 @@ function outcomeOf(source: Source, end: StandbyState, last: Following | null, po
     unapplied: GtidSet.parse(last?.received ?? '')
       .subtract(logged)
       .toString(),
+    skipped: source.skipped ?? '',
     lastContact: last === null || last.heardAt === 0 ? null : new Date(last.heardAt).toISOString(),
     sourceIsReadOnly: position?.isReadOnly === true,
     sourceIsSuperReadOnly: position?.isFinal === true,
@@ -125,13 +128,16 @@ function outcomeOf(source: Source, end: StandbyState, last: Following | null, po
 }
 
 export function outcomeText(outcome: Outcome): string {
-  const { master, source, missing } = outcome;
+  const { master, source, missing, skipped } = outcome;
   const done = `The cluster accepts writes now, with node ${master} as the master. It no longer follows ${source}.`;
-  return [done, ...(missing === null ? unknownLossText(outcome) : knownLossText(outcome, missing))].join('\n');
+  const skips = skipped === '' ? [] : [`It was told to skip ${transactionsText(skipped)}`];
+  return [done, ...skips, ...(missing === null ? unknownLossText(outcome) : knownLossText(outcome, missing))].join(
+    '\n',
+  );
 }
 
 function knownLossText(outcome: Outcome, missing: string): readonly string[] {
-  const { gtidSet, sourceIsReadOnly, sourceIsSuperReadOnly } = outcome;
+  const { gtidSet, skipped, sourceIsReadOnly, sourceIsSuperReadOnly } = outcome;
   const lacks = missing === '' ? [] : [`It lacks ${transactionsText(missing)}`];
   if (!sourceIsReadOnly) {
     return [
@@ -142,7 +148,7 @@ function knownLossText(outcome: Outcome, missing: string): readonly string[] {
     ];
   }
   return [
-    ...(missing === '' ? ['It has every transaction of the source.'] : lacks),
+    ...(missing === '' ? [`It has every ${skipped === '' ? '' : 'other '}transaction of the source.`] : lacks),
     ...(sourceIsSuperReadOnly ? [] : ['Accounts with SUPER or CONNECTION_ADMIN can still write to the source.']),
   ];
 }

@@ -7,13 +7,14 @@ import { kill, type TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Application } from './application.ts';
-import { initStandby, StockSource, untilItHas } from './site.ts';
+import { initStandby, StockSource, stopWith, untilItHas } from './site.ts';
 
 describe.runIf(FULL)('a standby keeps following through changes of its master', () => {
   let home = '';
   let source: StockSource;
   let standby: TestCluster;
   let application: Application;
+  let skipped = '';
 
   beforeAll(async () => {
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-standby-failover-'));
@@ -64,6 +65,28 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     await standby.healthy(120_000);
   });
 
+  test('the next master skips a transaction if the one that was asked to is lost first', async () => {
+    await source.server.query('SET sql_log_bin = 0', "INSERT INTO shop.notes VALUES ('local')", 'SET sql_log_bin = 1');
+    const gtid = await stopWith(standby, source, "DELETE FROM shop.notes WHERE note IN ('xa', 'local')");
+    const tooMany = await standby.refused('skip-transaction', `${gtid}-99999999`, '--discard-its-changes');
+    expect(tooMany).toContain(`the standby has stopped at ${gtid}`);
+    const { epoch } = await standby.status();
+    const { id } = await standby.master();
+    // While this session owns the GTID, the master cannot commit it.
+    const owner = (await standby.admin(id)).on('error', () => {});
+    await owner.query('SET gtid_next = ?', [gtid]);
+    const skipping = standby.cli(['skip-transaction', gtid, '--discard-its-changes', '--json']);
+    await eventually('the log has the request', 60_000, async () =>
+      (await standby.cli(['events'])).includes("the standby's source was updated"),
+    );
+    await standby.killNode(id);
+    expect(JSON.parse(await skipping)).toEqual({ skipped: gtid });
+    skipped = gtid;
+    await laterThan(epoch);
+    await caughtUp();
+    await standby.healthy(120_000);
+  });
+
   test('it keeps following after a switchover', async () => {
     const { epoch } = await standby.status();
     await standby.cli(['switchover', '--timeout', '60']);
@@ -83,5 +106,17 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
       expect(notes).toEqual([{ note: 'waits' }, { note: 'xa' }]);
     }
     expect((await standby.cli(['events'])).match(/the re-clone has finished/g)).toHaveLength(2);
+  });
+
+  test('it follows after a restart, and promote --when-read-only names the skipped transaction', async () => {
+    await standby.cli(['follow', source.url, '--password-file', source.passwordFile]);
+    await standby.cli(['cluster', 'stop']);
+    await standby.resume();
+    expect(await standby.refused('promote', '--when-read-only', '--timeout', '1')).toContain('is not read-only yet');
+    await source.server.query("INSERT INTO shop.notes VALUES ('last')", 'SET GLOBAL read_only = ON');
+    const outcome = JSON.parse(await standby.cli(['promote', '--when-read-only', '--json']));
+    expect(outcome).toMatchObject({ missing: '', skipped, sourceIsReadOnly: true, sourceIsSuperReadOnly: false });
+    const notes = await standby.sql((await standby.master()).rw, 'SELECT note FROM shop.notes ORDER BY 1');
+    expect(notes).toEqual([{ note: 'last' }, { note: 'waits' }, { note: 'xa' }]);
   });
 });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { eventually } from '../../support/wait.ts';
 import { Application } from './application.ts';
-import { initStandby, StockSource, untilItHas } from './site.ts';
+import { initStandby, StockSource, stopWith, untilItHas } from './site.ts';
 
 const EVENTS = 'SELECT EVENT_NAME AS name, STATUS AS status FROM information_schema.EVENTS ORDER BY 1';
 
@@ -40,8 +40,14 @@ test('a promoted standby has every row of its source, and runs only the events t
   const { rw } = await standby.master();
   await expect(standby.sql(rw, 'INSERT INTO shop.orders VALUES (-1, 0)')).rejects.toMatchObject({ errno: 1290 });
 
+  const gtid = await stopWith(standby, source, 'CREATE TABLE shop.old (id INT) ENGINE=MyISAM');
+  expect(await standby.refused('skip-transaction', gtid)).toContain('again with --discard-its-changes');
+  await standby.cli(['skip-transaction', gtid, '--discard-its-changes']);
+
   application.ports.push(rw.port);
-  expect(await standby.cli(['promote', '--stop-source-writes'])).toContain('It has every transaction of the source.');
+  expect(await standby.cli(['promote', '--stop-source-writes'])).toContain(
+    `It was told to skip 1 transaction of the source: ${gtid}\nIt has every other transaction of the source.`,
+  );
   await eventually('writes on the cluster', 30_000, () => (application.ackedAt.get(rw.port) ?? 0) > 100);
   await application.stop();
   const rows = await standby.sql<{ id: string }>(rw, "SELECT CONCAT(w, ':', n) AS id FROM shop.orders");

@@ -104,6 +104,16 @@ export async function untilItHas(standby: TestCluster, gtids: string): Promise<v
   });
 }
 
+/** Runs `sql` on the source, and returns its GTID once the standby has stopped at it. */
+export async function stopWith(standby: TestCluster, source: StockSource, sql: string): Promise<string> {
+  await source.server.query(sql);
+  return await eventually('the standby stops', 60_000, async () => {
+    const error = (await statusOf(standby)).standby?.error ?? '';
+    expect(error).toContain('applier error');
+    return /in transaction (\S+)/.exec(error)?.[1] ?? '';
+  });
+}
+
 /** Lists the files below `dir` that contain `text`. */
 export function filesWith(dir: string, text: string): readonly string[] {
   return readdirSync(dir, { recursive: true, withFileTypes: true })

@@ -1,0 +1,60 @@
+/** `phxsql skip-transaction` on a standby cluster: gives up the source's transaction at which the standby has stopped. */
+
+import { delay } from '../../../base/async.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { encodeSource, skippedOf } from '../../../mysqld/standby-source.ts';
+import { say } from '../../output.ts';
+import type { Where } from '../../status-source.ts';
+import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
+
+const POLL_MS = 100;
+/** This allows for a failover after the request. */
+const SKIP_MS_MAX = 120_000;
+
+/** Once the log has the request, every master carries it out by itself. Running this again only waits for that. */
+export async function skipOnStandby(gtids: GtidSet, where: Where, isConfirmed: boolean): Promise<void> {
+  await using cluster = await StandbyClient.open(where);
+  const deadline = systemClock.now() + SKIP_MS_MAX;
+  for (; systemClock.now() < deadline; await delay(systemClock, POLL_MS)) {
+    const state = await cluster.look();
+    const { source, following, logged } = state;
+    if (source === null) throw notAStandby();
+    const skipped = skippedOf(source);
+    if (!gtids.isEmpty && gtids.isSubsetOf(skipped)) {
+      if (gtids.isSubsetOf(logged)) return;
+      continue;
+    }
+    requireStoppedAt(gtids, state);
+    say(`The standby has stopped: ${following?.error}`);
+    if (!isConfirmed) {
+      throw refusal(
+        `the standby would lack all changes of ${gtids}`,
+        'If it can do without them, run the command again with --discard-its-changes.',
+      );
+    }
+    if (await cluster.change(state, encodeSource({ ...source, skipped: skipped.union(gtids).toString() }))) continue;
+    throw new PhxError('UNAVAILABLE', 'The cluster did not confirm the request.', { hint: 'Run the command again.' });
+  }
+  throw new PhxError('TIMEOUT', `The standby has not skipped ${gtids} yet.`, {
+    hint: 'It will do so when it next stops there. `phxsql status` shows whether it reaches its source.',
+  });
+}
+
+function requireStoppedAt(gtids: GtidSet, { source, following, logged }: StandbyState): void {
+  const stoppedAt = following?.stoppedAt ?? '';
+  if (source?.promoting) throw refusal('a promotion is under way', 'Run `phxsql promote` to wait for its end.');
+  if (stoppedAt === '' || logged.contains(stoppedAt)) {
+    throw refusal(
+      "the standby's master names no transaction at which it has stopped",
+      '`phxsql status` shows its state. A master of release 0.2.0 or earlier must be upgraded first.',
+    );
+  }
+  if (gtids.count() !== 1 || !gtids.contains(stoppedAt)) {
+    throw refusal(`the standby has stopped at ${stoppedAt}`, 'Name only that transaction.');
+  }
+}
+
+const refusal = (why: string, hint: string): PhxError =>
+  new PhxError('MEMBER_REFUSED', `Nothing was skipped: ${why}.`, { hint });
