@@ -47,6 +47,8 @@ export type Mismatch = Readonly<{
 /** After a step with `needsSnapshot`, the caller must close the snapshot, and open the next one with `pinned`. */
 export type Step = Readonly<{ rows?: number; mismatch?: Mismatch; needsSnapshot?: true }>;
 
+export type Chunk = Readonly<{ table: Table; range: KeyRange }>;
+
 export type ComparisonOptions = Readonly<{
   clock: Clock;
   /** The key after which an interrupted comparison goes on. */
@@ -68,6 +70,8 @@ const AGAIN: Step = { needsSnapshot: true };
 export class Comparison {
   readonly subject: Subject;
   rows = 0;
+  /** The chunk of the last step that has compared rows. */
+  lastChunk: Chunk | null = null;
   /** Why some or all of the subject was not compared. */
   skipped: Omit<Skipped, 'table'> | null = null;
   /** The size of a table without a key that was too large to be read, or 0. */
@@ -261,6 +265,7 @@ export class Comparison {
     const rows = sums.get(master.node)?.rows ?? 0;
     this.rows = (after === null ? 0 : this.rows) + rows;
     this.#after = range.upTo;
+    this.lastChunk = { table, range };
     if (range.upTo === null) this.#endRows(this.#rowGroups);
     return isReported ? { rows, mismatch: rowMismatch(readers, table, range, values) } : { rows };
   }

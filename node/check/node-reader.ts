@@ -50,6 +50,14 @@ const CLOCK_SQL = 'SELECT UNIX_TIMESTAMP(NOW(6)) * 1000 AS ms';
 /** Tables that changed longer ago than this are compared in their turn. */
 const RECENT_S = 3600;
 
+/** A reader's connection needs these options. */
+export const READER_CONNECTION: ConnectionOptions = {
+  multipleStatements: true,
+  dateStrings: true,
+  supportBigNumbers: true,
+  bigNumberStrings: true,
+};
+
 type Row = Readonly<Record<string, string | number | null>>;
 type SqlError = Partial<Readonly<{ errno: number; sqlState: string }>>;
 
@@ -107,8 +115,8 @@ export type ReaderOptions = Readonly<{
 /** A session as `phxsql_verify`. It sees rows and definitions as they were when the snapshot was taken. */
 export class NodeReader {
   readonly node: number;
-  readonly #address: NodeAddress;
-  readonly #options: ReaderOptions;
+  readonly #options: Pick<ReaderOptions, 'clock' | 'chunkMs'>;
+  readonly #openWatcher: (() => Promise<Connection>) | null;
   readonly #connection: Connection;
   /** A second session, which watches and ends the first. It is opened when a statement first takes long. */
   #watcher: Promise<Connection> | null = null;
@@ -120,9 +128,15 @@ export class NodeReader {
   #busyMs = 0;
   #roundTripMs = Number.POSITIVE_INFINITY;
 
-  private constructor(address: NodeAddress, options: ReaderOptions, connection: Connection) {
-    this.node = address.id;
-    this.#address = address;
+  /** Without `openWatcher`, the session keeps its snapshot even if DDL has to wait for one of its statements. */
+  protected constructor(
+    node: number,
+    options: Pick<ReaderOptions, 'clock' | 'chunkMs'>,
+    connection: Connection,
+    openWatcher: (() => Promise<Connection>) | null,
+  ) {
+    this.node = node;
+    this.#openWatcher = openWatcher;
     this.#options = options;
     this.#connection = connection;
     (connection as unknown as NodeJS.EventEmitter).on('error', () => this.close());
@@ -132,10 +146,11 @@ export class NodeReader {
   static async open(address: NodeAddress, options: ReaderOptions): Promise<NodeReader> {
     let reader: NodeReader | undefined;
     try {
-      reader = new NodeReader(address, options, await logIn(address, options));
-      const series = `SELECT SUBSTRING_INDEX(@@version, '.', 2) AS series`;
-      const results = await reader.#run([...sessionSql(options.chunkMs), series]);
-      reader.#series = String(results.at(-1)?.[0]?.['series']);
+      const connection = await logIn(address, options);
+      // If the administrative port did not answer, the second session does not wait for it again.
+      const again = { ...options, triesAdminPort: connection.config.port !== address.mysql };
+      reader = new NodeReader(address.id, options, connection, () => logIn(address, again));
+      await reader.prepare();
       await reader.requireAccess();
       return reader;
     } catch (error) {
@@ -148,6 +163,12 @@ export class NodeReader {
       }
       throw new PhxError('UNAVAILABLE', `read node ${id} at ${host}:${mysql}: ${reasonOf(error)}`);
     }
+  }
+
+  protected async prepare(): Promise<void> {
+    const series = `SELECT SUBSTRING_INDEX(@@version, '.', 2) AS series`;
+    const results = await this.#run([...sessionSql(this.#options.chunkMs), series]);
+    this.#series = String(results.at(-1)?.[0]?.['series']);
   }
 
   get isOpen(): boolean {
@@ -381,9 +402,8 @@ export class NodeReader {
 
   async #onWatcher(sql: string): Promise<void> {
     if (!this.isOpen) throw new PhxError('CANCELLED', 'the session has ended');
-    // If the administrative port did not answer before, the second session does not wait for it again.
-    const triesAdminPort = this.#connection.config.port !== this.#address.mysql;
-    this.#watcher ??= logIn(this.#address, { ...this.#options, triesAdminPort });
+    if (this.#openWatcher === null) return;
+    this.#watcher ??= this.#openWatcher();
     const watcher = this.#watcher;
     try {
       await (await watcher).query({ sql, timeout: CONNECT_MS_MAX });
@@ -447,7 +467,11 @@ function isAnswer(error: unknown): error is Readonly<{ errno: number }> {
   return errno !== undefined && sqlState !== undefined && !SESSION_ENDED.has(errno);
 }
 
-async function logIn({ host, mysql: port }: NodeAddress, options: ReaderOptions): Promise<Connection> {
+/** Logs in as `phxsql_verify`. */
+export async function logIn(
+  { host, mysql: port }: NodeAddress,
+  options: Pick<ReaderOptions, 'security' | 'triesAdminPort'>,
+): Promise<Connection> {
   const { tls } = options.security;
   const login = loginOf(options.security);
   const atAdminPort = options.triesAdminPort ? await logInAtAdminPort({ host, port }, tls, login) : null;
@@ -459,10 +483,7 @@ function loginOf({ clusterSecret }: Security): ConnectionOptions {
     connectTimeout: CONNECT_MS_MAX,
     user: INTERNAL_ACCOUNTS.verify,
     password: internalPassword(clusterSecret, 'verify'),
-    multipleStatements: true,
-    dateStrings: true,
-    supportBigNumbers: true,
-    bigNumberStrings: true,
+    ...READER_CONNECTION,
   };
 }
 

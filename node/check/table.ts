@@ -7,7 +7,14 @@
 import { rowHash } from './row-hash.ts';
 
 /** A virtual column is computed by the reader, so it is left out. A stored one can differ between nodes. */
-export type ColumnRow = Readonly<{ name: string; type: string; charset: string | null; virtual: boolean }>;
+export type ColumnRow = Readonly<{
+  name: string;
+  type: string;
+  charset: string | null;
+  virtual: boolean;
+  /** An expression that is hashed in place of the column. */
+  sql?: string;
+}>;
 
 /** Decides how a key's value is read as text and written as a literal. */
 type KeyKind = 'number' | 'text' | 'bytes' | 'time';
@@ -105,7 +112,7 @@ export function keyText({ key }: Pick<Table, 'key'>, value: KeyValue): string {
 }
 
 const hashOf = ({ columns }: Table): string =>
-  rowHash(columns.filter(({ virtual }) => !virtual).map(({ name, type }) => ({ sql: quoteName(name), type })));
+  rowHash(columns.filter(({ virtual }) => !virtual).map(({ name, type, sql = quoteName(name) }) => ({ sql, type })));
 
 /** In any other order than that of the index, MySQL would sort the rest of the table for each chunk. */
 const orderOf = (table: Table): string =>
@@ -115,7 +122,8 @@ const orderOf = (table: Table): string =>
 
 const hint = ({ key }: Table): string => (key.length === 0 ? '' : ' FORCE INDEX (PRIMARY)');
 
-function keyTexts({ key }: Table): string {
+/** The expressions that select a row's key for `keyOf`. */
+export function keyTexts({ key }: Table): string {
   return key
     .map(({ name, kind, charset }, i) => {
       const column = quoteName(name);
