@@ -3,6 +3,7 @@
 import type { BackupSource } from '../backup/create/clone.ts';
 import { chooseBackupDonor, type DonorCandidate } from '../backup/create/donor.ts';
 import { systemClock } from '../base/system/system-clock.ts';
+import { ownSuspicion } from '../base/trust.ts';
 import type { NodeConfig } from './config/config.ts';
 import { readMysqlInstall } from './node-dir.ts';
 import { type Collected, StatusCollector, type StatusSource } from './status/status-collector.ts';
@@ -34,6 +35,6 @@ function candidatesOf({ nodes, replies }: Collected): readonly DonorCandidate[] 
     const agent = view.agentAlive ? view.agent : null;
     const maintenance = view.membership?.maintenance === true;
     const answer = { agent, logSet: view.gtidSet, executedIndex, maintenance };
-    return { node, host, port, answer, error: '', differs: view.differing?.includes(node) === true };
+    return { node, host, port, answer, error: '', suspicion: ownSuspicion(view) };
   });
 }

@@ -3,8 +3,8 @@
 import { PhxError } from '../../base/errors.ts';
 import { chooseDonor, type Donor, type DonorChoice, type PolledNode } from '../../mysqld/clone/clone-donor.ts';
 
-/** With `differs`, the background check has found that the node's data is not the master's. */
-export type DonorCandidate = PolledNode & Readonly<{ differs?: boolean }>;
+/** `suspicion` says why the node's data is not trusted (base/trust.ts). It is '' or absent for a trusted node. */
+export type DonorCandidate = PolledNode & Readonly<{ suspicion?: string }>;
 
 /** A node in maintenance is never used, because `phxsql verify` may have found its data wrong. */
 function judge(candidate: PolledNode): Pick<DonorChoice, 'donor' | 'refusal'> {
@@ -21,10 +21,13 @@ function judge(candidate: PolledNode): Pick<DonorChoice, 'donor' | 'refusal'> {
 
 const versionOf = ({ answer }: PolledNode): string => answer?.agent?.mysqlVersion ?? '';
 
-/** Returns the nodes with the master's data: first the replicas, with the freshest in front, and then the master. */
+/**
+ * Returns the trusted replicas, with the freshest in front, and then the master. A suspect master counts too, because a
+ * backup of the data that clients use is better than none.
+ */
 function fitDonors(candidates: readonly DonorCandidate[]): readonly Donor[] {
   return candidates
-    .filter(({ differs }) => differs !== true)
+    .filter(({ suspicion, answer }) => !suspicion || answer?.agent?.role === 'master')
     .toSorted((a, b) => (b.answer?.executedIndex ?? 0) - (a.answer?.executedIndex ?? 0))
     .flatMap((candidate) => judge(candidate).donor ?? [])
     .toSorted((a, b) => Number(a.master) - Number(b.master));
@@ -35,7 +38,7 @@ export function chooseBackupNode(candidates: readonly DonorCandidate[]): number 
   const [best] = fitDonors(candidates);
   if (best !== undefined) return best.node;
   const why = candidates
-    .map((candidate) => judge(candidate).refusal || `node ${candidate.node} differs from the master`)
+    .map((candidate) => judge(candidate).refusal || `node ${candidate.node} is suspect, because ${candidate.suspicion}`)
     .join('; ');
   throw new PhxError('UNAVAILABLE', `No node can be backed up: ${why}.`, {
     hint: 'A backup is taken from a running cluster. Check `phxsql status`.',
@@ -44,8 +47,8 @@ export function chooseBackupNode(candidates: readonly DonorCandidate[]): number 
 
 /**
  * The mysqld of node `self` makes the copy. A replica copies its own data. The master fetches a replica's, and copies
- * its own only if no replica is healthy. A replica that differs from the master fetches another node's too.
- * @throws PhxError UNAVAILABLE if `self` does not serve
+ * its own only if no replica is healthy. A suspect replica fetches another node's too.
+ * @throws PhxError UNAVAILABLE if `self` does not serve, or is suspect and cannot copy another node
  */
 export function chooseBackupDonor(candidates: readonly DonorCandidate[], self: number): Donor {
   const own = candidates.find(({ node }) => node === self);
@@ -55,7 +58,11 @@ export function chooseBackupDonor(candidates: readonly DonorCandidate[], self: n
       hint: 'Run the command on a node that `phxsql status` shows as a replica or as the master.',
     });
   }
-  if (!donor.master && own.differs !== true) return donor;
+  if (!donor.master && !own.suspicion) return donor;
   // This node's mysqld has to open the copy without upgrading it.
-  return fitDonors(candidates.filter((candidate) => versionOf(candidate) === versionOf(own)))[0] ?? donor;
+  const [best] = fitDonors(candidates.filter((candidate) => versionOf(candidate) === versionOf(own)));
+  if (best !== undefined) return best;
+  throw new PhxError('UNAVAILABLE', `Cannot take a backup of node ${self}, because ${own.suspicion}.`, {
+    hint: 'No trusted node with the same MySQL version is in service. Run the command on the master.',
+  });
 }

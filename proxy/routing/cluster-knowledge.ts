@@ -28,6 +28,8 @@ export type ClusterKnown = Readonly<{
   /** The version of the member list in `nodes`, or 0 if those are the configured nodes. */
   configVersion: number;
   times: MasterViewTimes;
+  /** Suspect replicas serve reads while no trusted one does, because the read-only port has nothing else to offer. */
+  fallsBackToSuspects: boolean;
   nodes: readonly NodeKnown[];
   epoch: number;
   elected: number;

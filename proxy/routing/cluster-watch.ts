@@ -37,6 +37,8 @@ export type ClusterWatchOptions = Readonly<{
   nodes: readonly NodeAddress[];
   self: NodeAddress;
   connect: (node: NodeAddress) => BinlogsvrClient;
+  /** See ClusterKnown. */
+  fallsBackToSuspects?: boolean;
   lease: LeaseTimes;
   clock: Clock;
   log: Logger;
@@ -67,7 +69,8 @@ export class ClusterWatch implements AsyncDisposable {
     this.#log = options.log;
     // The clock rates of two hosts differ by far less than 1 %, and a takeover waits at least 10 % longer.
     const times = { ...MASTER_VIEW_TIMES, leaseMarginMs: options.lease.leaseMs / 100 };
-    this.#known = initialKnown(options.nodes, options.self.id, times);
+    const { fallsBackToSuspects = false } = options;
+    this.#known = { ...initialKnown(options.nodes, options.self.id, times), fallsBackToSuspects };
     this.#connect = options.connect;
     this.#watchAll();
     this.#tick();

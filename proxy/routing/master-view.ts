@@ -34,6 +34,7 @@ export function initialKnown(
     configured: nodes,
     configVersion: 0,
     times,
+    fallsBackToSuspects: false,
     nodes: nodes.map(unheard),
     epoch: 0,
     elected: 0,

@@ -6,12 +6,9 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import type { LostReplica, ReplicaBackend } from './view.ts';
 
-/** A node serves reads if its agent is alive and says so, it is not in maintenance, and its data is trusted. */
-export function servesReads(view: View): boolean {
-  const { agent, agentAlive, membership } = view;
-  if (agent === null || !agentAlive || !agent.servingReads || agent.role === 'master') return false;
-  return !membership?.maintenance && ownSuspicion(view) === '';
-}
+/** A node serves reads if its agent is alive and says so, and the node is not in maintenance. */
+export const servesReads = ({ agent, agentAlive, membership }: View): boolean =>
+  agent !== null && agentAlive && agent.servingReads && agent.role !== 'master' && !membership?.maintenance;
 
 export function isFresh(times: MasterViewTimes, node: NodeKnown, now: MonoMs): boolean {
   return node.view !== null && now <= freshUntil(times, node);
@@ -21,12 +18,26 @@ function freshUntil(times: MasterViewTimes, { viewAt, lostAt }: NodeKnown): numb
   return lostAt === null ? viewAt + times.silentMs : lostAt + times.streamLostMs;
 }
 
+function isReadable(known: ClusterKnown, node: NodeKnown, now: MonoMs): boolean {
+  const { address, view } = node;
+  if (view === null || address.mysql === 0 || !isFresh(known.times, node, now)) return false;
+  return servesReads(view) && !isElected(known, node);
+}
+
+/** Returns why readers are kept away from the data of the node that sent `view`, or ''. */
+function whyAvoided(known: ClusterKnown, view: View, now: MonoMs): string {
+  const why = ownSuspicion(view);
+  if (why === '' || !known.fallsBackToSuspects) return why;
+  const isTrustedReplica = (node: NodeKnown): boolean =>
+    node.view !== null && ownSuspicion(node.view) === '' && isReadable(known, node, now);
+  return known.nodes.some(isTrustedReplica) ? why : '';
+}
+
 export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBackend[] {
   const replicas: ReplicaBackend[] = [];
   for (const node of known.nodes) {
     const { address, view } = node;
-    if (view === null || address.mysql === 0 || !isFresh(known.times, node, now)) continue;
-    if (!servesReads(view) || isElected(known, node)) continue;
+    if (view === null || !isReadable(known, node, now) || whyAvoided(known, view, now) !== '') continue;
     const behindMs = node.behind === null ? 0 : now - node.behind.since;
     replicas.push({
       node: address.id,
@@ -40,7 +51,7 @@ export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBa
 }
 
 /**
- * Returns the replicas that are stopped, frozen, diverged or being cloned. A short interruption, such as a restarted
+ * Returns the replicas that are stopped, frozen, suspect or being cloned. A short interruption, such as a restarted
  * agent or a broken stream, ends no session.
  */
 export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostReplica[] {
@@ -49,7 +60,10 @@ export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostR
   for (const node of known.nodes) {
     if (node.view === null || node.servedAt === null || isElected(known, node)) continue;
     const healthyAt = servesReads(node.view) ? freshUntil(times, node) : node.servedAt;
-    if (now - healthyAt > times.replicaLostMs) lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
+    const suspicion = whyAvoided(known, node.view, now);
+    if (suspicion !== '') lost.push({ node: node.address.id, reason: suspicion });
+    else if (now - healthyAt > times.replicaLostMs)
+      lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
   }
   return lost;
 }
@@ -61,8 +75,6 @@ function whyLost(times: MasterViewTimes, node: NodeKnown, now: MonoMs): string {
   if (!isFresh(times, node, now) || node.view === null) return 'no word from it';
   const { agent, agentAlive, membership } = node.view;
   if (membership?.maintenance) return 'it is in maintenance';
-  const suspicion = ownSuspicion(node.view);
-  if (suspicion !== '') return suspicion;
   if (agent === null || !agentAlive) return 'its agent says nothing';
   if (agent.role !== 'replica') return `it is ${agent.role}`;
   return agent.sqlRunning ? 'its MySQL does not answer' : 'it does not replicate';

@@ -125,6 +125,7 @@ function componentOf(name: string, config: NodeConfig, { flags, env }: Runtime):
 }
 
 function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => void): ProxyFeed {
+  const { readOnlyFallback, masterServesReads } = config.proxy;
   const watch = new ClusterWatch({
     nodes: config.nodes,
     self: config.self,
@@ -132,6 +133,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => v
       const host = node.id === config.node ? config.local : node.host;
       return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id);
     },
+    fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
     lease: config.lease,
     clock: systemClock,
     log,

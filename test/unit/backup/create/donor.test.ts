@@ -25,8 +25,12 @@ it('copies the master only if no replica is fit', () => {
   expect(() => chooseBackupNode(unfit)).toThrow('node 2 is not healthy (recovering); node 3 is in maintenance');
 });
 
-it('does not copy a replica that differs from the master while there is another node', () => {
-  const wrong = { ...polledNode(2, 'replica', { executedIndex: 11 }), differs: true };
+it('never copies a suspect replica, and a suspect master only if no trusted node serves', () => {
+  const wrong = { ...polledNode(2, 'replica', { executedIndex: 11 }), suspicion: 'its data differs' };
   expect(chooseBackupNode([MASTER, wrong, polledNode(3, 'replica')])).toBe(3);
   expect([1, 2].map((self) => chooseBackupDonor([MASTER, wrong], self).node)).toEqual([1, 1]);
+  expect(() => chooseBackupDonor([wrong], 2)).toThrow('because its data differs');
+  const master = { ...MASTER, suspicion: 'its data differs' };
+  expect(chooseBackupDonor([master, polledNode(3, 'replica')], 1).node).toBe(3);
+  expect(chooseBackupDonor([master, wrong], 1).node).toBe(1);
 });

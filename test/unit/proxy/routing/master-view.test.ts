@@ -11,6 +11,7 @@ import {
   leaseHolderOf,
   proxyViewOf,
 } from '../../../../proxy/routing/master-view.ts';
+import { suspectsOf } from '../../../support/fakes/check-states.ts';
 import { nodes, view } from '../fakes.ts';
 
 /** A file in proxy/testdata: the reports at each time, and the view that they must give. A `reason` is a substring. */
@@ -67,4 +68,19 @@ describe('master view', () => {
       }
     });
   }
+});
+
+it.each([
+  [false, [2], [3]],
+  [true, [2], [3]],
+  [false, [2, 3], []],
+  [true, [2, 3], [2, 3]],
+])('with fallsBackToSuspects %s and the suspects %j, readers go to %j', (fallsBackToSuspects, suspects, readable) => {
+  const trust = { suspects: suspectsOf(...suspects), unlike: [] };
+  const agent = { role: 'replica', servingReads: true } as View['agent'];
+  const events = [2, 3].map((node) => toEvent({ view: { node, agent, agentAlive: true, trust } }, 0));
+  const known = events.reduce(learn, { ...initialKnown(nodes(3), 1), fallsBackToSuspects });
+  const { replicas, lostReplicas } = proxyViewOf(known, monoMs(0), WALL_OFFSET);
+  expect(replicas.map(({ node }) => node)).toEqual(readable);
+  expect(lostReplicas.map(({ node }) => node)).toEqual([2, 3].filter((node) => !(readable as number[]).includes(node)));
 });
