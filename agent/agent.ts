@@ -462,7 +462,7 @@ class AgentRunner implements Agent {
         this.#startFailure = '';
         return await this.#recloner?.run(
           context,
-          this.#orders?.kindOf(action.kind) ?? action.kind,
+          action.kind,
           action.reason,
           this.#applierStop.blockedAt || this.#crashes.blockedAt,
         );

@@ -140,7 +140,7 @@ export type Action =
   | Readonly<{ do: 'repairRows'; reason: string }>
   | Readonly<{ do: 'restartApplier' }>
   | Readonly<{ do: 'fail'; reason: string; remedy: Remedy }>
-  /** Begin to replace the data of a replica that still works. */
+  /** Begin a repair, which replaces this node's data. */
   | Readonly<{ do: 'takeOrder'; order: RepairOrder }>
   /** Clone the data from another node, or continue a clone. */
   | Readonly<{ do: 'reclone'; kind: RecloneKind; reason: string }>;
@@ -158,6 +158,7 @@ export function decide(o: Observation): Action {
     const ended = o.role === 'stopped' && o.mysqld.state === 'none';
     return ended ? wait(REMOVED) : { do: 'retire', reason: REMOVED };
   }
+  if (o.repair && (o.role === 'failed' || o.role === 'recovering')) return { do: 'takeOrder', order: o.repair };
   // The data directory holds neither the old data nor a complete copy.
   if (o.reclone?.underWay) return replaceData(o, 'behind', 'a re-clone is in progress');
   switch (o.role) {
@@ -481,11 +482,16 @@ function decideFailed(o: Observation): Action {
     const answers = o.mysqld.state === 'running' && !o.mysqld.condemned && o.mysqld.silentMs <= SILENT_MS_MAX;
     return answers ? { do: 'settle', reason: SKIPPED } : kill(SKIPPED);
   }
-  return o.remedy === 'reclone' ? replaceData(o, 'diverged', o.failure) : wait(o.failure);
+  if (o.remedy !== 'reclone') return wait(o.failure);
+  const action = replaceData(o, 'diverged', o.failure);
+  // The operator has to see the rows in order to decide. They all come from the log, and no proxy sends readers here.
+  const isBehind = o.mysqld.state === 'running' && o.mysqld.relation === 'behind';
+  return o.reclone?.keepsData && o.blockedAt && isBehind ? decideReaders(o, action) : action;
 }
 
 /** The node's own data is of no use to the cluster. */
-function replaceData({ reclone, paused }: Observation, kind: RecloneKind, reason: string): Action {
+function replaceData({ reclone, paused, repair }: Observation, kind: RecloneKind, reason: string): Action {
+  if (repair) return { do: 'takeOrder', order: repair };
   if (reclone === undefined) return wait(`${reason}; it has to be cloned from another node`);
   const { mode, underWay, retryInMs, said } = reclone;
   if (mode === 'off' && !underWay)

@@ -84,7 +84,8 @@ export class CheckKeeper {
   reported({ reclone, servingReads }: AgentReport): void {
     const { replicatedLog, clock, repairsItself } = this.#port;
     if (reclone?.orderId === this.#order?.order.id) this.#order = null;
-    if (!servingReads || this.order !== null || clock.now() < this.#automaticDue || !repairsItself()) return;
+    const takesOrders = servingReads || reclone?.waitsFor === 'operator';
+    if (!takesOrders || this.order !== null || clock.now() < this.#automaticDue || !repairsItself()) return;
     const { state, self } = replicatedLog;
     if (pauseAt(state, clock.wall()) !== null) return;
     const check = loggedCheck(state);

@@ -127,7 +127,7 @@ export type AgentReport = Message<
 export type ActivityNote = Message<Wire.ActivityNote>;
 export type TableRepair = Message<Wire.TableRepair>;
 export type RepairOrder = Message<Wire.RepairOrder>;
-export type RecloneReport = Message<Wire.RecloneReport>;
+export type RecloneReport = Message<Wire.RecloneReport, 'waitsFor'>;
 export type CheckReport = Message<Wire.CheckReport>;
 export type Following = Message<
   Wire.Following,

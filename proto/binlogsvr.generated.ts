@@ -757,6 +757,11 @@ export interface RecloneReport {
    */
   'cloneId': (number);
   'donor': (number);
+  /**
+   * 'operator' while the node keeps its data because the nodes that it could copy are known to differ from it, and
+   * 'donor' while a re-clone has begun and no donor is available. It is '' otherwise, and older builds omit it.
+   */
+  'waitsFor': (string);
 }
 
 export interface RenewRequest {

@@ -4,8 +4,15 @@ import { delay, withDeadline } from '../../base/async.ts';
 import type { MonoMs } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { ownSuspicion } from '../../base/trust.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { chooseDonor, type Donor, type DonorChoice } from '../../mysqld/clone/clone-donor.ts';
+import {
+  barredDonors,
+  chooseDonor,
+  type Donor,
+  type DonorChoice,
+  type DonorTerms,
+} from '../../mysqld/clone/clone-donor.ts';
 import type { CloneHost, RecloneOptions } from '../../mysqld/clone/clone-host.ts';
 import {
   type CloneProgress,
@@ -19,9 +26,9 @@ import {
   type ReclonePolicy,
   stallMs,
 } from '../../mysqld/clone/reclone-plan.ts';
-import type { View } from '../../proto/binlogsvr-types.ts';
+import type { RecloneReport, RepairOrder, View } from '../../proto/binlogsvr-types.ts';
 import { type AgentContext, isPaused } from '../shared/context.ts';
-import { NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
@@ -87,6 +94,8 @@ export class Recloner {
   #replayPollDue = 0;
   #hasReplayed = false;
   #cloneIsFaster = '';
+  #lastClone = { cloneId: 0, donor: 0 };
+  #waitsFor: '' | 'operator' | 'donor' = '';
 
   constructor({ host, policy }: RecloneOptions) {
     this.#host = host;
@@ -104,8 +113,13 @@ export class Recloner {
       underWay: this.#journal !== null && this.#journal.step !== 'settle',
       retryInMs: Math.max(0, this.#notBefore - now),
       said: this.#said,
+      keepsData: this.#waitsFor === 'operator',
       cloneIsFaster: this.#cloneIsFaster,
     };
+  }
+
+  get report(): Pick<RecloneReport, 'cloneId' | 'donor' | 'waitsFor'> {
+    return { ...this.#lastClone, waitsFor: this.#waitsFor };
   }
 
   get mysqlVersion(): string {
@@ -117,13 +131,30 @@ export class Recloner {
     return this.#journal?.base ?? '';
   }
 
+  /**
+   * Begins the re-clone that an order asks for, or gives its donor to the one in progress. `run` does the rest.
+   * @throws RetryLaterError if it has changed nothing
+   */
+  async take(context: AgentContext, order: RepairOrder, reason: string): Promise<void> {
+    this.#blockedAt = '';
+    const terms = { from: order.from, mayDiffer: true };
+    const journal = this.#journal;
+    const { donor, refusal } = await this.#findDonor(context, terms, true);
+    if (donor === null) throw new RetryLaterError(`it has no donor: ${refusal}`);
+    if (journal === null) {
+      await this.#begin(context, 'diverged', reason, terms, order.automatic ? 'set-aside' : this.#policy.divergedData);
+    } else await this.#write({ ...journal, ...terms, reason, step: journal.step === 'aside' ? 'aside' : 'clone' });
+    this.#notBefore = 0;
+    this.#waitsFor = '';
+  }
+
   /** Begins or continues a re-clone. If it throws RetryLaterError, `facts` says when to try again. */
   async run(context: AgentContext, kind: RecloneKind, reason: string, blockedAt = ''): Promise<void> {
     const { clock, log } = context;
     this.#blockedAt = blockedAt;
     this.#cloneIsFaster = '';
     try {
-      if (this.#journal === null) await this.#begin(context, kind, reason);
+      if (this.#journal === null) await this.#begin(context, kind, reason, { mayDiffer: reason === NEW_DATA_WANTED });
       else if (this.#journal.step === 'settle') {
         const rolledBack = this.#copyFailure !== '' && reason.endsWith(this.#copyFailure);
         const failure = rolledBack ? this.#copyFailure : reason;
@@ -165,6 +196,7 @@ export class Recloner {
   async settled(context: AgentContext): Promise<void> {
     this.#starts = 0;
     this.#kept = '';
+    this.#waitsFor = '';
     const journal = this.#journal;
     if (journal === null) this.#seen = [];
     if (journal === null && this.#policy.mode === 'auto' && context.watch.beganEmpty && !this.#hasReplayed) {
@@ -183,6 +215,8 @@ export class Recloner {
           : `was rolled back, because ${this.#copyFailure}`;
       throw new NeedsRepairError(`the copy from node ${journal.donor} ${fault}`, 'reclone');
     }
+    // The agent that made the copy may have ended before the master's check heard of it.
+    if (this.#lastClone.cloneId === 0) this.#noteClone(context, journal.donor);
     await this.#host.removeJournal();
     this.#journal = null;
     this.#failures.clear();
@@ -211,7 +245,8 @@ export class Recloner {
         const verdict = replay.judge(clock.now(), watch.probe.gtidExecuted, polled);
         if (verdict === 'done') this.#replay = null;
         const question = { polled, mysqlVersion: this.mysqlVersion, holdsData: true, failures: this.#failures };
-        const { donor } = chooseDonor({ ...question, purged: views.view?.purged ?? '' });
+        const { purged = '', trust } = views.view ?? {};
+        const { donor } = chooseDonor({ ...question, purged, trust, terms: { mayDiffer: true } });
         this.#cloneIsFaster = typeof verdict === 'string' || donor === null ? '' : verdict.clone;
       })
       .catch((error: unknown) => log.debug('cannot compare replaying with cloning', { reason: reasonOf(error) }))
@@ -279,25 +314,43 @@ export class Recloner {
     }
   }
 
-  async #begin(context: AgentContext, suspected: RecloneKind, reason: string): Promise<void> {
+  async #begin(
+    context: AgentContext,
+    suspected: RecloneKind,
+    reason: string,
+    given: DonorTerms = {},
+    divergedData = this.#policy.divergedData,
+  ): Promise<void> {
     const { log, clock, views } = context;
-    const kind = suspected === 'behind' && (await isEmpty(context)) ? 'empty' : suspected;
-    const { donor, soleWith } = await this.#findAnother(context, reason, kind !== 'empty');
+    const kind = await kindOf(context, suspected);
+    const terms = kind === 'empty' ? { mayDiffer: true } : given;
+    const { donor, soleWith } = await this.#findAnother(context, reason, terms, kind !== 'empty');
     if (kind !== 'empty') this.#takeTurns(clock.now(), reason, soleWith);
     // While only the master can be the donor, the cluster has no replica and needs this one, whatever it costs.
     if (donor?.master === false) this.#refuseEndlessCopies(clock.now(), reason);
     const facts = await this.#host.measure();
-    const disposal = dispose(kind, this.#policy.divergedData, facts);
+    const disposal = dispose(kind, divergedData, facts);
     if (disposal.do === 'refuse') throw new RetryLaterError(`${reason}; ${disposal.reason}`);
     const aside = disposal.do === 'set-aside' ? `set-aside-${stamp(clock.wall())}` : null;
     // The base in the report tells other nodes that this data is being replaced. If two nodes begin at once, at least
     // one sees the other and withdraws.
     const base = donor?.gtidExecuted ?? '';
-    await this.#write({ version: 1, step: 'aside', reason, aside, donor: 0, base, attempts: 0 });
+    const isDisposable = kind === 'behind';
+    await this.#write({
+      version: 1,
+      step: 'aside',
+      reason,
+      aside,
+      isDisposable,
+      ...terms,
+      donor: 0,
+      base,
+      attempts: 0,
+    });
     if (kind !== 'empty') {
       await views.refresh().catch(() => {});
       try {
-        this.#takeTurns(clock.now(), reason, (await this.#findDonor(context, true)).soleWith);
+        this.#takeTurns(clock.now(), reason, (await this.#findDonor(context, terms, true)).soleWith);
       } catch (error) {
         await this.#withdraw();
         throw error;
@@ -336,7 +389,7 @@ export class Recloner {
     if (journal.aside === null) {
       try {
         // The donor may be gone by now, because this re-clone may have begun before a power cut.
-        await this.#findAnother(context, journal.reason, true);
+        await this.#findAnother(context, journal.reason, journal, true);
       } catch (error) {
         await this.#withdraw();
         throw error;
@@ -348,7 +401,7 @@ export class Recloner {
       return;
     }
     context.say(`moving the old data aside: ${journal.aside}`);
-    await this.#host.setAside(journal.aside, journal.reason);
+    await this.#host.setAside(journal.aside, journal.reason, journal.isDisposable === true);
     await this.#host.erase(); // This removes the truncation plan of the old data.
     await this.#write({ ...journal, step: 'clone' });
   }
@@ -361,7 +414,8 @@ export class Recloner {
 
   async #copy(context: AgentContext, begun: RecloneJournal): Promise<void> {
     const { server, views, clock, log } = context;
-    const { donor, refusal } = await this.#findDonor(context, false);
+    const { donor, refusal } = await this.#findDonor(context, begun, false);
+    this.#waitsFor = donor === null ? 'donor' : '';
     if (donor === null)
       throw new RetryLaterError(`has no data yet (${begun.reason}); there is no node to clone from: ${refusal}`);
     const attempts = begun.attempts + 1;
@@ -398,7 +452,12 @@ export class Recloner {
     await server.skipped.save(donor.skipped);
     this.#copiedFromMaster = donor.master;
     await this.#write({ ...begun, step: 'settle', donor: donor.node, base: donor.gtidExecuted, attempts });
+    this.#noteClone(context, donor.node);
     log.event('reprovision', 'cloned', { donor: donor.node, tookMs: Math.round(clock.now() - began) });
+  }
+
+  #noteClone({ clock }: AgentContext, donor: number): void {
+    this.#lastClone = { cloneId: Math.floor(clock.wall()), donor };
   }
 
   /** Runs until the copy is complete and mysqld has exited. It throws if the copy stalls. */
@@ -448,8 +507,18 @@ export class Recloner {
   }
 
   /** The local data may be replaced only while another node has it. @throws RetryLaterError */
-  async #findAnother(context: AgentContext, reason: string, holdsData: boolean): Promise<DonorChoice> {
-    const choice = await this.#findDonor(context, holdsData);
+  async #findAnother(
+    context: AgentContext,
+    reason: string,
+    terms: DonorTerms,
+    holdsData: boolean,
+  ): Promise<DonorChoice> {
+    const choice = await this.#findDonor(context, terms, holdsData);
+    const { trust, master = 0 } = context.views.lastView ?? {};
+    const differs = choice.donor === null && barredDonors({ terms, trust }).includes(master);
+    this.#waitsFor = differs ? 'operator' : '';
+    if (differs)
+      throw new RetryLaterError(`${reason}; it keeps its data, which may be the only right copy: ${choice.refusal}`);
     if (choice.donor !== null || !ruleHolds('never-the-last-copy')) return choice;
     throw new RetryLaterError(
       `${reason}; its data stays as it is, because nobody else is known to have it: ${choice.refusal}; bring one of those nodes back, or restore a backup`,
@@ -457,7 +526,7 @@ export class Recloner {
   }
 
   /** Runs a barrier first, which shows that the whole log is known and that a majority is available. */
-  async #findDonor(context: AgentContext, holdsData: boolean): Promise<DonorChoice> {
+  async #findDonor(context: AgentContext, terms: DonorTerms, holdsData: boolean): Promise<DonorChoice> {
     const { options, views, clock } = context;
     let view: View;
     try {
@@ -473,6 +542,8 @@ export class Recloner {
       mysqlVersion: this.#host.mysqlVersion,
       purged: view.purged ?? '',
       holdsData,
+      terms,
+      trust: view.trust,
       blockedAt: this.#blockedAt,
       failures: this.#failures,
     });
@@ -497,6 +568,14 @@ export class Recloner {
     await this.#host.writeJournal(journal);
     this.#journal = journal;
   }
+}
+
+/** Data that is only behind may be erased. Suspect data may be the only right copy, so it counts as diverged. */
+async function kindOf(context: AgentContext, suspected: RecloneKind): Promise<RecloneKind> {
+  if (suspected !== 'behind') return suspected;
+  if (await isEmpty(context)) return 'empty';
+  const { lastView } = context.views;
+  return lastView !== null && ownSuspicion(lastView) !== '' ? 'diverged' : 'behind';
 }
 
 /** True if mysqld has neither transactions nor user schemas. */

@@ -27,7 +27,7 @@ export const SUCCESSOR_LAG_MS_MAX = 250;
 export function trustObjection(suspects: readonly Suspect[], node: number): string {
   const why = suspicionOf(suspects, node);
   if (why === '' || !ruleHolds('suspect-must-be-named')) return '';
-  return `node ${node} takes over only with phxsql switchover --to ${node}, because ${why}`;
+  return `node ${node} takes over only with phxsql switchover ${node}, because ${why}`;
 }
 
 /**

@@ -5,6 +5,8 @@ import { reasonOf } from '../../base/errors.ts';
 import { diskSpace } from '../../base/system/disk-space.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { findRevocations, type Revocation } from '../../mysqld/datadir/adoption.ts';
+import { DataFolder } from '../../mysqld/host/data-folder.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { memorySettings } from '../../mysqld/settings/memory-sizing.ts';
 import { findProgram } from '../../node/process/launcher.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
@@ -45,6 +47,20 @@ export function judgeSpace(node: number, path: string, freeBytes: number, sizeBy
   }
   if (part < FREE_PART_MIN) return warning('disk', node, what, 'Free some space, or move the node to a larger disk.');
   return ok('disk', node, what);
+}
+
+/** The cluster does not delete data that a re-clone has set aside, so the operator has to know that it is there. */
+export async function judgeSetAside(node: number, dataDir: string): Promise<readonly Finding[]> {
+  // judgeDisk reports a directory that cannot be read.
+  const asides = await new DataFolder(nodePaths(dataDir).datadir).asides().catch(() => []);
+  return asides.map(({ path, bytes }) =>
+    warning(
+      'set-aside',
+      node,
+      `keeps ${(bytes / GIB).toFixed(1)} GiB of data from before a re-clone in ${path}`,
+      'Delete it when you need none of its rows.',
+    ),
+  );
 }
 
 export function judgePrograms(): readonly Finding[] {

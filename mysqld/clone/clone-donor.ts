@@ -1,6 +1,8 @@
 // Chooses the node whose data a re-clone copies.
 
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { suspicionOf, type Trust } from '../../base/trust.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 
@@ -38,7 +40,18 @@ export type Donor = Readonly<{
   skipped: string;
 }>;
 
+/** Says which nodes a re-clone may copy. The journal holds it, so that it survives a restart. */
+export type DonorTerms = Readonly<{
+  /** The node that an operator has chosen. No other is copied then. It is 0 or absent without such a choice. */
+  from?: number;
+  /** The donor may be known to differ, because this node has no data or an operator has allowed to replace it. */
+  mayDiffer?: boolean;
+}>;
+
 export type DonorQuestion = Readonly<{
+  terms?: DonorTerms;
+  /** If this is absent, every node is trusted. */
+  trust?: Trust | null | undefined;
   polled: readonly PolledNode[];
   /** The version of the server that receives the copy. */
   mysqlVersion: string;
@@ -66,13 +79,13 @@ export type DonorChoice = Readonly<{ donor: Donor | null; refusal: string; soleW
  * node's reason, and this node may hold the last copy of the data.
  */
 export function chooseDonor(question: DonorQuestion): DonorChoice {
-  const { polled, failures } = question;
+  const { polled, failures, terms } = question;
   const refusals: string[] = [];
   const fit: { donor: Donor; cost: number; executedIndex: number }[] = [];
-  for (const peer of polled) {
+  for (const peer of polled.filter(({ node }) => !terms?.from || node === terms.from)) {
     const { node, host, port, answer } = peer;
     const agent = answer?.agent ?? null;
-    const refusal = refusalOf(peer, question);
+    const refusal = distrustOf(node, question) || refusalOf(peer, question);
     if (refusal !== '' || answer === null || agent === null) {
       refusals.push(`node ${node} ${refusal}`);
       continue;
@@ -96,9 +109,29 @@ export function chooseDonor(question: DonorQuestion): DonorChoice {
     });
   }
   fit.sort((a, b) => a.cost - b.cost || b.executedIndex - a.executedIndex || a.donor.node - b.donor.node);
-  const refusal = refusals.length === 0 ? 'there is no other node' : refusals.join('; ');
+  const nobody = terms?.from ? `node ${terms.from} is not a member` : 'there is no other node';
+  const refusal = refusals.length === 0 ? nobody : refusals.join('; ');
   const copying = polled.find(({ answer }) => (answer?.agent?.cloneBase ?? '') !== '');
-  return { donor: fit[0]?.donor ?? null, refusal, soleWith: fit.length > 1 ? 0 : (copying?.node ?? 0) };
+  const healthy = polled.filter((peer) => refusalOf(peer, question) === '');
+  return { donor: fit[0]?.donor ?? null, refusal, soleWith: healthy.length > 1 ? 0 : (copying?.node ?? 0) };
+}
+
+/** The nodes whose data may not replace this node's, because it is known to differ. */
+export function barredDonors({ trust, terms }: Pick<DonorQuestion, 'trust' | 'terms'>): readonly number[] {
+  return terms?.mayDiffer || !ruleHolds('differing-data-is-kept') ? [] : (trust?.unlike ?? []);
+}
+
+/** Returns why that node's data is not copied, or ''. A trusted node that is only away is waited for. */
+function distrustOf(node: number, question: DonorQuestion): string {
+  const { polled, trust, terms } = question;
+  if (terms?.from || !trust) return '';
+  const barred = barredDonors(question);
+  if (barred.includes(node)) return 'is known to differ from this node';
+  const why = suspicionOf(trust.suspects, node);
+  const hasTrusted = polled.some(
+    (peer) => !barred.includes(peer.node) && suspicionOf(trust.suspects, peer.node) === '',
+  );
+  return why !== '' && hasTrusted && ruleHolds('donor-is-trusted') ? `is suspect, because ${why}` : '';
 }
 
 /** Returns why the node cannot be a donor, or ''. */

@@ -24,10 +24,10 @@ export interface CloneHost {
   /** Unlike `setAside` and `erase`, this may be called while mysqld runs. */
   measure(): Promise<DataFacts>;
   /**
-   * Renames the data directory to `folder` beside it, with `reason` in it, and removes what was set aside before. Can
-   * be repeated.
+   * Renames the data directory to `folder` beside it, with `reason` in it, and removes the earlier folders that were
+   * set aside as disposable. It can be repeated.
    */
-  setAside(folder: string, reason: string): Promise<void>;
+  setAside(folder: string, reason: string, isDisposable: boolean): Promise<void>;
   /** Removes the data directory, and what was planned for it. Can be repeated. */
   erase(): Promise<void>;
 

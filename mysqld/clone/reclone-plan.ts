@@ -1,4 +1,4 @@
-import type { Donor } from './clone-donor.ts';
+import type { Donor, DonorTerms } from './clone-donor.ts';
 
 /**
  * The steps of a re-clone. They are recorded on disk, so after a crash the same step runs again.
@@ -17,19 +17,22 @@ import type { Donor } from './clone-donor.ts';
  */
 export type RecloneStep = 'aside' | 'clone' | 'settle';
 
-export type RecloneJournal = Readonly<{
-  version: 1;
-  step: RecloneStep;
-  /** Why the data has to be replaced, in words. */
-  reason: string;
-  /** The folder the old data directory is renamed to, beside it; null: it is erased. */
-  aside: string | null;
-  /** The donor, and in `base` what it had executed before the copy. The log after `base` is kept. 0 and '' at first. */
-  donor: number;
-  base: string;
-  /** Copies begun so far. */
-  attempts: number;
-}>;
+export type RecloneJournal = DonorTerms &
+  Readonly<{
+    version: 1;
+    step: RecloneStep;
+    /** Why the data has to be replaced, in words. */
+    reason: string;
+    /** The folder the old data directory is renamed to, beside it; null: it is erased. */
+    aside: string | null;
+    /** The old data was only behind, so a later re-clone may delete that folder. */
+    isDisposable?: boolean;
+    /** The donor, and in `base` what it had executed before the copy. The log after `base` is kept. 0 and '' at first. */
+    donor: number;
+    base: string;
+    /** Copies begun so far. */
+    attempts: number;
+  }>;
 
 /**
  * 'empty': the data holds nothing worth keeping. 'behind': the log has all it holds, but has purged what comes next.
@@ -61,6 +64,8 @@ export type RecloneFacts = Readonly<{
   retryInMs: number;
   /** The outcome of the last attempt; '' if there was none. */
   said: string;
+  /** The node keeps its data until an operator decides, because that is known to differ from the master's. */
+  keepsData?: boolean;
   /** Why a new node should stop replaying the log and clone; '' or absent: it should not. */
   cloneIsFaster?: string;
 }>;
@@ -69,8 +74,8 @@ export type DataFacts = Readonly<{
   /** Bytes of the data directory; 0 if there is none. */
   bytes: number;
   freeBytes: number;
-  /** The size of the data that was set aside earlier, which the next such folder replaces; null if there is none. */
-  asideBytes: number | null;
+  /** What was set aside earlier. The next such folder replaces those that are disposable. */
+  asides: readonly Readonly<{ bytes: number; isDisposable: boolean }>[];
 }>;
 
 /** The space for a fresh data directory with its redo log and binlog, in addition to the copied data. */
@@ -85,15 +90,17 @@ export type Disposal = Readonly<{ do: 'set-aside' | 'erase' }> | Readonly<{ do: 
 export function dispose(
   kind: RecloneKind,
   divergedData: ReclonePolicy['divergedData'],
-  { bytes, freeBytes, asideBytes }: DataFacts,
+  { bytes, freeBytes, asides }: DataFacts,
 ): Disposal {
   if (bytes === 0 || divergedData === 'erase' || kind === 'empty') return { do: 'erase' };
   const needed = bytes + COPY_BYTES_MORE;
-  if (kind === 'behind') return { do: asideBytes === null && freeBytes >= needed ? 'set-aside' : 'erase' };
-  if (freeBytes + (asideBytes ?? 0) >= needed) return { do: 'set-aside' };
+  if (kind === 'behind') return { do: asides.length === 0 && freeBytes >= needed ? 'set-aside' : 'erase' };
+  const room = asides.reduce((sum, each) => sum + (each.isDisposable ? each.bytes : 0), freeBytes);
+  if (room >= needed) return { do: 'set-aside' };
+  const how = asides.length === 0 ? 'free some space' : 'delete mysql.set-aside-* if you need none of its rows';
   return {
     do: 'refuse',
-    reason: `no room to set the diverged data aside: ${sizeOf(freeBytes)} free, ${sizeOf(needed)} needed for a copy beside it; free some space, or set recovery.diverged_data = "erase"`,
+    reason: `no room to set the diverged data aside: ${sizeOf(freeBytes)} free, ${sizeOf(needed)} needed for a copy beside it; ${how}, or set recovery.diverged_data = "erase"`,
   };
 }
 

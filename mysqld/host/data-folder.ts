@@ -7,10 +7,14 @@ import { exists, isMissing, syncDirectory, writeDurably } from '../../base/syste
 
 /** This file in a folder that was set aside says why. */
 const REASON_FILE = 'REASON';
+/** This file marks data that was only behind. Any other folder may hold the only copy of some rows. */
+const DISPOSABLE_FILE = 'DISPOSABLE';
+
+export type SetAside = Readonly<{ path: string; bytes: number; isDisposable: boolean }>;
 
 /**
  * Measures, erases or sets aside a whole MySQL data directory. `mysql/` is in use. Replaced data becomes a folder such
- * as `mysql.set-aside-20261121T180000Z/`, of which the newest is kept for the operator.
+ * as `mysql.set-aside-20261121T180000Z/`. Only an operator deletes it, unless it is disposable.
  */
 export class DataFolder {
   readonly #path: string;
@@ -23,18 +27,34 @@ export class DataFolder {
     return bytesOf(this.#path);
   }
 
-  /** The size of everything that was set aside; null if nothing was. */
-  async asideBytes(): Promise<number | null> {
-    const folders = await this.#aside();
-    if (folders.length === 0) return null;
-    const sizes = await Promise.all(folders.map(bytesOf));
-    return sizes.reduce((sum, each) => sum + each, 0);
+  /** Lists what was set aside. */
+  async asides(): Promise<readonly SetAside[]> {
+    const parent = dirname(this.#path);
+    const prefix = `${basename(this.#path)}.set-aside-`;
+    const entries = await readdir(parent, { withFileTypes: true }).catch((error: unknown) => {
+      if (isMissing(error)) return [];
+      throw error;
+    });
+    const paths = entries
+      .filter((entry) => entry.isDirectory() && entry.name.startsWith(prefix))
+      .map(({ name }) => join(parent, name));
+    return await Promise.all(
+      paths.map(async (path) => ({
+        path,
+        bytes: await bytesOf(path),
+        isDisposable: await exists(join(path, DISPOSABLE_FILE)),
+      })),
+    );
   }
 
   /** `folder` is a name such as set-aside-20261121T180000Z. A second call finishes an interrupted one. */
-  async setAside(folder: string, reason: string): Promise<void> {
+  async setAside(folder: string, reason: string, isDisposable: boolean): Promise<void> {
     const target = `${this.#path}.${folder}`;
     if (!(await exists(target)) && (await exists(this.#path))) {
+      const marker = join(this.#path, DISPOSABLE_FILE);
+      if (isDisposable) await writeDurably(marker, 'This data was only behind. The next re-clone may delete it.\n');
+      // An operator may have moved a disposable folder back into use.
+      else await rm(marker, { force: true });
       await writeDurably(join(this.#path, REASON_FILE), `${reason}\n`);
       try {
         await rename(this.#path, target);
@@ -46,24 +66,14 @@ export class DataFolder {
       }
       await syncDirectory(dirname(this.#path));
     }
-    for (const older of await this.#aside()) {
-      if (older !== target) await rm(older, { recursive: true, force: true });
+    for (const older of await this.asides()) {
+      if (older.isDisposable && older.path !== target) await rm(older.path, { recursive: true, force: true });
     }
   }
 
   async erase(): Promise<void> {
     await rm(this.#path, { recursive: true, force: true });
     await syncDirectory(dirname(this.#path));
-  }
-
-  async #aside(): Promise<readonly string[]> {
-    const parent = dirname(this.#path);
-    const prefix = `${basename(this.#path)}.set-aside-`;
-    const names = await readdir(parent).catch((error: unknown) => {
-      if (isMissing(error)) return [];
-      throw error;
-    });
-    return names.filter((name) => name.startsWith(prefix)).map((name) => join(parent, name));
   }
 }
 

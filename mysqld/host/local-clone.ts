@@ -86,12 +86,12 @@ export class LocalCloneHost implements CloneHost {
   }
 
   async measure(): Promise<DataFacts> {
-    const [bytes, asideBytes] = await Promise.all([this.#folder.bytes(), this.#folder.asideBytes()]);
-    return { bytes, asideBytes, freeBytes: await freeDiskBytes(this.#paths.datadir) };
+    const [bytes, asides] = await Promise.all([this.#folder.bytes(), this.#folder.asides()]);
+    return { bytes, asides, freeBytes: await freeDiskBytes(this.#paths.datadir) };
   }
 
-  setAside(folder: string, reason: string): Promise<void> {
-    return this.#folder.setAside(folder, reason);
+  setAside(folder: string, reason: string, isDisposable: boolean): Promise<void> {
+    return this.#folder.setAside(folder, reason, isDisposable);
   }
 
   async erase(): Promise<void> {

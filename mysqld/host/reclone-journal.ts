@@ -17,6 +17,7 @@ export function parseJournal(text: string, path: string): RecloneJournal {
       typeof journal.reason === 'string' &&
       (journal.aside === null || /^set-aside-[0-9TZ]+$/.test(journal.aside)) &&
       Number.isSafeInteger(journal.donor) &&
+      Number.isSafeInteger(journal.from ?? 0) &&
       typeof journal.base === 'string' &&
       Number.isSafeInteger(journal.attempts),
   });

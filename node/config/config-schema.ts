@@ -291,7 +291,7 @@ export const recoverySchema = z.strictObject({
     .enum(['set-aside', 'erase'])
     .default(DEFAULT_RECLONE_POLICY.divergedData)
     .describe(
-      'Whether data that differs from the log is erased, or kept beside the data directory. Only one such copy is kept.',
+      'Whether data that differs from the log is erased, or kept beside the data directory. A kept copy stays until you delete it.',
     )
     .register(RELOADABLE),
   clone_max_mib_per_s: z

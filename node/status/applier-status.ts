@@ -47,13 +47,15 @@ function judge(nodes: readonly number[], error: ApplierError, views: readonly Vi
     ...(nodes.length > 1 ? ['They stop at the same transaction, so the cause is not damage on one node.'] : []),
     ...(blocksElection ? ['This transaction blocks the election of a master.'] : []),
   ].join(' ');
-  return { nodes, error, blocksElection, what, remedy: remedyFor(error, blocksElection) };
+  const keepsData = views.some(({ node, agent }) => nodes.includes(node) && agent?.reclone?.waitsFor === 'operator');
+  return { nodes, error, blocksElection, what, remedy: remedyFor(error, blocksElection, keepsData) };
 }
 
-function remedyFor({ gtid, permanent }: ApplierError, blocksElection: boolean): string {
+function remedyFor({ gtid, permanent }: ApplierError, blocksElection: boolean, keepsData: boolean): string {
   if (blocksElection) {
     return `Bring the former master back, or give up the transaction's changes with: phxsql skip-transaction ${gtid}`;
   }
+  if (keepsData) return 'The nodes are known to differ, so nothing is re-cloned until you decide which data is right.';
   if (permanent) {
     return 'Replicas are re-cloned automatically, one at a time, unless [recovery] reprovision is "off".';
   }

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { NodePids } from '../../base/ipc.ts';
 import type { NodeAddress } from '../../base/topology.ts';
+import { ownSuspicion } from '../../base/trust.ts';
 import type {
   ActivityNote,
   CertificateStatus,
@@ -105,6 +106,13 @@ export type NodeState = Readonly<{
   /** It won the last election and has not stepped down. It need not accept writes. */
   elected: boolean;
   notes: readonly NodeNote[];
+  /** Why its data is not trusted. It is absent if the data is trusted, or if the node did not answer. */
+  suspect?: string;
+  /** It has stopped and keeps its data, because the nodes that it could clone are known to differ from it. */
+  keepsData?: Readonly<{
+    /** The GTID that does not fit its data, or null if it has stopped for another reason. */
+    stoppedAt: string | null;
+  }>;
   /** The versions of PhxSQL and MySQL that it runs. */
   version: string | null;
   mysqlVersion: string | null;
@@ -390,6 +398,8 @@ function nodeState(
   }
   const { view, executedIndex, lagMs, pidsJson, badValues = '', purge } = reply.status;
   const { state, reason } = stateOf(view, newest ?? view, master);
+  const suspect = ownSuspicion(view);
+  const stoppedAt = view.agent?.applierError?.gtid || null;
   return {
     id: node.id,
     state,
@@ -399,6 +409,8 @@ function nodeState(
     serving: state === 'master' || state === 'witness' || (state === 'slave' && view.agent?.servingReads === true),
     elected,
     notes: notesOf(reply.status, state, kind),
+    ...(suspect === '' ? {} : { suspect }),
+    ...(view.agent?.reclone?.waitsFor === 'operator' ? { keepsData: { stoppedAt } } : {}),
     version: reply.status.version || null,
     mysqlVersion: view.agent?.mysqlVersion || null,
     ...places,
@@ -428,7 +440,7 @@ function notesOf(
     { about: 'settings', text: view.agent?.pinned ?? '' },
     { about: 'vote', text: view.voting || kind === 'learner' ? '' : `does not vote: ${view.votingReason}` },
     { about: 'store', text: badValues },
-    { about: 'data', text: view.needsClone },
+    { about: 'data', text: view.agent?.reclone?.waitsFor === 'operator' ? '' : view.needsClone },
     { about: 'ddl', text: describeDdl(view.agent?.ddl) },
   ];
   return notes.filter(({ text }) => text !== '');

@@ -4,6 +4,7 @@ import { isLoopback } from '../../base/topology.ts';
 import { ADDRESS_ADVICE } from './address-status.ts';
 import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
+import { keptDataAdvice } from './kept-data.ts';
 import { pauseText } from './pause-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
 import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
@@ -74,7 +75,12 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   const { reachable, total } = status.voters;
   const risk = total > 1 && (reachable - 1) * 2 <= total ? ', and one more failure would stop them' : '';
   const text = `${work}, but ${nodeList(out)} ${out.length === 1 ? 'is' : 'are'} out of service${risk}.`;
-  return { severity: 'warning', text, next: scaledDownAdvice(status) ?? (out.length === 1 ? worst.next : doctor) };
+  const [choice] = status.nodes.flatMap((node) => keptDataAdvice(node, status, where) ?? []);
+  return {
+    severity: 'warning',
+    text,
+    next: choice ?? scaledDownAdvice(status) ?? (out.length === 1 ? worst.next : doctor),
+  };
 }
 
 /** Lists everything that is wrong, the worst first. */
@@ -152,7 +158,7 @@ function outOfService(node: NodeState, status: ClusterStatus, where: string): re
   const logs = `\`phxsql logs --node ${node.id}${where}\``;
   const next =
     node.state === 'failed' ? `Read ${logs} and fix the cause.` : `If it does not recover by itself, read ${logs}.`;
-  return problem('service', `cannot serve: ${node.reason}`, next);
+  return problem('service', `cannot serve: ${node.reason}`, keptDataAdvice(node, status, where) ?? next);
 }
 
 function whyUnreachable(node: NodeState, mayHaveMoved: boolean, where: string): readonly [what: string, next: string] {

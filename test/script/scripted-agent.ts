@@ -34,6 +34,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     return buildView({
       node,
       state: replicatedLog.state,
+      trust: replicatedLog.membership.trust,
       chosenIndex: replicatedLog.chosenIndex,
       leading: replicatedLog.leading,
       quorum: replicatedLog.quorum,

@@ -25,7 +25,7 @@ export class ScriptedCloneHost implements CloneHost {
   /** The GTIDs of the data that was set aside, by folder. */
   readonly aside = new Map<string, readonly string[]>();
   polled: PolledNode[] = [];
-  facts: DataFacts = { bytes: 100 * MiB, freeBytes: 10_000 * MiB, asideBytes: null };
+  facts: DataFacts = { bytes: 100 * MiB, freeBytes: 10_000 * MiB, asides: [] };
   /** The function that performs a clone from each donor, by the donor's port. */
   readonly copies = new Map<number, () => Promise<readonly Transaction[]>>();
   /** The agent dies after this step, counting from 1. With 0 it does not die. */
@@ -61,7 +61,6 @@ export class ScriptedCloneHost implements CloneHost {
   async setAside(folder: string): Promise<void> {
     this.#unused();
     if (!this.aside.has(folder)) {
-      this.aside.clear();
       this.aside.set(folder, [...this.#mysqld.committed]);
       this.#empty();
     }

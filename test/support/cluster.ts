@@ -16,6 +16,7 @@ import { snapshotFlags } from '../../node/entry.ts';
 import { readJournal } from '../../node/journal/journal-file.ts';
 import { allPids } from '../../node/process/pids-file.ts';
 import type { CheckStatus } from '../../node/status/check-status.ts';
+import type { NodeState } from '../../node/status/status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.ts';
@@ -49,32 +50,33 @@ export type Status = Readonly<{
   warnings: readonly string[];
   nodes: readonly NodeStatus[];
 }>;
-export type NodeStatus = Readonly<{
-  id: number;
-  state: 'master' | 'slave' | 'recovering' | 'failed' | 'down';
-  reason: string;
-  reachable: boolean;
-  rw: HostPort;
-  ro: HostPort;
-  split: HostPort | null;
-  dump: HostPort;
-  rpc: HostPort;
-  mysql: HostPort;
-  http: HostPort;
-  gtidExecuted: string;
-  executedIndex: number;
-  chosenIndex: number;
-  lagMs: number;
-  pids: Readonly<{
-    supervisor: number | null;
-    mysqld: number | null;
-    binlogsvr: number | null;
-    agent: number | null;
-    sync: number | null;
-    monitor: number | null;
-    proxy: readonly number[];
+export type NodeStatus = Pick<NodeState, 'notes' | 'suspect' | 'keepsData'> &
+  Readonly<{
+    id: number;
+    state: 'master' | 'slave' | 'recovering' | 'failed' | 'down';
+    reason: string;
+    reachable: boolean;
+    rw: HostPort;
+    ro: HostPort;
+    split: HostPort | null;
+    dump: HostPort;
+    rpc: HostPort;
+    mysql: HostPort;
+    http: HostPort;
+    gtidExecuted: string;
+    executedIndex: number;
+    chosenIndex: number;
+    lagMs: number;
+    pids: Readonly<{
+      supervisor: number | null;
+      mysqld: number | null;
+      binlogsvr: number | null;
+      agent: number | null;
+      sync: number | null;
+      monitor: number | null;
+      proxy: readonly number[];
+    }>;
   }>;
-}>;
 
 /** Keeps all ports out of the kernel's ephemeral range (32768-60999). */
 let portOffset = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);

@@ -10,6 +10,7 @@ export function addSqlCommand(program: Command): void {
     .option('-e, --execute <statements>', 'run these statements and exit')
     .option('--read-only', 'use the read-only port instead of the read-write port')
     .option('--node <id>', "connect through this node's port", nodeNumber)
+    .option('--direct', "connect to the mysqld of that node itself, to see that node's rows")
     .option('-u, --user <name>', 'the MySQL account', 'root')
     .option('--password-file <file>', "read the password from this file (default: root's file, or ask)")
     .addHelpText(

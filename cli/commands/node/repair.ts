@@ -6,13 +6,14 @@ import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { rpcAddress } from '../../../base/topology.ts';
+import { keptDataAdvice } from '../../../node/status/kept-data.ts';
 import { requestSwitchover } from '../../../node/status/request-switchover.ts';
 import { type ClusterStatus, membersIn } from '../../../node/status/status.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberStatus, NodeStatus } from '../../../proto/binlogsvr-types.ts';
 import { report, say, worded } from '../../output.ts';
-import { requireNode, sourceOf, type Where } from '../../status-source.ts';
+import { requireNode, sourceOf, type Where, whereFlag } from '../../status-source.ts';
 
 export type RepairOptions = Where & Readonly<{ from: number; json?: true }>;
 
@@ -24,6 +25,8 @@ const WAIT_MS_MAX = 60_000;
 /** A refusal may be temporary, for example while the donor is still becoming master. */
 const REFUSED_MS_MAX = 10_000;
 const AGAIN_HINT = 'You can run the command again. A clone that has begun goes on by itself.';
+const NO_DONOR_HINT =
+  'The node waits for its donor, and goes on when that is back. To copy another node, run the command with another --from.';
 
 type Step = Readonly<{ do: 'switch over' | 'clone'; node: number }>;
 
@@ -67,7 +70,7 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
     if (requireNode(first.nodes, from).serving) break;
     await delay(systemClock, POLL_MS);
   }
-  const wanted = wrongNodes(first, named, from);
+  const wanted = wrongNodes(first, named, from, whereFlag(flags));
   const left = [...wanted];
   while (left.length > 0) {
     const { status, replies } = await collector.look(ASK_MS);
@@ -94,7 +97,8 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
 }
 
 /** @throws PhxError CONFIG_INVALID, UNAVAILABLE */
-function wrongNodes({ nodes, check }: ClusterStatus, named: readonly number[], from: number): readonly number[] {
+function wrongNodes(status: ClusterStatus, named: readonly number[], from: number, where: string): readonly number[] {
+  const { nodes, check } = status;
   if (named.includes(from)) throw new PhxError('CONFIG_INVALID', `Node ${from} cannot be repaired from itself.`);
   for (const id of [from, ...named]) {
     if (requireNode(nodes, id).kind === 'witness') {
@@ -102,8 +106,12 @@ function wrongNodes({ nodes, check }: ClusterStatus, named: readonly number[], f
     }
   }
   const donor = requireNode(nodes, from);
-  if (!donor.serving)
-    throw new PhxError('UNAVAILABLE', `Cannot repair from node ${from}, which does not serve: ${donor.reason}`);
+  if (!donor.serving) {
+    const hint = keptDataAdvice(donor, status, where) ?? 'Run `phxsql status` to see what it needs.';
+    throw new PhxError('UNAVAILABLE', `Cannot repair from node ${from}, which does not serve: ${donor.reason}`, {
+      hint,
+    });
+  }
   if (named.length > 0) return [...new Set(named)];
   const unknown = check?.differences.find(({ groups }) => !groups.flat().includes(from));
   if (unknown !== undefined) {
@@ -117,8 +125,8 @@ function wrongNodes({ nodes, check }: ClusterStatus, named: readonly number[], f
 /** Orders the re-clone until it begins, and waits until the node serves again. @throws PhxError */
 async function cloneOn(source: StatusSource, collector: StatusCollector, node: number, from: number): Promise<void> {
   const clock = systemClock;
-  const fail = (why: string): PhxError =>
-    new PhxError('MEMBER_REFUSED', `Cannot repair node ${node}: ${why}`, { hint: AGAIN_HINT });
+  const fail = (why: string, hint = AGAIN_HINT): PhxError =>
+    new PhxError('MEMBER_REFUSED', `Cannot repair node ${node}: ${why}`, { hint });
   let cloneBefore: number | null = null;
   let orderId = 0;
   let orderedAt = Number.NEGATIVE_INFINITY;
@@ -131,21 +139,29 @@ async function cloneOn(source: StatusSource, collector: StatusCollector, node: n
     if (status !== null && !status.check)
       throw fail('it runs an older build, so use `phxsql node restart --new-data` on its host');
     const agent = status?.view.agentAlive ? status.view.agent : null;
-    const { cloneId = 0, donor = 0, refusal = '', orderId: takenId = 0 } = agent?.reclone ?? {};
+    const { cloneId = 0, donor = 0, refusal = '', waitsFor = '', orderId: takenId = 0 } = agent?.reclone ?? {};
     if (agent !== null) cloneBefore ??= cloneId;
-    if (agent?.servingReads && cloneId !== 0 && cloneId !== cloneBefore) {
+    const isTaken = orderId !== 0 && takenId === orderId;
+    const isRefused = isTaken && refusal !== '';
+    // A clone of another node that was in progress before this command does not count.
+    if (cloneId !== 0 && donor !== from && orderId === 0) cloneBefore = cloneId;
+    const hasCloned = cloneId !== 0 && cloneId !== cloneBefore;
+    if (hasCloned && agent?.servingReads) {
       if (donor === from) return;
-      throw fail(`it has cloned node ${donor}, because node ${from} was not available`);
+      throw fail(`it has cloned node ${donor} instead of node ${from}`);
     }
-    const isBusy = agent !== null && (agent.cloneBase !== '' || agent.role === 'recovering');
-    if (isBusy) movedAt = clock.now();
-    if (isBusy && agent.reason !== said) say(worded(`node ${node}: ${agent.reason}`));
-    if (isBusy) said = agent.reason;
-    const isRefused = takenId === orderId && refusal !== '';
+    const isCloning = agent !== null && agent.cloneBase !== '' && waitsFor === '';
+    if (agent !== null && (isCloning || (agent.role === 'recovering' && waitsFor === '' && !isRefused))) {
+      movedAt = clock.now();
+      if (agent.reason !== said) say(worded(`node ${node}: ${agent.reason}`));
+      said = agent.reason;
+    }
     if (clock.now() - movedAt > (isRefused ? REFUSED_MS_MAX : WAIT_MS_MAX)) {
-      throw fail('error' in reply ? reply.error : isRefused ? refusal : (agent?.reason ?? 'its agent does not report'));
+      const why = 'error' in reply ? reply.error : isRefused ? refusal : (agent?.reason ?? 'its agent does not report');
+      throw fail(why, waitsFor === 'donor' ? NO_DONOR_HINT : AGAIN_HINT);
     }
-    if (isBusy || agent?.role !== 'replica' || clock.now() - orderedAt < (isRefused ? 2_000 : REFUSED_MS_MAX)) continue;
+    const hasBegun = hasCloned || isCloning || (isTaken && !isRefused);
+    if (agent === null || hasBegun || clock.now() - orderedAt < (isRefused ? 2_000 : REFUSED_MS_MAX)) continue;
     await using client = createBinlogsvrClient(rpcAddress(requireNode(nodes, node)), source.security, node);
     orderedAt = clock.now();
     orderId = await client.repair(from, ASK_MS).catch((error: unknown) => {

@@ -23,7 +23,7 @@ import { requireNode, sourceOf, type Where, whereFlag } from '../../status-sourc
 // `phxsql sql`: finds a port and a password, and starts the MySQL client with them.
 
 export type SqlOptions = Where &
-  Readonly<{ execute?: string; readOnly?: true; node?: number; user: string; passwordFile?: string }>;
+  Readonly<{ execute?: string; readOnly?: true; node?: number; direct?: true; user: string; passwordFile?: string }>;
 
 const ASK_MS = 3_000;
 /** The client reads its options, with the password, from this descriptor. */
@@ -101,6 +101,10 @@ export function choosePort(status: ClusterStatus, flags: SqlOptions, self: numbe
   if (named !== undefined && !usable(named)) {
     const problem = problemsOf(status, where).find(({ node }) => node === named.id);
     if (problem !== undefined) throw new PhxError('UNAVAILABLE', problemText(problem), { hint: problem.next });
+  }
+  if (flags.direct) {
+    if (named !== undefined && named.kind !== 'witness') return named.mysql;
+    throw new PhxError('CONFIG_INVALID', '--direct needs --node with the number of a node that has data.');
   }
   const up = status.nodes.filter(usable);
   // A node that answers but does not serve may be cut off from the master.

@@ -17,7 +17,7 @@ import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { judgeHungDisks } from '../../doctor/hung-disks.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeStatus, SEE_WARNING } from '../../doctor/judge-status.ts';
-import { judgeDisk, judgeMysql, judgePrograms } from '../../doctor/local.ts';
+import { judgeDisk, judgeMysql, judgePrograms, judgeSetAside } from '../../doctor/local.ts';
 import { judgeLogs } from '../../doctor/log-causes.ts';
 import { judgeMysqlSeries } from '../../doctor/mysql-series.ts';
 import { judgePorts } from '../../doctor/ports.ts';
@@ -75,6 +75,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   findings.push(...(await judgeHttpAccess(up, flags)), ...judgeMysqlSeries(replies));
   for (const [id, dir] of source.nodeDirs) {
     for (const disk of await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
+    findings.push(...(await judgeSetAside(id, dir)));
     const reply = replies.get(id);
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';
     if (socket !== '' && serves(id))

@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { RepairOrders } from '../../../agent/repair-orders.ts';
+import { NEW_DATA_WANTED } from '../../../agent/shared/errors.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../../mysqld/clone/reclone-plan.ts';
 import { agentOf } from '../../script/scripted-agent.ts';
 import { ScriptedCloneHost } from '../../script/scripted-clone.ts';
 import { T } from '../../script/scripted-mysqld.ts';
-import { mastered } from '../../script/steps.ts';
+import { mastered, without } from '../../script/steps.ts';
 import { differIn } from '../../support/fakes/check-states.ts';
 
 /** Node 3 can clone the master, node 1, or node 2. Its configuration says to erase diverged data. */
@@ -19,39 +20,68 @@ async function scene(groups: number[][]) {
   host.offer(2, [T(1)]);
   const repairs = new RepairOrders(context, { host, policy: { ...DEFAULT_RECLONE_POLICY, divergedData: 'erase' } });
   const order = (from: number, automatic: boolean) => world.done(repairs.carryOut({ id: 5, from, automatic }));
-  return { world, context, host, repairs, order };
+  const reclone = (reason = 'a reason', { recloner } = repairs) =>
+    world.done(recloner.run(context, 'diverged', reason).then(() => `cloned node ${recloner.report.donor}`, String));
+  return { world, context, host, repairs, order, reclone };
 }
 
-test('an ordinary re-clone prefers the master to a replica that differs, but takes that rather than nothing', async () => {
-  for (const [hasMaster, donor] of [
-    [true, 1],
-    [false, 2],
-  ] as const) {
-    const { world, context, host, repairs } = await scene([[1, 3], [2]]);
-    if (!hasMaster) host.polled.shift();
-    await world.done(repairs.recloner.run(context, 'diverged', 'a reason'));
-    expect(repairs.report.donor).toBe(donor);
-  }
+test('an ordinary re-clone copies the master, and waits for it rather than copy a replica that differs', async () => {
+  expect(await (await scene([[1, 3], [2]])).reclone()).toBe('cloned node 1');
+  const { host, reclone } = await scene([[1, 3], [2]]);
+  host.lose(1);
+  expect(await reclone()).toContain('node 2 is known to differ from this node');
+  expect(host.done).toEqual([]);
+});
+
+test.each([[[[1, 2], [3]]], [[[1], [3]]]])(
+  'a node that differs keeps its data until an operator decides: %j',
+  async (groups) => {
+    const { host, repairs, reclone, order } = await scene(groups);
+    expect(await reclone()).toContain('it keeps its data');
+    expect([host.done, repairs.report.waitsFor]).toEqual([[], 'operator']);
+    await order(1, false);
+    expect(repairs.report).toMatchObject({ donor: 1, waitsFor: '' });
+  },
+);
+
+test('new data comes from a trusted node, and without donor-is-trusted from the suspect', async () => {
+  expect(await (await scene([[1], [2, 3]])).reclone(NEW_DATA_WANTED)).toBe('cloned node 1');
+  without('donor-is-trusted');
+  expect(await (await scene([[1], [2, 3]])).reclone(NEW_DATA_WANTED)).toBe('cloned node 2');
+});
+
+test('a repair whose donor goes away waits for it, even after a restart, until an order names another', async () => {
+  const { world, context, host, order, reclone } = await scene([[1, 2], [3]]);
+  host.copies.set(102, async () => {
+    host.lose(2);
+    throw new Error('connection lost');
+  });
+  await expect(order(2, false)).rejects.toThrow('connection lost');
+  const restarted = new RepairOrders(context, { host, policy: DEFAULT_RECLONE_POLICY });
+  await restarted.recloner.load();
+  expect(await reclone('in progress', restarted)).toContain('no node to clone from: node 2 cannot be asked');
+  expect(restarted.report.waitsFor).toBe('donor');
+  await world.done(restarted.carryOut({ id: 6, from: 1, automatic: false }));
+  expect([restarted.report.donor, host.aside.size]).toEqual([1, 0]);
 });
 
 test('a repair clones the chosen node, even one that differs from the master, and no other', async () => {
   const { repairs, order } = await scene([[1, 3], [2]]);
   await order(2, false);
   expect(repairs.report).toMatchObject({ orderId: 5, refusal: '', donor: 2 });
-  const without = await scene([[1, 3], [2]]);
-  without.host.polled.pop();
-  await without.order(2, false);
-  expect(without.repairs.report.refusal).toContain('it has no donor');
-  expect(without.host.done).toEqual([]);
+  const alone = await scene([[1, 3], [2]]);
+  alone.host.polled.pop();
+  await alone.order(2, false);
+  expect(alone.repairs.report.refusal).toContain('it has no donor');
+  expect(alone.host.done).toEqual([]);
 });
 
 test('an automatic repair erases neither the data nor what was set aside before', async () => {
-  const { host, order, repairs } = await scene([[1, 2], [3]]);
-  expect(repairs.kindOf('behind')).toBe('diverged');
-  host.facts = { ...host.facts, asideBytes: 1 };
+  const { host, order } = await scene([[1, 2], [3]]);
+  host.facts = { ...host.facts, asides: [{ bytes: 1, isDisposable: false }] };
   await order(0, true);
   expect(host.done).toEqual([]);
-  host.facts = { ...host.facts, asideBytes: null };
+  host.facts = { ...host.facts, asides: [] };
   await order(0, true);
   expect(host.done).toContain('set aside');
 });

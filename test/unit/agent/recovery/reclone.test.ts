@@ -163,6 +163,7 @@ describe('a node that diverged', () => {
     expect(await copying).toBe('clone from node 2: its donor is gone');
     expect(scene.facts).toEqual({
       mode: 'auto',
+      keepsData: false,
       underWay: true,
       retryInMs: 1000,
       said: 'copy 1 failed: clone from node 2: its donor is gone',
@@ -255,7 +256,7 @@ describe('a node that diverged', () => {
   test('keeps its data if the only other copy is lost just before the erasure', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
-    scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
+    scene.host.facts = { bytes: 100, freeBytes: 100, asides: [] };
     const write = scene.host.writeJournal.bind(scene.host);
     scene.host.writeJournal = async (journal) => {
       await write(journal);
@@ -268,7 +269,7 @@ describe('a node that diverged', () => {
   test('never starts mysqld on data that was half erased at a power cut', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
-    scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
+    scene.host.facts = { bytes: 100, freeBytes: 100, asides: [] };
     scene.host.erase = async () => {
       throw new Error('power cut');
     };
@@ -282,7 +283,7 @@ describe('a node that diverged', () => {
   test('changes nothing if the disk cannot hold both the old data and the clone', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
-    scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
+    scene.host.facts = { bytes: 100, freeBytes: 100, asides: [] };
     expect(await scene.run()).toMatch(/T9 is in no log; no room to set the diverged data aside/);
     expect(scene.host.done).toEqual([]);
     expect(scene.agent.mysqld.child).not.toBeNull();

@@ -127,14 +127,17 @@ describe('what becomes of the old data', () => {
   const facts = (more: Partial<DataFacts> = {}): DataFacts => ({
     bytes: GiB,
     freeBytes: 9 * GiB,
-    asideBytes: null,
+    asides: [],
     ...more,
   });
   const tight = facts({ freeBytes: GiB });
 
-  test('diverged data is set aside, and replaces the data that was set aside before', () => {
+  test('diverged data is set aside, and only earlier data that is disposable makes room for it', () => {
     expect(dispose('diverged', 'set-aside', facts())).toEqual({ do: 'set-aside' });
-    expect(dispose('diverged', 'set-aside', { ...tight, asideBytes: COPY_BYTES_MORE })).toEqual({ do: 'set-aside' });
+    const beside = (isDisposable: boolean) =>
+      dispose('diverged', 'set-aside', { ...tight, asides: [{ bytes: COPY_BYTES_MORE, isDisposable }] });
+    expect(beside(true)).toEqual({ do: 'set-aside' });
+    expect(beside(false)).toEqual({ do: 'refuse', reason: expect.stringContaining('delete mysql.set-aside-*') });
   });
 
   test('diverged data is not touched if there is no room for both copies, unless it may be erased', () => {
@@ -149,7 +152,9 @@ describe('what becomes of the old data', () => {
     expect(dispose('behind', 'set-aside', facts())).toEqual({ do: 'set-aside' });
     expect(dispose('behind', 'set-aside', tight)).toEqual({ do: 'erase' });
     // What was set aside before may be diverged data, which is worth more.
-    expect(dispose('behind', 'set-aside', facts({ asideBytes: 1 }))).toEqual({ do: 'erase' });
+    expect(dispose('behind', 'set-aside', facts({ asides: [{ bytes: 1, isDisposable: false }] }))).toEqual({
+      do: 'erase',
+    });
     expect(dispose('empty', 'set-aside', facts())).toEqual({ do: 'erase' });
     expect(dispose('diverged', 'set-aside', facts({ bytes: 0 }))).toEqual({ do: 'erase' });
   });
