@@ -59,6 +59,9 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'store-that-went-back-is-refused', by: 'log', world: 'log', seeds: 1000, among: goesBack },
   { rule: 'truncation-no-less', by: 'liveness', world: 'full', seeds: 100 },
   { rule: 'truncation-no-more', by: 'mysqld', world: 'full', seeds: 100 },
+  { rule: 'suspect-is-elected-last', by: 'trust', world: 'trust', seeds: 100 },
+  { rule: 'suspect-must-be-named', by: 'trust', world: 'trust', seeds: 200 },
+  { rule: 'differing-data-is-kept', by: 'trust', world: 'trust', seeds: 100 },
 ];
 
 export type Caught = Readonly<{ seed: number; failure: string; noticedBy: Checker | 'code' | null }>;

@@ -55,7 +55,7 @@ export class FullWorld extends SimWorld {
   readonly #ports = new Map<SimNode, SimRwPort>();
   readonly #mysqlFaults: MysqlFaults;
 
-  constructor(options: WorldOptions) {
+  constructor(options: WorldOptions, moreFaults: ReadonlyMap<string, number> = new Map()) {
     const lasting = drawLasting(options.seed, options.sites ?? drawSites(options.seed));
     super(options, {
       lease: LEASE,
@@ -63,7 +63,7 @@ export class FullWorld extends SimWorld {
       extraFaults: MYSQL_FAULTS,
       purges: false,
       bounds: lasting === null ? null : DEFAULT_BOUNDS,
-      everyMs: new Map([...drawDeaf(options.seed), ...drawBursts(options.seed)]),
+      everyMs: new Map([...drawDeaf(options.seed), ...drawBursts(options.seed), ...moreFaults]),
     });
     this.#lasting = lasting;
     const { random, kernel, tally } = this;

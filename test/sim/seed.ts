@@ -6,10 +6,15 @@ import { type Checker, noticedBy } from './checkers/check.ts';
 import { FullWorld } from './full-world.ts';
 import { LogWorld } from './log-world.ts';
 import type { FaultEvent } from './plans/faults.ts';
+import { TrustWorld } from './trust-world.ts';
 import type { WorldOptions, WorldResult } from './world.ts';
 
-/** `log` is the replicated log with scripted masters. `full` has whole nodes with agent, sync and a scripted mysqld. */
-export const WORLD_NAMES = ['log', 'full'] as const;
+/**
+ * `log` is the replicated log with scripted masters. `full` has whole nodes with agent, sync and a scripted mysqld.
+ * `trust` adds planted differences and re-clones to that.
+ */
+export const WORLD_NAMES = ['log', 'full', 'trust'] as const;
+const WORLDS = { log: LogWorld, full: FullWorld, trust: TrustWorld };
 export type WorldName = (typeof WORLD_NAMES)[number];
 
 export type SeedJob = Readonly<{
@@ -37,9 +42,9 @@ export type SeedOutcome = Readonly<{
   trace: readonly string[];
 }>;
 
-/** The full world costs several times as much as the log world, so only every fourth seed runs it. */
+/** Whole nodes cost several times as much as the log world, so only every fourth seed runs them. */
 export function worldOf({ seed, world }: SeedJob): WorldName {
-  return world ?? (seed % 4 === 0 ? 'full' : 'log');
+  return world ?? (seed % 4 !== 0 ? 'log' : seed % 32 === 12 ? 'trust' : 'full');
 }
 
 /** Runs a seed to its end. The same job gives the same outcome in any process. */
@@ -55,7 +60,7 @@ export async function runSeed(job: SeedJob): Promise<SeedOutcome> {
   const stackTraceLimit = Error.stackTraceLimit;
   // Capturing a stack costs more than most events do. To get stacks, run the seed again with a trace.
   if (job.trace !== true) Error.stackTraceLimit = 0;
-  const simulated = world === 'log' ? new LogWorld(options) : new FullWorld(options);
+  const simulated = new WORLDS[world](options);
   try {
     const result = await simulated.run();
     return {

@@ -220,6 +220,12 @@ export abstract class SimWorld {
   /** Subclasses put extra checks here. It is called every LOOK_MS, also while faults happen. */
   protected lookCloser(): void {}
 
+  /** Subclasses prepare here what needs a calm cluster. */
+  protected async beforeFaults(): Promise<void> {}
+
+  /** Subclasses do here what an operator has to do before the cluster can be healthy. */
+  protected async afterFaults(): Promise<void> {}
+
   /** Subclasses put further faults here, for which the cluster has to be healthy. */
   protected async afterRecovery(): Promise<void> {}
 
@@ -238,6 +244,7 @@ export abstract class SimWorld {
     this.#look();
     for (const node of this.nodes) node.power();
     if (this.random.chance(2, 3)) await this.setUp();
+    await this.beforeFaults();
     this.faults.start();
     this.#startOperator();
     await kernel.runUntil(kernel.now + this.#chaosMs);
@@ -245,6 +252,7 @@ export abstract class SimWorld {
     this.faults.heal();
     try {
       await this.setUp();
+      await this.afterFaults();
       await this.becomesWell();
       await this.afterRecovery();
       await this.#readsAll();

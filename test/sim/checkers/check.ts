@@ -12,6 +12,7 @@ export const CHECKERS = {
   kept: 'what a node still needs of the log was not purged',
   disks: 'in the end every log reads well from end to end, and is the same bytes on every disk',
   recovery: 'writes resume within the promised time while a fault lasts, and a large transaction causes no failover',
+  trust: 'a node that is known to be wrong does not become master by itself, and no clone replaces data that differs',
   liveness:
     'a healed world is well again within a bound: a master takes writes, all follow, and who should vote does, nobody else',
 } as const satisfies Readonly<Record<string, string>>;

@@ -10,6 +10,7 @@ import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../mysqld/m
 import type { SimProcess } from '../machine/process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
+import { CONFLICT } from './replication/replica-threads.ts';
 import { SqlError } from './sql-error.ts';
 
 const CONNECT_MS_MAX = 2_000;
@@ -124,7 +125,8 @@ export class SimAdmin implements MysqldAdmin {
 
 function channelOf({ replica }: ScriptedMysqld): Channel | null {
   if (!replica.configured) return null;
-  return { receiver: replica.receiver, applier: replica.applier, error: replica.error, batched: replica.batched };
+  const { receiver, applier, error, batched } = replica;
+  return { receiver, applier, error, batched, conflict: error === CONFLICT ? error : '' };
 }
 
 async function runOn(lane: Lane, statements: readonly string[], deadlineMs: number): Promise<(readonly Row[])[]> {

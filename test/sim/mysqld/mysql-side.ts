@@ -5,6 +5,7 @@ import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
 import type { OnChange, Waiting } from '../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
+import type { RecloneOptions } from '../../../mysqld/clone/clone-host.ts';
 import { type AppendStore, appendStoreOf } from '../../../sync/append-store.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { addressOf } from '../machine/addresses.ts';
@@ -39,6 +40,8 @@ export type MysqlSideOptions = Readonly<{
  */
 export class MysqlSide {
   readonly mysqld: MysqldNode;
+  /** Without this the agent never re-clones its node. */
+  reclone: ((agent: SimProcess) => RecloneOptions) | null = null;
   readonly #o: MysqlSideOptions;
   #served: Readonly<{ server: Server; log: LogSource }> | null = null;
 
@@ -99,6 +102,7 @@ export class MysqlSide {
       lease,
       syncMaster: this.#o.syncMaster?.() ?? false,
       batchApply: true,
+      ...(this.reclone === null ? {} : { reclone: this.reclone(process) }),
       clock: process.clock,
       random,
       log: simLogger(kernel, process.name),

@@ -18,6 +18,7 @@ import type { MysqldTimes } from '../times.ts';
 const CONNECT_RETRY_MS = 1_000;
 /** How often the receiver checks that its source is alive. A real one relies on heartbeats and socket errors. */
 const SOURCE_POLL_MS = 250;
+export const CONFLICT = 'error 1062: duplicate entry';
 const DUMP_SERVER_ID = 0x7f00_0100;
 
 /** What the replication threads need of their mysqld. */
@@ -224,6 +225,11 @@ export class ReplicaThreads {
         continue;
       }
       if (!this.#mysqld.executed.contains(next.gtid)) {
+        if (!Object.keys(next.writes).every(disk.fits)) {
+          this.#error = CONFLICT;
+          this.#applier = false;
+          return;
+        }
         let applied = false;
         for (let lag = times.apply(); !applied; lag = times.commit()) {
           await commits.untilFree();

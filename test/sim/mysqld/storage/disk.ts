@@ -2,6 +2,7 @@
 
 import type { Random } from '../../../../base/ports.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import type { RecloneJournal } from '../../../../mysqld/clone/reclone-plan.ts';
 import type { TruncationPlan } from '../../../../mysqld/datadir/binlog-truncation.ts';
 import type { NoteName } from '../plain-server.ts';
 import { Engine } from './engine.ts';
@@ -75,6 +76,10 @@ export class MysqldDisk {
   unsynced = false;
   notes = new Map<NoteName, string>();
   openedMark: Readonly<{ pid: number; epoch: number }> | null = null;
+  /** The journal of a re-clone, which lies outside the data directory. */
+  journal: RecloneJournal | null = null;
+  /** Says whether the applier can write that key into this data. */
+  fits: (key: string) => boolean = () => true;
   /** The pid of the mysqld that holds the lock on ibdata1, or null. */
   holder: number | null = null;
   /** The device stalls until this true time. */
@@ -101,6 +106,7 @@ export class MysqldDisk {
     const nothing = { serverUuid: null, index: [], persisted: [], removedByCuts: GtidSet.EMPTY, unsynced: false };
     this.restore({ ...nothing, files: new Map(), notes: new Map(), engine: new Engine() });
     this.present = false;
+    this.journal = null;
     this.truncationPlan = null;
     this.openedMark = null;
   }

@@ -6,6 +6,8 @@ import type { LoggedTransaction, Writes } from './binlog-bytes.ts';
 /** InnoDB flushes the redo log at least this often, by itself. */
 const FLUSH_EVERY_MS = 1_000;
 
+export type Variant = 'right' | 'wrong';
+
 type Undo = Readonly<{
   at: number;
   gtidSet: GtidSet;
@@ -26,6 +28,8 @@ export class Engine {
   gtidSet = GtidSet.EMPTY;
   /** The prepared transactions, by GTID. The binlog decides their outcome. */
   readonly prepared = new Map<string, Prepared>();
+  /** 'wrong' stands for a planted row that the log does not explain. */
+  variant: Variant = 'right';
   #unflushed: Undo[] = [];
   /** How many of the newest commits are only in mysqld's memory. */
   #buffered = 0;
@@ -109,6 +113,7 @@ export class Engine {
   copy(): Engine {
     const copy = new Engine();
     for (const [key, value] of this.rows) copy.rows.set(key, value);
+    copy.variant = this.variant;
     copy.gtidSet = this.gtidSet;
     for (const [gtid, each] of this.prepared) copy.prepared.set(gtid, { ...each });
     copy.#unflushed = [...this.#unflushed];
