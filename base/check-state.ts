@@ -94,6 +94,9 @@ export const checkStateOf = (json: string): CheckState =>
 export const groupOf = (groups: Groups, node: number): readonly number[] | undefined =>
   groups.find((group) => group.includes(node));
 
+/** A FULLTEXT search is not exact, so a difference in its result is only a warning. */
+export const isAlarm = ({ aspect }: Pick<Finding, 'aspect'>): boolean => aspect !== 'fulltext';
+
 type Sides = Pick<Finding, 'aspect' | 'groups' | 'unreadable'>;
 
 /** The groups whose data a finding shows to differ. A FULLTEXT search is not exact, so it never counts against a node. */

@@ -3,6 +3,7 @@ import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { NodeId } from '../base/brands.ts';
+import { isAlarm } from '../base/check-state.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/ipc.ts';
 import { systemClock } from '../base/system/system-clock.ts';
@@ -110,7 +111,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     const status = await this.#collector.collect(STATUS_MS);
     this.#last = status;
     const { master, epoch, nodes, check } = status;
-    const alarms = check?.differences.map((each) => alarmOf(each, each.master, [], '').what) ?? [];
+    const alarms = check?.differences.filter(isAlarm).map((each) => alarmOf(each, each.master, [], '').what) ?? [];
     return {
       master,
       epoch,

@@ -81,7 +81,8 @@ export const MEANINGS: Readonly<Record<string, string>> = {
   'check.lastPass.skippedCount': 'The number of all things that it could not compare.',
   'check.differences': 'The confirmed differences that have not been repaired.',
   'check.differences[].table': 'SCHEMA.TABLE, or a kind of object such as `accounts`.',
-  'check.differences[].aspect': 'The part of it that differs.',
+  'check.differences[].aspect':
+    'The part of it that differs. `fulltext` is only a warning, and counts against no node.',
   'check.differences[].what': 'A description of the difference.',
   'check.differences[].since': 'When it was found.',
   nodes: 'The nodes of the cluster.',

@@ -7,6 +7,7 @@ import {
   checkStateOf,
   differingFrom,
   type Finding,
+  isAlarm,
   subjectKey,
   subjectText,
 } from '../../base/check-state.ts';
@@ -34,6 +35,8 @@ const PATIENCE_MS = 5_000;
 const START_MS = 2_000;
 /** The check reads for about this long in one snapshot, and then rests until it is within its share of the time. */
 const ROUND_MS = 200;
+/** Waiting for a distant node does not count as reading, but a round ends after this time in any case. */
+const ROUND_MS_MAX = 2_000;
 const TICK_MS = 1_000;
 const RETRY_MS_MAX = 8_000;
 /** What is measured leaves out logins, and the work of binlogsvr for holds and status requests. */
@@ -255,7 +258,8 @@ export class Checker {
 
   async #read(snapshot: Snapshot): Promise<void> {
     const { clock, self, log } = this.#options;
-    const until = clock.now() + ROUND_MS;
+    const until = clock.now() + Math.min(ROUND_MS_MAX, this.#options.config.snapshotMsMax);
+    const costMs = this.#meter();
     log.debug('the check has a snapshot', { heldMs: Math.round(snapshot.masterHeldMs) });
     do {
       const entry = this.#confirming?.entry ?? this.#schedule.next(clock.now());
@@ -266,12 +270,13 @@ export class Checker {
       const began = clock.now();
       const step = comparison.isDone ? {} : await comparison.step(snapshot);
       this.#schedule.spent(entry, snapshot.beganAt, clock.now() - began);
+      for (const node of comparison.otherSeries) leftOut.add(node);
       this.#hasProgressed = true;
       if (step.mismatch !== undefined) this.#found(entry, step.mismatch, self);
       if (comparison.isDone) this.#finish(work);
       this.#confirming = step.needsSnapshot && !comparison.isDone ? work : null;
       if (step.needsSnapshot) return;
-    } while (clock.now() < until);
+    } while (costMs() < ROUND_MS && clock.now() < until);
   }
 
   #workOn(entry: Entry): Work {
@@ -338,8 +343,8 @@ export class Checker {
     if (this.#schedule.pass === null) return;
     const { done: _, position: __, total: ___, ...tally } = this.#schedule.pass;
     const { findings, wereEqual } = this.#state;
-    const unequal = [...differingFrom(findings, self), ...tally.leftOut];
-    const last = { ...tally, endedAt: clock.wall(), differences: findings.length };
+    const unequal = tally.skippedCount > 0 ? members : [...differingFrom(findings, self), ...tally.leftOut];
+    const last = { ...tally, endedAt: clock.wall(), differences: findings.filter(isAlarm).length };
     this.#schedule.pass = null;
     this.#passEndedAt = clock.now();
     this.#change({ last, wereEqual: members.filter((node) => wereEqual.includes(node) || !unequal.includes(node)) });
@@ -360,7 +365,14 @@ export class Checker {
       const { groups, aspect } = finding;
       if (JSON.stringify(same(before.findings, finding)?.groups) === JSON.stringify(groups)) continue;
       const { what, next } = alarmOf({ ...finding, table: subjectText(finding) }, self, after.masters, '');
-      log.event('check', what, { alarm: true, table: subjectText(finding), aspect, groups, next });
+      log.event('check', what, {
+        alarm: isAlarm(finding),
+        ...(isAlarm(finding) ? {} : { warning: true }),
+        table: subjectText(finding),
+        aspect,
+        groups,
+        next,
+      });
     }
     for (const finding of before.findings.filter((each) => same(after.findings, each) === undefined)) {
       const [table, { aspect }] = [subjectText(finding), finding];

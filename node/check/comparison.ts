@@ -10,6 +10,7 @@ import {
   existsSql,
   type FulltextIndex,
   matchesSql,
+  SEARCH_LIMITS,
   SEARCHED_ROWS_MAX,
   STOPWORDS,
   sampleSql,
@@ -74,6 +75,10 @@ export class Comparison {
   lastChunk: Chunk | null = null;
   /** Why some or all of the subject was not compared. */
   skipped: Omit<Skipped, 'table'> | null = null;
+  /** Why its FULLTEXT indexes were not searched although its rows are equal, or null. */
+  unsearched: string | null = null;
+  /** The nodes whose definitions and indexes were not compared, because they run another series than the master. */
+  readonly otherSeries = new Set<number>();
   /** The size of a table without a key that was too large to be read, or 0. */
   tooLargeBytes = 0;
   /** For each aspect that was compared completely: the nodes that took part throughout, grouped by their data. */
@@ -145,8 +150,9 @@ export class Comparison {
     this.#obstacles += 1;
     if (this.subject.schema === '' && NO_PROCEDURE.has(errno)) {
       this.#skip('the first master of this version creates the procedure that reads them', false);
+    } else if (this.#stage === 'fulltext') {
+      if (kind === 'slow' || this.#obstacles > this.#options.obstaclesMax) this.#stopSearching(message);
     } else if (errno === ER_PACKET_OVERFLOWED) this.#overflowed(message);
-    else if (kind === 'slow' && this.#stage === 'fulltext') this.#stage = 'done';
     else if (kind === 'slow' && this.#shape?.table.key.length === 0) this.#skipAsTooLarge();
     else if (this.#obstacles > this.#options.obstaclesMax) this.#skip(message, kind === 'slow' || kind === 'refused');
     else if (kind === 'slow') this.#size.timedOut();
@@ -165,6 +171,18 @@ export class Comparison {
     return {};
   }
 
+  #stopSearching(why: string): Step {
+    this.unsearched = why;
+    this.#stage = 'done';
+    return {};
+  }
+
+  /** MySQL series print definitions differently, so during an upgrade only the master's series is compared in those. */
+  #ofSameSeries([master, ...replicas]: Snapshot['readers']): Snapshot['readers'] {
+    for (const { node, series } of replicas) if (series !== master.series) this.otherSeries.add(node);
+    return [master, ...replicas.filter(({ series }) => series === master.series)];
+  }
+
   #skipAsTooLarge(): Step {
     this.tooLargeBytes = this.#keylessBytes;
     return this.#skip('it has no usable primary key, and is too large to be read in one snapshot', true);
@@ -178,7 +196,7 @@ export class Comparison {
   }
 
   async #objects({ readers }: Snapshot): Promise<Step> {
-    const objects = await onAll(ofSameSeries(readers), (reader) => reader.objects(this.subject.name));
+    const objects = await onAll(this.#ofSameSeries(readers), (reader) => reader.objects(this.subject.name));
     return this.#judgeParts(objects, '', 'done');
   }
 
@@ -215,7 +233,7 @@ export class Comparison {
     const { table } = this.#shape;
     if (this.#stage === 'rows') return this.#chunk(snapshot, this.#omitsJson ? withoutJson(table) : table);
     if (this.#stage === 'fulltext') return this.#fulltext(snapshot, table);
-    const definitions = await onAll(ofSameSeries(readers), (reader) => reader.definition(table));
+    const definitions = await onAll(this.#ofSameSeries(readers), (reader) => reader.definition(table));
     this.#indexes = definitions.get(readers[0].node)?.fulltext ?? [];
     const parts = new Map([...definitions].map(([node, { parts }]) => [node, parts]));
     return this.#judgeParts(parts, 'its definition differs: ', 'rows');
@@ -283,10 +301,11 @@ export class Comparison {
    * difference counts only if no node's table was written meanwhile.
    */
   async #fulltext(snapshot: Snapshot, table: Table): Promise<Step> {
-    const readers = ofSameSeries(snapshot.readers);
+    const readers = this.#ofSameSeries(snapshot.readers);
     for (const index of this.#indexes) {
       const mismatch = await search(readers, table, index);
       if (mismatch === null) continue;
+      if (mismatch === 'too large') return this.#stopSearching('it has a parser, and too many rows to be searched');
       const present = await onAll(readers, (reader) => reader.present(table));
       const sinceMs = this.#options.clock.now() - snapshot.beganAt;
       const isQuiet = [...present.values()].every(
@@ -294,7 +313,7 @@ export class Comparison {
       );
       if (!isQuiet) {
         this.#busySearches += 1;
-        if (this.#busySearches >= BUSY_SEARCHES_MAX) this.#stage = 'done';
+        if (this.#busySearches >= BUSY_SEARCHES_MAX) this.#stopSearching('it was written during each search');
         return AGAIN;
       }
       if (!this.#isConfirmed(`index ${index.name}`)) return AGAIN;
@@ -307,12 +326,6 @@ export class Comparison {
     return {};
   }
 }
-
-/** MySQL series print definitions differently, so during an upgrade only the master's series is compared in those. */
-const ofSameSeries = ([master, ...replicas]: Snapshot['readers']): Snapshot['readers'] => [
-  master,
-  ...replicas.filter(({ series }) => series === master.series),
-];
 
 const withoutJson = (table: Table): Table => ({
   ...table,
@@ -354,7 +367,11 @@ function rowMismatch(
 }
 
 /** Runs the same searches on all nodes. Returns null if they all find the same. */
-async function search(readers: Snapshot['readers'], table: Table, index: FulltextIndex): Promise<Mismatch | null> {
+async function search(
+  readers: Snapshot['readers'],
+  table: Table,
+  index: FulltextIndex,
+): Promise<Mismatch | null | 'too large'> {
   const [master] = readers;
   const [[counted] = [], [shown] = []] = await master.read(table, [
     countSql(table),
@@ -363,24 +380,44 @@ async function search(readers: Snapshot['readers'], table: Table, index: Fulltex
   const rows = Number(counted?.['n']);
   const isLarge = rows > SEARCHED_ROWS_MAX;
   // With another parser a word is searched as a phrase, for which MySQL collects all matches first.
-  if (isLarge && String(shown?.['Create Table']).includes('WITH PARSER')) return null;
+  if (isLarge && String(shown?.['Create Table']).includes('WITH PARSER')) return 'too large';
   const sample = (await master.read(table, sampleSql(table, index, rows))).flat();
   const { common, covering } = wordsOf(sample.map(({ text }) => String(text)));
-  const searches = [
-    ...[STOPWORDS, ...common.map((word) => [word])].map((words) => existsSql(table, index, words)),
-    ...(isLarge || covering.length === 0 ? [] : [matchesSql(table, index, covering)]),
-  ];
-  const found = await onAll(readers, (reader) => reader.read(table, searches));
+  const searches = [STOPWORDS, ...common.map((word) => [word])];
+  const found = await onAll(readers, async (reader) => ({
+    missed: await missedBy(reader, table, index, searches),
+    matches:
+      isLarge || covering.length === 0
+        ? undefined
+        : (await reader.read(table, [matchesSql(table, index, covering)]))[0]?.[0],
+  }));
   const values = textsOf(found, (results) => JSON.stringify(results));
   if (groupsOf(values).length === 1) return null;
   const what = (right: number, wrong: number): string => {
-    const [ours = [], theirs = []] = [found.get(right), found.get(wrong)];
-    const [expected, got] = [ours, theirs].map((results) => results.at(-1)?.[0]?.['n']);
+    const [ours, theirs] = [found.get(right), found.get(wrong)];
+    const [expected, got] = [ours?.matches?.['n'], theirs?.matches?.['n']];
     const name = quoteName(index.name);
-    if (ours[0]?.length !== theirs[0]?.length) return `its definition differs: stopwords of index ${name}`;
+    if (ours?.missed.includes(STOPWORDS) !== theirs?.missed.includes(STOPWORDS))
+      return `its definition differs: stopwords of index ${name}`;
     return expected === got
       ? `its FULLTEXT index ${name} finds other rows`
       : `its FULLTEXT index ${name} finds ${got} rows where the others find ${expected}`;
   };
   return { aspect: 'fulltext', values, what };
+}
+
+type Searches = readonly (readonly string[])[];
+
+/** Returns the searches that find no row. */
+async function missedBy(reader: NodeReader, table: Table, index: FulltextIndex, searches: Searches): Promise<Searches> {
+  let missed = searches;
+  for (const limit of SEARCH_LIMITS) {
+    if (missed.length === 0) break;
+    const counts = await reader.read(
+      table,
+      missed.map((words) => existsSql(table, index, words, limit)),
+    );
+    missed = missed.filter((_, i) => Number(counts[i]?.[0]?.['n']) === 0);
+  }
+  return missed;
 }

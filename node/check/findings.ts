@@ -1,5 +1,13 @@
 /** Keeps the list of confirmed differences up to date. All functions are pure. */
-import { type Aspect, type Finding, type Groups, groupOf, type Subject, subjectKey } from '../../base/check-state.ts';
+import {
+  type Aspect,
+  type Finding,
+  type Groups,
+  groupOf,
+  isAlarm,
+  type Subject,
+  subjectKey,
+} from '../../base/check-state.ts';
 import { referenceOf } from '../../base/trust.ts';
 import { groupsOf } from './compare.ts';
 
@@ -39,10 +47,12 @@ export function withMismatch(findings: readonly Finding[], found: Finding): read
   const areApart = ({ groups }: Finding, a: number, b: number): boolean =>
     [a, b].every((node) => groupOf(groups, node) !== undefined) && groupOf(groups, a) !== groupOf(groups, b);
   const nodes = found.groups.flat();
-  const tellsMore = nodes.some((a) =>
-    nodes.some((b) => areApart(found, a, b) && !findings.some((each) => areApart(each, a, b))),
-  );
-  if (findings.length >= FINDINGS_MAX + (tellsMore ? 32 : 0)) return findings;
+  // Warnings must not keep an alarm out of the list.
+  const rivals = isAlarm(found) ? findings.filter(isAlarm) : findings;
+  const tellsMore =
+    isAlarm(found) &&
+    nodes.some((a) => nodes.some((b) => areApart(found, a, b) && !rivals.some((each) => areApart(each, a, b))));
+  if (rivals.length >= FINDINGS_MAX + (tellsMore ? 32 : 0)) return findings;
   const reference = referenceOf(findings, found.master);
   return [...findings, { ...found, reference, what: found.what.slice(0, WHAT_CHARS_MAX) }];
 }

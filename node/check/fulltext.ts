@@ -62,9 +62,20 @@ export function wordsOf(texts: readonly string[]): Words {
 const match = ({ columns }: FulltextIndex, words: readonly string[]): string =>
   `MATCH (${columns.map(quoteName).join(', ')}) AGAINST ('${words.join(' ')}' IN BOOLEAN MODE)`;
 
-/** Finds a row only if the index holds one of the words. With the default parser it stops at the first. */
-export const existsSql = (table: Table, index: FulltextIndex, words: readonly string[]): string =>
-  `SELECT 1 FROM ${fullName(table)} WHERE ${match(index, words)} LIMIT 1`;
+/**
+ * With a LIMIT and the default parser, InnoDB stops after so many entries of the index. It counts entries of deleted
+ * rows too, and equal nodes keep different ones. So a search that finds nothing is repeated with the next limit. That
+ * keeps it cheap for a word that millions of rows hold, and the last answer is exact.
+ */
+export const SEARCH_LIMITS: readonly (number | null)[] = [1, 1_000, 100_000, null];
+
+/** Counts as `n` some or all of the rows that the index finds for any of the words. */
+export function existsSql(table: Table, index: FulltextIndex, words: readonly string[], limit: number | null): string {
+  const rows = `FROM ${fullName(table)} WHERE ${match(index, words)}`;
+  // MySQL would answer COUNT(*) from the index alone, without looking for the rows.
+  if (limit === null) return `SELECT COALESCE(SUM(1), 0) AS n ${rows}`;
+  return `SELECT COUNT(*) AS n FROM (SELECT 1 ${rows} LIMIT ${limit}) AS found`;
+}
 
 /** Like `checksumSql`, for the indexed columns of the rows that a search for any of the words finds. */
 export function matchesSql(table: Table, index: FulltextIndex, words: readonly string[]): string {

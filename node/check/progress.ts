@@ -34,6 +34,13 @@ const schema = z.object({
   rows: z.number(),
   chunks: z.number(),
   differences: z.array(differenceSchema),
+  /** The differences in what a FULLTEXT index finds. This and the following are missing in a file of an earlier build. */
+  warnings: z.array(differenceSchema).default([]),
+  /** The nodes that have taken part, and the reason for each node that has missed something. */
+  nodes: z.array(z.int()).default([]),
+  leftOut: z.record(z.string(), z.string()).default({}),
+  /** The reason for each table whose FULLTEXT indexes were not searched. */
+  unsearched: z.record(z.string(), z.string()).default({}),
 });
 export type Progress = z.infer<typeof schema>;
 
@@ -47,6 +54,10 @@ export const newProgress = (cluster: string, only: string): Progress => ({
   rows: 0,
   chunks: 0,
   differences: [],
+  warnings: [],
+  nodes: [],
+  leftOut: {},
+  unsearched: {},
 });
 
 export class ProgressFile {

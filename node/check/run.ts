@@ -10,6 +10,7 @@ import { Comparison, type Mismatch } from './comparison.ts';
 import { Obstacle, workMeter } from './node-reader.ts';
 import type { Difference, Progress, ProgressFile } from './progress.ts';
 import type { Opened, Readers, Snapshot } from './readers.ts';
+import { fullName } from './table.ts';
 
 /** A snapshot is renewed after this time, because it keeps InnoDB from purging old row versions. */
 const SNAPSHOT_MS_MAX = 10_000;
@@ -20,6 +21,7 @@ const AGAIN_MS = 200;
 const AGAIN_MS_MAX = 2_000;
 /** The file lists all finished tables, so writing it after each of thousands would take longer than comparing them. */
 const SAVE_EVERY_MS = 500;
+const OTHER_SERIES = 'runs another series of MySQL than the master, so only its rows and columns are compared';
 
 export type VerifyOptions = Readonly<{
   /** A schema, SCHEMA.TABLE, or '' for all tables and stored objects. */
@@ -45,6 +47,10 @@ export type VerifyResult = Readonly<{
   /** The tables and kinds of object that could not be compared, with the reason. */
   skipped: ReadonlyMap<string, string>;
   differences: readonly Difference[];
+  /** The differences in what a FULLTEXT index finds. A search is not exact, so they count against no node. */
+  warnings: readonly Difference[];
+  /** The tables whose FULLTEXT indexes could not be searched, with the reason. */
+  unsearched: Readonly<Record<string, string>>;
   snapshots: number;
   /** The longest time for which a snapshot made commits wait. */
   heldMsMax: number;
@@ -53,6 +59,9 @@ export type VerifyResult = Readonly<{
 /** The name of a kind of stored object has no dot. */
 export const isTableName = (name: string): boolean => name.includes('.');
 
+/** Without quotes, the table c of schema a.b would pass for the table b.c of schema a. */
+const nameOf = (subject: Subject): string => (subject.schema.includes('.') ? fullName(subject) : subjectText(subject));
+
 /**
  * Compares every table in the order of their names, and then the stored objects. A new snapshot is taken every ten
  * seconds, and after a lost connection or an ALTER.
@@ -60,9 +69,7 @@ export const isTableName = (name: string): boolean => name.includes('.');
 export class Verification {
   readonly #options: VerifyOptions;
   readonly #progress: Progress;
-  readonly #leftOut = new Map<number, string>();
   readonly #skipped = new Map<string, string>();
-  readonly #nodes = new Set<number>();
   readonly #isolated = new Set<number>();
   #current: Comparison | null = null;
   #snapshots = 0;
@@ -73,10 +80,11 @@ export class Verification {
     this.#options = options;
     this.#progress = options.progress;
     // Tables that differed are compared again: they may be repaired, or their node may still be in service.
-    const again = new Set(this.#progress.differences.map(({ table }) => table));
+    const again = new Set([...this.#progress.differences, ...this.#progress.warnings].map(({ table }) => table));
     this.#progress.done = this.#progress.done.filter((table) => !again.has(table));
     if (again.has(this.#progress.current?.table ?? '')) this.#progress.current = null;
     this.#progress.differences = [];
+    this.#progress.warnings = [];
   }
 
   /** @throws PhxError, after which the next run resumes from the progress file */
@@ -110,23 +118,31 @@ export class Verification {
   }
 
   #noteNodes({ readers, leftOut }: Opened): void {
-    for (const [node, why] of leftOut) {
-      if (!this.#leftOut.has(node)) this.#options.say(`node ${node} is not compared: it ${why}`);
-      this.#leftOut.set(node, why);
+    const { nodes, done, chunks } = this.#progress;
+    const hasBegun = nodes.length > 0 && done.length + chunks > 0;
+    for (const [node, why] of leftOut) this.#leaveOut(node, why);
+    for (const { node } of readers.filter((reader) => !nodes.includes(reader.node))) {
+      if (hasBegun) this.#leaveOut(node, 'has joined after the comparison began');
+      nodes.push(node);
     }
-    for (const { node } of readers) this.#nodes.add(node);
+  }
+
+  #leaveOut(node: number, why: string): void {
+    if (node in this.#progress.leftOut) return;
+    this.#options.say(`node ${node} is not compared in full: it ${why}`);
+    this.#progress.leftOut[node] = why;
   }
 
   /** What remains to be compared, with the one in progress first. One node may have a table that the others lack. */
   async #remaining({ readers }: Opened): Promise<readonly Subject[]> {
     const { only } = this.#options;
     const listed = (await Promise.all(readers.map((reader) => reader.tables()))).flat();
-    const wanted = listed.filter((table) => only === '' || only === table.schema || only === subjectText(table));
+    const wanted = listed.filter((table) => ['', table.schema, subjectText(table), nameOf(table)].includes(only));
     if (wanted.length === 0 && only !== '') throw new PhxError('CONFIG_INVALID', `verify: there is no table ${only}`);
     wanted.sort((a, b) => (subjectText(a) < subjectText(b) ? -1 : 1));
     const objects = only === '' ? OBJECT_KINDS.map((name) => ({ schema: '', name })) : [];
     const all = [...(this.#current === null ? [] : [this.#current.subject]), ...wanted, ...objects];
-    const subjects = new Map(all.map((subject) => [subjectText(subject), subject]));
+    const subjects = new Map(all.map((subject) => [nameOf(subject), subject]));
     for (const name of [...this.#progress.done, ...this.#skipped.keys()]) subjects.delete(name);
     return [...subjects.values()];
   }
@@ -138,7 +154,7 @@ export class Verification {
     this.#heldMsMax = Math.max(this.#heldMsMax, snapshot.masterHeldMs);
     const until = clock.now() + SNAPSHOT_MS_MAX;
     for (const subject of subjects) {
-      const table = subjectText(subject);
+      const table = nameOf(subject);
       const after = this.#progress.current?.table === table ? this.#progress.current.after : null;
       this.#current ??= new Comparison(subject, { clock, after, everyChunk: true, obstaclesMax: OBSTACLES_MAX });
       const comparison = this.#current;
@@ -166,7 +182,9 @@ export class Verification {
     this.#save();
   }
 
-  #finish(table: string, { skipped, rows }: Comparison): void {
+  #finish(table: string, { skipped, rows, unsearched, otherSeries }: Comparison): void {
+    for (const node of otherSeries) this.#leaveOut(node, OTHER_SERIES);
+    if (unsearched !== null) this.#progress.unsearched[table] = unsearched;
     this.#current = null;
     this.#progress.current = null;
     if (skipped === null) this.#progress.done.push(table);
@@ -182,7 +200,7 @@ export class Verification {
     file.write(this.#progress);
   }
 
-  async #found(table: string, { values, what, keys }: Mismatch, master: number): Promise<void> {
+  async #found(table: string, { aspect, values, what, keys }: Mismatch, master: number): Promise<void> {
     const { say, readers, file, isolate } = this.#options;
     const { right, wrong } = judge(values, master);
     const [model = master] = right;
@@ -193,29 +211,33 @@ export class Verification {
       const how = found ?? { what: what(model, node), from: null, to: null };
       differences.push({ node, table, ...how, right: [...right], master });
     }
-    this.#progress.differences.push(...differences);
+    const onlyWarns = aspect === 'fulltext';
+    const textOf = onlyWarns ? warningText : differenceText;
+    this.#progress[onlyWarns ? 'warnings' : 'differences'].push(...differences);
     file.write(this.#progress);
     for (const difference of differences) {
       const { from, to, ...facts } = difference;
-      say(differenceText(difference));
+      say(textOf(difference));
       // The event leaves the keys out, because they are users' data.
-      await readers.note([facts.node, ...right], differenceText({ ...difference, from: null, to: null }), facts);
-      if (isDisputed(difference) || this.#isolated.has(facts.node)) continue;
+      await readers.note([facts.node, ...right], textOf({ ...difference, from: null, to: null }), facts);
+      if (onlyWarns || isDisputed(difference) || this.#isolated.has(facts.node)) continue;
       await isolate(difference);
       this.#isolated.add(facts.node);
     }
   }
 
   #result(): VerifyResult {
-    const { done, rows, chunks, differences } = this.#progress;
+    const { done, rows, chunks, differences, warnings, unsearched, nodes, leftOut } = this.#progress;
     return {
       tables: done.filter(isTableName).length,
       rows,
       chunks,
       differences,
+      warnings,
+      unsearched,
       snapshots: this.#snapshots,
-      nodes: [...this.#nodes].sort((a, b) => a - b),
-      leftOut: this.#leftOut,
+      nodes: nodes.toSorted((a, b) => a - b),
+      leftOut: new Map(Object.entries(leftOut).map(([node, why]) => [Number(node), why])),
       skipped: this.#skipped,
       heldMsMax: this.#heldMsMax,
     };
@@ -226,3 +248,9 @@ export function differenceText({ node, table, what, from, to }: Difference): str
   const where = from === null ? '' : ` from ${from} to ${to}`;
   return `node ${node} differs in ${table}${where}: ${what}`;
 }
+
+export const warningText = ({ node, table, what }: Difference): string =>
+  `warning: a FULLTEXT search of ${table} has another result on node ${node} (${what}); rebuild the index with ALTER TABLE … FORCE`;
+
+/** Whether every node, table and kind of stored object was compared. */
+export const isComplete = ({ leftOut, skipped }: VerifyResult): boolean => leftOut.size === 0 && skipped.size === 0;

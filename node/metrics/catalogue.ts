@@ -133,6 +133,9 @@ export const METRICS = {
 
   // the background check; those about a pass are absent until the first has ended
   phxsql_check_differences: gauge('Confirmed differences between the nodes that have not been repaired'),
+  phxsql_check_fulltext_warnings: gauge(
+    'Tables with equal rows in which a FULLTEXT search has different results on the nodes',
+  ),
   phxsql_check_node_differs: gauge("1 while the data of this node is known to differ from the master's"),
   phxsql_check_stalled: gauge('1 while the check has made no progress for ten minutes'),
   phxsql_check_pass_end_timestamp_seconds: gauge('Time at which the last pass ended'),

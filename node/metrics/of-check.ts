@@ -1,4 +1,4 @@
-import { checkStateOf, differingFrom } from '../../base/check-state.ts';
+import { checkStateOf, differingFrom, isAlarm } from '../../base/check-state.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { flag, type Sample } from './measures.ts';
 
@@ -18,7 +18,8 @@ export function checkSamples({ check, view }: NodeStatus): readonly Sample[] {
           { name: 'phxsql_check_pass_nodes_left_out', value: last.leftOut.length },
         ];
   return [
-    { name: 'phxsql_check_differences', value: findings.length },
+    { name: 'phxsql_check_differences', value: findings.filter(isAlarm).length },
+    { name: 'phxsql_check_fulltext_warnings', value: findings.filter((each) => !isAlarm(each)).length },
     { name: 'phxsql_check_node_differs', value: flag(differingFrom(findings, view.master).includes(view.node)) },
     { name: 'phxsql_check_stalled', value: flag(stalled !== '') },
     ...ofPass,

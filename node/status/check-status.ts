@@ -6,6 +6,7 @@ import {
   differingFrom,
   type Groups,
   groupOf,
+  isAlarm,
   type Skipped,
   subjectText,
 } from '../../base/check-state.ts';
@@ -91,7 +92,11 @@ export function checkText({ off, pass, lastPass, survivesFailover }: CheckStatus
     ...(skippedCount === 0 ? [] : [`${skippedCount} skipped`]),
     ...(leftOut.length === 0 ? [] : [`${nodeList(leftOut)} missed some or all of it`]),
   ];
-  const found = differences === 0 ? 'no difference' : countOf(differences, 'difference');
+  const isWhole = skippedCount === 0 && leftOut.length === 0;
+  const found =
+    differences === 0
+      ? `no difference${isWhole ? '' : ' in what it could compare'}`
+      : countOf(differences, 'difference');
   const ended = timeText(Date.parse(endedAt));
   return `The last comparison of the nodes ended at ${ended} and found ${found} (${facts.join('; ')}).${now}${kept}`;
 }
@@ -105,7 +110,13 @@ export function alarmOf(
   formerMasters: readonly number[],
   where: string,
 ): Advice {
-  const { table, aspect, groups, what } = difference;
+  const { table, groups, what } = difference;
+  if (!isAlarm(difference)) {
+    return {
+      what: `a FULLTEXT search of ${table} has different results on the nodes, although the rows are equal (${what})`,
+      next: 'Rebuild the index on all nodes with ALTER TABLE … FORCE.',
+    };
+  }
   const own = groupOf(groups, master) ?? groupOf(groups, difference.master) ?? groups[0] ?? [];
   const others = groups.filter((group) => group !== own);
   const wrong = others.flat().sort((a, b) => a - b);
@@ -115,11 +126,10 @@ export function alarmOf(
   );
   const former = wrong.filter((node) => formerMasters.includes(node));
   const caution = former.length === 0 ? '' : ` A former master (${nodeList(former)}) may have the only right copy.`;
-  const rebuild = aspect === 'fulltext' ? ' Or rebuild the index on all nodes with ALTER TABLE … FORCE.' : '';
   const how = wrong.length === 1 ? what.replace(`node ${wrong[0]}: `, '') : what;
   return {
     what: `${nodeList(wrong)} ${wrong.length === 1 ? 'differs' : 'differ'} from ${nodeList(own)} in ${table} (${how})`,
-    next: `Decide which data is right: ${choices.join(', and ')}.${caution}${rebuild}`,
+    next: `Decide which data is right: ${choices.join(', and ')}.${caution}`,
   };
 }
 

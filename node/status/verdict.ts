@@ -1,3 +1,4 @@
+import { isAlarm } from '../../base/check-state.ts';
 import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
@@ -53,7 +54,7 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   if (status.master === null) return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
   const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
-  const differences = status.check?.differences ?? [];
+  const differences = status.check?.differences.filter(isAlarm) ?? [];
   if (out.length === 0 && differences.length > 0) {
     const tables = [...new Set(differences.map(({ table }) => table))];
     const text = `${status.standby ? 'Reads' : 'Writes'} work, but the nodes differ in ${tables[0]}${tables.length > 1 ? ' and more' : ''}.`;
@@ -255,9 +256,11 @@ function failoverProblems({ master, flow, voters }: ClusterStatus, where: string
 
 function checkProblems({ check, master }: ClusterStatus, where: string): readonly Problem[] {
   if (check === undefined) return [];
-  const alarms = check.differences.map((each) => alarmOf(each, master ?? each.master, check.formerMasters, where));
   return [
-    ...alarms.map((each): Problem => ({ level: 'error', check: 'check', node: 0, ...each })),
+    ...check.differences.map((each): Problem => {
+      const advice = alarmOf(each, master ?? each.master, check.formerMasters, where);
+      return { level: isAlarm(each) ? 'error' : 'warning', check: 'check', node: 0, ...advice };
+    }),
     ...checkWarnings(check, where).map((each): Problem => ({ level: 'warning', check: 'check', node: 0, ...each })),
   ];
 }

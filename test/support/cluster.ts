@@ -451,7 +451,7 @@ export class TestCluster implements AsyncDisposable {
     return eventually(what, 240_000, look, 200);
   }
 
-  /** Throws if a journal holds an alarm that was not expected. `destroy` calls it. */
+  /** Throws if a journal holds an alarm or a FULLTEXT warning that was not expected. `destroy` calls it. */
   async requireNoAlarm(): Promise<void> {
     const dirs = existsSync(this.dir) ? readdirSync(this.dir).filter((name) => /^node-\d+$/.test(name)) : [];
     const journals = await Promise.all(dirs.map((name) => readJournal(join(this.dir, name), 0, 100_000)));
@@ -461,7 +461,7 @@ export class TestCluster implements AsyncDisposable {
       );
     const alarms = journals
       .flat()
-      .filter(({ kind, facts }) => kind === 'check' && facts['alarm'] === true)
+      .filter(({ kind, facts }) => kind === 'check' && (facts['alarm'] === true || facts['warning'] === true))
       .filter(({ facts }) => !isExpected(facts));
     if (alarms.length === 0) return;
     const lines = alarms.map(({ at, what }) => `${new Date(at).toISOString()} ${what}`);

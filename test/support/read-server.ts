@@ -20,7 +20,7 @@ export class ReadServer implements AsyncDisposable {
   readonly #mysqld: TestMysqld;
   readonly #readers: NodeReader[] = [];
   /** It runs without the binlog, because nothing sends acks. */
-  admin: Connection;
+  readonly admin: Connection;
 
   private constructor(node: number, mysqld: TestMysqld, admin: Connection) {
     this.#node = node;
@@ -30,7 +30,8 @@ export class ReadServer implements AsyncDisposable {
 
   static async start(node = 1): Promise<ReadServer> {
     const mysqld = await startTestMysqld();
-    const admin = await adminOf(mysqld);
+    const admin = await createConnection(mysqld.connectionOptions());
+    await admin.query('SET sql_log_bin = 0; SET GLOBAL super_read_only = 0; SET GLOBAL offline_mode = 0');
     const work = async (statements: readonly string[]): Promise<unknown[]> => {
       const results: unknown[] = [];
       for (const statement of statements) results.push((await admin.query(statement))[0]);
@@ -57,25 +58,11 @@ export class ReadServer implements AsyncDisposable {
     return reader;
   }
 
-  async restart(): Promise<void> {
-    await this.admin.query('FLUSH ENGINE LOGS');
-    this.admin.destroy();
-    await this.#mysqld.kill9();
-    await this.#mysqld.start();
-    this.admin = await adminOf(this.#mysqld);
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     for (const reader of this.#readers) reader.close();
     this.admin.destroy();
     await this.#mysqld[Symbol.asyncDispose]();
   }
-}
-
-async function adminOf(mysqld: TestMysqld): Promise<Connection> {
-  const admin = await createConnection(mysqld.connectionOptions());
-  await admin.query('SET sql_log_bin = 0; SET GLOBAL super_read_only = 0; SET GLOBAL offline_mode = 0');
-  return admin;
 }
 
 /** Opens a snapshot on servers that nobody writes to. */

@@ -25,7 +25,8 @@ The majority's data counts as right, or the master's if there is no majority. A 
 maintenance: it keeps its vote, but serves no reads and cannot become master. If the master differs, no node is taken
 out, because all replicas may have gone wrong in the same way. An interrupted run resumes when you start it again.
 With --table, only tables are compared.
-Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node or table could not be compared.
+Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node, a table or a kind of
+stored object could not be compared in full, as during an upgrade of MySQL. FULLTEXT searches only give warnings.
 
 Examples:
   phxsql verify

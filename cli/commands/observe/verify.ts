@@ -6,7 +6,14 @@ import { oneLine } from '../../../base/text/one-line.ts';
 import { newProgress, ProgressFile } from '../../../node/check/progress.ts';
 import { Readers } from '../../../node/check/readers.ts';
 import { remedies, remedy } from '../../../node/check/remedy.ts';
-import { differenceText, isTableName, Verification, type VerifyResult } from '../../../node/check/run.ts';
+import {
+  differenceText,
+  isComplete,
+  isTableName,
+  Verification,
+  type VerifyResult,
+  warningText,
+} from '../../../node/check/run.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
@@ -32,7 +39,7 @@ const say = (line: string): void => sayLines(oneLine(line));
 const ISOLATE_MS_MAX = 120_000;
 const EXIT_INCOMPLETE = 3;
 
-/** Exits with 1 on a difference, and with 3 if nothing differs but a node or table could not be compared. */
+/** Exits with 1 on a difference, and with 3 if nothing differs but something could not be compared. */
 export async function verify(flags: VerifyFlags): Promise<void> {
   if (flags.load < 1 || flags.load > 100) {
     throw new PhxError('CONFIG_INVALID', `verify: --load ${flags.load} is not between 1 and 100`);
@@ -83,9 +90,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   const [leftOut, skipped] = [Object.fromEntries(result.leftOut), Object.fromEntries(result.skipped)];
   if (flags.json) await printJson({ ...result, leftOut, skipped, heldMsMax, tookMs });
   else await print(resultText(result, tookMs));
-  // Stored objects cannot be read under a master of an older build, which is no reason to fail during an upgrade.
-  const isIncomplete = result.leftOut.size > 0 || [...result.skipped.keys()].some(isTableName);
-  process.exit(result.differences.length > 0 ? 1 : isIncomplete ? EXIT_INCOMPLETE : 0);
+  process.exit(result.differences.length > 0 ? 1 : isComplete(result) ? 0 : EXIT_INCOMPLETE);
 }
 
 export function resultText(result: VerifyResult, tookMs: number): string {
@@ -96,8 +101,12 @@ export function resultText(result: VerifyResult, tookMs: number): string {
   for (const [node, why] of leftOut)
     lines.push(`node ${node} was left out of some or all of the comparison: it ${why}`);
   for (const [name, why] of skipped) lines.push(`${name} could not be compared: ${why}`);
+  for (const [name, why] of Object.entries(result.unsearched))
+    lines.push(`warning: the FULLTEXT indexes of ${name} could not be compared: ${why}`);
+  lines.push(...result.warnings.map(warningText));
   lines.push(...differences.map(differenceText));
   lines.push(...remedies(differences));
-  if (differences.length === 0) lines.push('no difference');
+  if (differences.length === 0)
+    lines.push(isComplete(result) ? 'no difference' : 'the comparison is incomplete; what was compared is equal');
   return lines.map(oneLine).join('\n');
 }

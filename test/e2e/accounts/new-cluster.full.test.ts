@@ -148,13 +148,13 @@ describe.runIf(FULL)('a new cluster', () => {
        SET div_precision_increment = 20; ALTER TABLE shares ADD part DECIMAL(30, 25) AS (1 / id) STORED`,
     );
     await cluster.converged();
-    const { differences } = JSON.parse(
+    const { differences, warnings } = JSON.parse(
       await cluster.cli(['verify', '--json', '--report-only']).catch(({ stdout }: { stdout: string }) => stdout),
-    ) as { differences: readonly { table: string; what: string }[] };
+    ) as Record<'differences' | 'warnings', readonly { table: string; what: string }[]>;
     expect(differences.map(({ table, what }) => `${table}: ${what}`)).toEqual([
       'j.shares: 1 rows changed, 0 missing, 0 extra',
-      'j.words: its definition differs: stopwords of index `f`',
     ]);
+    expect(warnings).toMatchObject([{ table: 'j.words', what: 'its definition differs: stopwords of index `f`' }]);
     await cluster.sql(rw, 'DROP DATABASE j');
   });
 

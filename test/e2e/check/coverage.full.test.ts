@@ -140,7 +140,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     await alarms();
   });
 
-  test('a FULLTEXT index that misses rows is found, although the rows are equal', async () => {
+  test('a FULLTEXT index that misses rows gives a warning, which counts against no node', async () => {
     cluster.expectDifferences(/^x\.posts$/);
     const rows = `${numbers(60)} SELECT n + 100, CONCAT('hello w', n) FROM s`;
     await sql(
@@ -157,7 +157,15 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     );
     const what = 'its FULLTEXT index `body` finds 59 rows where the others find 60';
     expect(await alarms('x.posts')).toEqual([what]);
-    expect((await compareNodes(cluster, 'x')).differences).toMatchObject([{ node, what }]);
+    const verified = JSON.parse(await cluster.cli(['verify', '--table', 'x', '--json']));
+    expect(verified).toMatchObject({ differences: [], warnings: [{ node, what }] });
+    expect((await cluster.node(node)).reason).not.toContain('maintenance');
+    expect((await cluster.status()).check?.differing).toEqual([]);
+    expect(await cluster.cli(['status'])).toContain('warning: A FULLTEXT search of x.posts has different results');
+    const { host, port } = (await cluster.master()).http;
+    const metrics = await (await fetch(`http://${host}:${port}/metrics`)).text();
+    expect(metrics).toMatch(/^phxsql_check_differences\S* 0$/m);
+    expect(metrics).toMatch(/^phxsql_check_fulltext_warnings\S* 1$/m);
     await sql('ALTER TABLE x.posts FORCE');
     await alarms();
   });

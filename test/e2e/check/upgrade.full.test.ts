@@ -115,7 +115,12 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
       run(id, BIN, (text) => text.replace(/^mysql_install_file = .*$/m, `mysql_install_file = "${file}"`));
     const expectEqual = async (): Promise<void> => {
       await cluster.converged(180_000);
-      expect(await compareNodes(cluster)).toMatchObject({ differences: [], leftOut: new Map(), skipped: new Map() });
+      const versionOf = async (id: number) => (await cluster.adminQuery(id, 'SELECT @@version AS v'))[0]?.['v'];
+      const [ofMaster, ...versions] = await Promise.all([(await cluster.master()).id, 1, 2, 3].map(versionOf));
+      const others = [1, 2, 3].filter((id) => versions[id - 1] !== ofMaster);
+      const { leftOut, ...result } = await compareNodes(cluster);
+      expect(result).toMatchObject({ differences: [], warnings: [], skipped: new Map() });
+      expect([...leftOut]).toEqual(others.map((id) => [id, expect.stringContaining('another series')]));
       await cluster.nextPass();
     };
     await makeMaster(1);

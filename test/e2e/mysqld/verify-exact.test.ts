@@ -6,7 +6,8 @@ import { type Compared, compared, ReadServer } from '../../support/read-server.t
 
 let first: ReadServer;
 let second: ReadServer;
-const onBoth = (sql: string): Promise<unknown> => Promise.all([first, second].map(({ admin }) => admin.query(sql)));
+const onBoth = (sql: string): Promise<unknown[]> =>
+  Promise.all([first, second].map(async ({ admin }) => (await admin.query(sql))[0]));
 
 beforeAll(async () => {
   [first, second] = await Promise.all([ReadServer.start(1), ReadServer.start(2)]);
@@ -62,4 +63,17 @@ test('a JSON value or a routine that MySQL cannot print is reported as not compa
   expect(documents.comparison.outcome.has('rows')).toBe(false);
   await second.admin.query('UPDATE documents SET n = 2');
   expect(await compare('documents')).toMatchObject({ aspects: ['rows'], comparison: { skipped } });
+});
+
+test('FULLTEXT indexes that differ only in their entries of deleted rows are equal, and other stopwords are not', async () => {
+  await onBoth(`CREATE TABLE posts (id INT PRIMARY KEY, v TEXT, FULLTEXT (v));
+    INSERT INTO posts VALUES (1, 'hello world'), (2, 'hello again')`);
+  // This writes the index's cache to disk, as a restart does.
+  await second.admin.query('SET GLOBAL innodb_optimize_fulltext_only = ON; OPTIMIZE TABLE posts');
+  await onBoth("UPDATE posts SET v = 'hello about' WHERE id = 1");
+  const limited = await onBoth("SELECT 1 FROM posts WHERE MATCH (v) AGAINST ('hello' IN BOOLEAN MODE) LIMIT 1");
+  expect(limited[0]).not.toEqual(limited[1]);
+  expect((await compare('posts')).comparison.outcome.get('fulltext')).toEqual([[1, 2]]);
+  await second.admin.query('SET innodb_ft_enable_stopword = OFF; ALTER TABLE posts FORCE');
+  expect((await compare('posts')).aspects).toEqual(['fulltext']);
 });

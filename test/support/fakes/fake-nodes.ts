@@ -24,6 +24,7 @@ export class FakeNodes {
   readonly pins: string[] = [];
   readonly absent = new Set<number>();
   readonly clones = new Map<number, Readonly<{ cloneId: number; donor: number }>>();
+  readonly series = new Map<number, string>();
   master = 1;
   /** The state of the check in the log. */
   json = '';
@@ -91,7 +92,7 @@ export class FakeNodes {
       get busyMs() {
         return fake.busyMs;
       },
-      series: '9.7',
+      series: this.series.get(node) ?? '9.7',
       requireAccess: async () => {},
       tables: async () => subjects(),
       tablesWithChanges: async () =>

@@ -108,6 +108,13 @@ describe('the background check', () => {
     expect(scene.state.last?.tables).toBe(11);
   });
 
+  it('does not count a node as equal whose definitions it could not compare', async () => {
+    const scene = new Scene({ t: 1 });
+    scene.nodes.series.set(3, '8.4');
+    await scene.until(({ last }) => last);
+    expect(scene.state).toMatchObject({ last: { leftOut: [3] }, wereEqual: [1, 2] });
+  });
+
   it('reports nothing that a second snapshot does not confirm', async () => {
     const scene = new Scene({ t: 3 });
     scene.nodes.set(2, 't', 1, 'other');

@@ -69,3 +69,11 @@ it.each<[string, string, number[], number[], boolean]>([
 ])('a replica that %s (%s) may repair itself or not', (_, text, masters, wereEqual, may) => {
   expect(mayRepairItself({ ...NO_CHECK_STATE, findings: known(text), masters, wereEqual }, 2, 1)).toBe(may);
 });
+
+it('FULLTEXT warnings do not keep an alarm out of the list', () => {
+  const groups = [[1, 3], [2]];
+  const warnings = Array.from({ length: FINDINGS_MAX }, (_, i) =>
+    findingOf(groups, { name: `w${i}`, aspect: 'fulltext' }),
+  );
+  expect(withMismatch(warnings, findingOf(groups)).at(-1)?.aspect).toBe('rows');
+});

@@ -1,14 +1,18 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { newProgress } from '../../../../node/check/progress.ts';
+import { resultText } from '../../../../cli/commands/observe/verify.ts';
+import { newProgress, ProgressFile } from '../../../../node/check/progress.ts';
 import { remedies } from '../../../../node/check/remedy.ts';
-import { Verification, type VerifyResult } from '../../../../node/check/run.ts';
+import { isComplete, Verification, type VerifyResult } from '../../../../node/check/run.ts';
 import { CHUNK_MS, FakeNodes } from '../../../support/fakes/fake-nodes.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const CHUNKS = 10;
 
 /** Verifies three nodes with one table, of which node 1 is the master. */
-async function verified(load: number, damage: (nodes: FakeNodes) => void = () => {}) {
+async function verified(load: number, damage: (nodes: FakeNodes) => void = () => {}, progress = newProgress('c', '')) {
   const clock = new HandClock();
   const nodes = new FakeNodes(clock, { t: CHUNKS });
   damage(nodes);
@@ -21,7 +25,7 @@ async function verified(load: number, damage: (nodes: FakeNodes) => void = () =>
     say: () => {},
     isolate: async ({ node }) => void isolated.push(node),
     file: { write: () => {} },
-    progress: newProgress('c', ''),
+    progress,
   });
   const began = clock.now();
   const results: VerifyResult[] = [];
@@ -54,4 +58,36 @@ it('takes no node out of service if most nodes differ from the master, because t
   expect(isolated).toEqual([]);
   expect(told).toMatch(/^node 1, the master, differs from nodes 2, 3\. .*Compare what differs/);
   expect(told).toContain('phxsql repair 2 3 --from 1 if the master is right, or phxsql repair 1 --from 2 if');
+});
+
+it('does not call a node equal whose definitions it could not compare', async () => {
+  const { result } = await verified(100, (nodes) => nodes.series.set(3, '8.4'));
+  expect(isComplete(result)).toBe(false);
+  expect(resultText(result, 0)).toMatch(/node 3 was left out .* another series.*\nthe comparison is incomplete/);
+  expect(resultText((await verified(100)).result, 0)).toMatch(/\nno difference$/);
+});
+
+it.each([
+  ['is down', (nodes: FakeNodes) => nodes.absent.add(3)],
+  ['has joined after the comparison began', (nodes: FakeNodes) => nodes.data.delete(3)],
+])('resumes from the file of an earlier release, and remembers across runs that a node %s', async (why, remove) => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-verify-'));
+  const file = new ProgressFile(join(dir.path, 'verify.json'));
+  const current = { table: 's.t', after: ['4'] };
+  const saved = {
+    version: 1,
+    cluster: 'c',
+    only: '',
+    began: '',
+    done: [],
+    current,
+    rows: 4,
+    chunks: 4,
+    differences: [],
+  };
+  writeFileSync(file.path, JSON.stringify(saved));
+  const progress = file.read('c', '')!;
+  expect((await verified(100, remove, progress)).result.rows).toBe(CHUNKS);
+  file.write(progress);
+  expect([...(await verified(100, () => {}, file.read('c', '')!)).result.leftOut]).toEqual([[3, why]]);
 });

@@ -323,7 +323,10 @@ describe('the text of status', () => {
       nodes: [1, 2],
       skipped: new Map([[name, name]]),
     };
-    const verified = resultText({ ...amounts, leftOut: new Map([[3, name]]), differences: [difference] }, 1);
+    const verified = resultText(
+      { warnings: [], unsearched: {}, ...amounts, leftOut: new Map([[3, name]]), differences: [difference] },
+      1,
+    );
     expect(verified.split('\n')).toHaveLength(5);
     for (const text of [found, verified]) expect(text).not.toMatch(/[^\P{Cc}\n]/u);
   });
