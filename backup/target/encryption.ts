@@ -10,6 +10,7 @@
 import { createCipheriv, createDecipheriv, createHash, hkdfSync, randomBytes } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { decodeText, filledLines } from '../../base/text/secret-text.ts';
 import { blocksOf } from './blocks.ts';
 
 export const ENCRYPTED_MAGIC = Buffer.from('PHXENC1\n');
@@ -20,12 +21,46 @@ const BLOCK_BYTES = 1024 * 1024;
 const TAG_BYTES = 16;
 const KEY_FILE_BYTES_MIN = 32;
 const KEY_FILE_BYTES_MAX = 4096;
+const KEY_CHARS_MIN = 16;
 
 /** `id` is public. It tells a wrong key from a damaged file. */
-export type BackupKey = Readonly<{ id: string; secret: Buffer }>;
+type Key = Readonly<{ id: string; secret: Buffer }>;
+
+/**
+ * Files are written with the key of the key file's bytes, as every release reads it. `otherForms` are the keys of the
+ * same text as other editors save it, and serve only for reading.
+ */
+export type BackupKey = Key & Readonly<{ otherForms: readonly Key[] }>;
+
+export const keyFrom = (content: Buffer): BackupKey => ({
+  ...keyOfBytes(content),
+  otherForms: savedForms(content).map(keyOfBytes),
+});
+
+/** Returns the text with and without comments, in each encoding and with each kind of line break. */
+function savedForms(content: Buffer): readonly Buffer[] {
+  const whole = decodeText(content);
+  if (whole.includes('\ufffd')) return []; // The key is binary.
+  const bare = filledLines(whole)
+    .flatMap(({ text }) => (text.startsWith('#') ? [] : text))
+    .join('\n');
+  return [...new Set([whole.trim().replaceAll(/\r\n?/g, '\n'), bare])]
+    .filter((text) => text.length >= KEY_CHARS_MIN)
+    .flatMap((text) => [text, `${text}\n`])
+    .flatMap((text) => [text, text.replaceAll('\n', '\r\n')])
+    .flatMap((text) => {
+      const marked = `\ufeff${text}`;
+      return [
+        Buffer.from(text),
+        Buffer.from(marked),
+        Buffer.from(marked, 'utf16le'),
+        Buffer.from(marked, 'utf16le').swap16(),
+      ];
+    });
+}
 
 /** White space around the content is ignored, so that an editor cannot change the key by adding a newline. */
-export function keyFrom(content: Buffer): BackupKey {
+function keyOfBytes(content: Buffer): Key {
   const trimmed = Buffer.from(content.toString('latin1').replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ''), 'latin1');
   const secret = createHash('sha256').update(trimmed).digest();
   return { id: Buffer.from(hkdfSync('sha256', secret, '', 'phxsql key id', ID_BYTES)).toString('hex'), secret };
@@ -45,16 +80,20 @@ export async function readKeyFile(path: string): Promise<BackupKey> {
     throw new PhxError('CONFIG_INVALID', `Cannot read the key file ${path}: ${reasonOf(cause)}`, { cause });
   }
   const content = buffer.subarray(0, length);
-  if (length < KEY_FILE_BYTES_MIN || length > KEY_FILE_BYTES_MAX || content.toString().trim().length < 16) {
+  if (length < KEY_FILE_BYTES_MIN || length > KEY_FILE_BYTES_MAX || content.toString().trim().length < KEY_CHARS_MIN) {
     const sizes = `${KEY_FILE_BYTES_MIN} to ${KEY_FILE_BYTES_MAX} random bytes`;
     throw new PhxError('CONFIG_INVALID', `The key file ${path} must hold ${sizes}.`, { hint });
   }
   return keyFrom(content);
 }
 
-/** Returns `key` if it is the one with which `what` was encrypted. @throws PhxError CONFIG_INVALID */
-export function requireKey(what: string, keyId: string, key: BackupKey | null): BackupKey {
-  if (key?.id === keyId) return key;
+export const findKey = (keyId: string, key: BackupKey | null): Key | undefined =>
+  key?.id === keyId ? key : key?.otherForms.find(({ id }) => id === keyId);
+
+/** Returns the form of `key` with which `what` was encrypted. @throws PhxError CONFIG_INVALID */
+export function requireKey(what: string, keyId: string, key: BackupKey | null): Key {
+  const found = findKey(keyId, key);
+  if (found !== undefined) return found;
   const message =
     key === null
       ? `${what} is encrypted, and no key was given.`
@@ -86,7 +125,7 @@ export const keyIdIn = (header: Buffer): string =>
 export async function* decrypt(
   header: Buffer,
   blocks: AsyncIterable<Uint8Array>,
-  key: BackupKey,
+  key: Key,
   name: string,
 ): AsyncGenerator<Buffer> {
   const fileKey = keyOfFile(key, header.subarray(-SALT_BYTES), name);
@@ -101,7 +140,7 @@ export async function* decrypt(
   }
 }
 
-function keyOfFile({ secret }: BackupKey, salt: Buffer, name: string): Buffer {
+function keyOfFile({ secret }: Key, salt: Buffer, name: string): Buffer {
   return Buffer.from(hkdfSync('sha256', secret, salt, `phxsql file ${name}`, 32));
 }
 

@@ -16,6 +16,7 @@ import {
   ENCRYPTED_HEADER_BYTES,
   ENCRYPTED_MAGIC,
   encrypt,
+  findKey,
   keyIdIn,
   requireKey,
 } from './encryption.ts';
@@ -84,7 +85,7 @@ export async function* getPacked(target: Target, name: string, options: GetOptio
     let compressed = following(start, body);
     if (start.subarray(0, ENCRYPTED_MAGIC.length).equals(ENCRYPTED_MAGIC)) {
       const header = start.subarray(0, ENCRYPTED_HEADER_BYTES);
-      if (keyIdIn(header) !== options.key?.id) await checkPacked(target, name, options);
+      if (findKey(keyIdIn(header), options.key) === undefined) await checkPacked(target, name, options);
       const key = requireKey(`${target.url}/${name}`, keyIdIn(header), options.key);
       compressed = decrypt(header, following(start.subarray(header.length), body), key, name);
     }

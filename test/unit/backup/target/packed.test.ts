@@ -89,3 +89,24 @@ it('ignores a newline in a key file, and refuses a short or endless one', async 
   await expect(readKeyFile(file)).rejects.toThrow(/must hold 32 to 4096 random bytes/);
   await expect(readKeyFile('/dev/zero')).rejects.toThrow(/must hold/);
 });
+
+it('opens a file with its key, however an editor has saved the key then and now', async () => {
+  const text = `${'a'.repeat(64)}\n${'b'.repeat(24)}`;
+  const windows = `${text}\n`.replaceAll('\n', '\r\n');
+  const keys = [
+    Buffer.from(text),
+    Buffer.from(windows),
+    Buffer.from(`\ufeff${text}\n`),
+    Buffer.from(`\ufeff${windows}`, 'utf16le'),
+    Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
+  ].map(keyFrom);
+  // Each form still writes with its own key, which nodes of an earlier release must be able to read.
+  expect(new Set(keys.map(({ id }) => id)).size).toBe(keys.length);
+  for (const key of keys) {
+    await putPacked(target, 'saved', Buffer.from('x'), { key });
+    for (const other of [...keys, keyFrom(Buffer.from(`# the shop's key\n${text}`))]) {
+      expect(String(await read('saved', other))).toBe('x');
+    }
+    await expect(read('saved', KEY)).rejects.toThrow(`is encrypted with the key ${key.id}`);
+  }
+});
