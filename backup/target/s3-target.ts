@@ -13,6 +13,7 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
+import { loadConfig, NODE_REGION_CONFIG_FILE_OPTIONS, NODE_REGION_CONFIG_OPTIONS } from '@smithy/core/config';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { inParallel } from '../../base/parallel.ts';
 import { blocksOf } from './blocks.ts';
@@ -39,8 +40,7 @@ export class S3Target implements Target {
     this.#bucket = bucket;
     this.#prefix = prefix;
     this.#client = new S3Client({
-      // AWS redirects a request to the bucket's region, and most other servers ignore the region.
-      region: region ?? (env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || 'us-east-1'),
+      region: region ?? configuredRegion(),
       followRegionRedirects: true,
       ...(server === null ? {} : { endpoint: server, forcePathStyle: true }),
       maxAttempts: ATTEMPTS,
@@ -168,6 +168,20 @@ export class S3Target implements Target {
     });
   }
 }
+
+/**
+ * Reads the region from the variables or the AWS profile. The SDK's own default would ask the instance metadata service
+ * and then fail. Ours is enough, because AWS redirects a request to the bucket's region and most other servers ignore it.
+ */
+const configuredRegion = (): (() => Promise<string>) =>
+  loadConfig(
+    {
+      ...NODE_REGION_CONFIG_OPTIONS,
+      environmentVariableSelector: (env) => env['AWS_REGION'] || env['AWS_DEFAULT_REGION'] || undefined,
+      default: 'us-east-1',
+    },
+    NODE_REGION_CONFIG_FILE_OPTIONS,
+  );
 
 const abortedBy = (signal: AbortSignal | undefined): { abortSignal?: AbortSignal } =>
   signal === undefined ? {} : { abortSignal: signal };

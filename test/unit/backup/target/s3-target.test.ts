@@ -2,16 +2,22 @@
 
 import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openTarget } from '../../../../backup/target/open-target.ts';
 import { S3_ENV } from '../../../support/s3-server.ts';
 
 /** `answer` returns the body of the response, or null to refuse the request. */
-async function targetAt(answer: (request: IncomingMessage, query: URLSearchParams, body: Buffer) => string | null) {
-  for (const [name, value] of Object.entries(S3_ENV)) vi.stubEnv(name, value);
+async function targetAt(
+  answer: (request: IncomingMessage, query: URLSearchParams, body: Buffer) => string | null,
+  env: Readonly<Record<string, string | undefined>> = {},
+) {
+  for (const [name, value] of Object.entries({ ...S3_ENV, ...env })) vi.stubEnv(name, value);
   const server = createServer(async (request, response) => {
     const query = new URL(request.url ?? '', 'http://127.0.0.1').searchParams;
     const xml = answer(request, query, await buffer(request));
@@ -56,4 +62,24 @@ test('Unfinished uploads are ended on every page of their list.', async () => {
   });
   await target.removeUnfinished('', Date.now());
   expect(ended).toEqual(['1', '2', '3']);
+});
+
+test.each([
+  [{}, 'eu-west-1'],
+  [{ AWS_PROFILE: 'other', AWS_ACCESS_KEY_ID: '' }, 'ap-south-1'],
+  [{ AWS_DEFAULT_REGION: 'us-west-2' }, 'us-west-2'],
+  [{ AWS_CONFIG_FILE: '/dev/null' }, 'us-east-1'],
+])('With the variables %j, a request is signed for %s.', async (env, region) => {
+  using home = mkdtempDisposableSync(join(tmpdir(), 'phxsql-aws-'));
+  const file = join(home.path, 'config');
+  const keys = 'aws_access_key_id = id\naws_secret_access_key = key';
+  writeFileSync(file, `[default]\nregion = eu-west-1\n[profile other]\nregion = ap-south-1\n${keys}\n`);
+  let signature = '';
+  const answer = ({ headers }: IncomingMessage): string => {
+    signature = headers.authorization ?? '';
+    return '';
+  };
+  const target = await targetAt(answer, { AWS_CONFIG_FILE: file, AWS_REGION: '', AWS_DEFAULT_REGION: '', ...env });
+  await target.put('file', Buffer.from('x'));
+  expect(signature).toContain(`/${region}/s3/aws4_request`);
 });
