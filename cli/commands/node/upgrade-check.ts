@@ -6,7 +6,13 @@ import { atLeast, type MysqlInstall, type MysqlVersion, parseMysqlVersion } from
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
-import { createDefinitions, labelOf, readDefinitions, userSchemas } from '../../../migrate/copy/definitions.ts';
+import {
+  createDefinitions,
+  type Definition,
+  labelOf,
+  readDefinitions,
+  userSchemas,
+} from '../../../migrate/copy/definitions.ts';
 import { copyAccounts, readAccounts } from '../../../migrate/copy/server-accounts.ts';
 import { likenessOf, TrialServer } from '../../../migrate/copy/trial-server.ts';
 import { accountLabel } from '../../../migrate/import/accounts.ts';
@@ -107,10 +113,12 @@ async function tryUpgrade(config: NodeConfig, old: MysqlInstall, next: MysqlInst
 
   say(`Loading them into a scratch server of MySQL ${old.version}.`);
   await using trial = await TrialServer.start(old, like);
+  const unchecked = new Set<Definition>();
   {
     using admin = await trial.open();
     await trial.learnTimeZones(live);
     for (const { definition, refusal } of await createDefinitions(admin, definitions)) {
+      unchecked.add(definition);
       warnings.push(
         `The ${labelOf(definition)} was not checked, because it cannot be created again: ${refusal.message}`,
       );
@@ -121,12 +129,27 @@ async function tryUpgrade(config: NodeConfig, old: MysqlInstall, next: MysqlInst
   const objects = definitions.filter(({ kind }) => kind !== 'DATABASE' && kind !== 'TABLESPACE').length;
 
   say(`Upgrading that server with MySQL ${next.version}.`);
+  const mysqld = without(like.mysqld, settings.faults);
   try {
-    await trial.restartWith(next, without(like.mysqld, settings.faults));
+    await trial.restartWith(next, mysqld);
   } catch (error) {
     if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
     const said = [...String(error.cause).matchAll(ERROR_LINE)].map(([, line]) => line);
     for (const line of said.length > 0 ? new Set(said) : [error.message]) faults.push(`mysqld does not start: ${line}`);
+    // mysqld stops at its first faults, and may not say which objects have them.
+    say(`That failed, so the objects are created one by one on an empty server of MySQL ${next.version}.`);
+    await using empty = await TrialServer.start(next, { ...like, mysqld }).catch(nullIfItCannotRun);
+    if (empty !== null) {
+      await empty.learnTimeZones(live);
+      faults.push(
+        ...(await creationFaults(
+          empty,
+          definitions.filter((each) => !unchecked.has(each)),
+        )),
+      );
+      faults.push(...(await pluginFaults(accounts, empty, next)));
+    }
+    warnings.push('The upgrade did not finish, so this list may be incomplete. Fix these faults and check again.');
     return { objects, faults, warnings };
   }
   for (const { name, reason } of await findUnreadable(trial.query)) {
@@ -136,6 +159,19 @@ async function tryUpgrade(config: NodeConfig, old: MysqlInstall, next: MysqlInst
   faults.push(...trial.missingComponents.map((failure) => `A component of [server] is missing: ${failure}`));
   faults.push(...(await pluginFaults(accounts, trial, next)));
   return { objects, faults, warnings };
+}
+
+function nullIfItCannotRun(error: unknown): null {
+  if (!(error instanceof PhxError)) throw error;
+  say(`warning: ${error.message}`);
+  return null;
+}
+
+async function creationFaults(server: TrialServer, definitions: readonly Definition[]): Promise<readonly string[]> {
+  using admin = await server.open();
+  return (await createDefinitions(admin, definitions)).map(
+    ({ definition, refusal }) => `The ${labelOf(definition)} is refused by the new MySQL: ${refusal.message}`,
+  );
 }
 
 /** Each fault begins with the name of its setting. */
