@@ -68,7 +68,7 @@ export class ByteSession implements Disposable {
     } catch (error) {
       if (others.length > 0 && isRefusal(error)) return ByteSession.open(server, ...others);
       const place = login?.socketPath ?? `${login?.host}:${login?.port}`;
-      throw new PhxError('UNAVAILABLE', `The login at ${place} failed: ${reasonOf(error)}`);
+      throw new PhxError('UNAVAILABLE', `The login at ${place} failed: ${reasonOf(error)}`, { cause: error });
     }
   }
 

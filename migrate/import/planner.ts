@@ -73,6 +73,8 @@ export class Planner {
   readonly #session = new Session();
   readonly #options: PlanOptions;
   readonly #report: Report;
+  readonly #usedDatabases = new Set<string | null>();
+  readonly #replacedCollations = new Set<string>();
   #database: string | null;
 
   constructor(options: PlanOptions) {
@@ -99,6 +101,7 @@ export class Planner {
 
   /** Call it after the last statement. */
   end(): void {
+    this.#noteUnusedFlags();
     for (const name of this.origin.tool === null ? [] : this.#tables.withoutCharset) {
       this.#report.warn(
         `${name} names no character set, so it has that of its database. Compare it with the old server.`,
@@ -106,6 +109,20 @@ export class Planner {
     }
     if (this.#open.size === 0) return;
     this.#options.doubt('The dump lacks the statements with which such a dump ends.', 'It was cut short. Dump again.');
+  }
+
+  #noteUnusedFlags(): void {
+    const { database, collations } = this.#options;
+    const { unusedFlags } = this.#report;
+    if (database !== null && this.#usedDatabases.size > 0 && !this.#usedDatabases.has(database)) {
+      unusedFlags.push('--database has no effect on where the tables go, because the dump names its own databases.');
+    }
+    for (const [from, to] of Object.entries(collations)) {
+      if (this.#replacedCollations.has(from)) continue;
+      unusedFlags.push(
+        `--collation ${from}=${to} has no effect, because no definition in the dump uses ${from} as its collation.`,
+      );
+    }
   }
 
   #decide(statement: Statement): Buffer | null {
@@ -150,6 +167,7 @@ export class Planner {
         hint: 'Name the database with --database NAME.',
       });
     }
+    if (verb !== undefined) this.#usedDatabases.add(database);
     if (database !== null && this.#isSystem(database)) {
       if (database.toLowerCase() === 'mysql') this.#readSchemaMysql(statement, verb, table);
       return /^(COMMIT|UNLOCK)\b/.test(words) ? sql : null;
@@ -259,7 +277,10 @@ export class Planner {
       collations,
       isStoredCode,
     );
-    for (const name of replaced) this.#report.note('collations', `${name} became ${collations[name]}`);
+    for (const name of replaced) {
+      this.#replacedCollations.add(name);
+      this.#report.note('collations', `${name} became ${collations[name]}`);
+    }
     if (convertsBare && collations['utf8mb4'] !== undefined) {
       this.#report.warn(
         `${this.subject} converts a value to utf8mb4, which then compares by utf8mb4_0900_ai_ci. Add COLLATE there.`,

@@ -26,6 +26,8 @@ export class Report {
   tables = 0;
   /** Why the dump was not tried on a scratch server before, or '' if it was. */
   notTried = '';
+  /** One sentence for each flag that this dump did not need. */
+  readonly unusedFlags: string[] = [];
   readonly #changes = new Map<Change, Set<string>>();
   readonly #warnings = new Set<string>();
   /** The first of MySQL's warnings for each object and code, and the number of statements that got one. */

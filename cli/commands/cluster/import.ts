@@ -7,6 +7,7 @@ import type { ByteSession } from '../../../migrate/import/byte-session.ts';
 import type { Collations } from '../../../migrate/import/collations.ts';
 import { DumpFile } from '../../../migrate/import/dump-file.ts';
 import { checkDump, type ImportOptions, importDump } from '../../../migrate/import/import-dump.ts';
+import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { mysqlFileOfNode } from '../../../node/node-dir.ts';
 import { localConfig } from '../../local/local-config.ts';
@@ -18,6 +19,7 @@ export type ImportFlags = Where &
   Readonly<{ database?: string; replace?: true; dryRun?: true; passwordFile?: string; json?: true }> &
   Readonly<{ collation?: Collations; force?: true }>;
 
+const ER_ACCESS_DENIED = 1045;
 const TERMINAL_EVERY_MS = 250;
 const LOG_EVERY_MS = 10_000;
 const CLEAR_LINE = '\r\x1b[K';
@@ -38,14 +40,16 @@ export async function runImport(file: string, flags: ImportFlags): Promise<void>
   const report = await work.finally(() => {
     if (process.stderr.isTTY) process.stderr.write(CLEAR_LINE);
   });
+  for (const unused of report.unusedFlags) say(`warning: ${unused}`);
   if (flags.json) return printJson(report);
   const what = `${countOf(report.tables, 'table')} with ${countOf(report.statements, 'statement')}`;
   await print([flags.dryRun ? `An import would load ${what}.` : `Imported ${what}.`, ...report.lines()].join('\n'));
 }
 
+/** A wrong password would stop the import, so it fails the dry run too. */
 function asNewCluster(error: unknown): null {
-  if (!(error instanceof PhxError)) throw error;
-  say('No running cluster was found, so the dump is checked for a new one.');
+  if (!(error instanceof PhxError) || sqlErrno(error.cause) === ER_ACCESS_DENIED) throw error;
+  say(`warning: the dump is checked for a new cluster, because none could be asked. ${error.message}`);
   return null;
 }
 
