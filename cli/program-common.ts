@@ -29,12 +29,13 @@ export function addTimeouts(command: Command): void {
   }
 }
 
-const nameOf = (command: Command): string =>
+export const nameOf = (command: Command): string =>
   command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
 
 export async function noteIfChanging(command: Command): Promise<void> {
   const name = nameOf(command);
-  const flags = command.opts<Where & Readonly<{ dryRun?: true; into?: string }>>();
+  // `phxsql node` takes the --config of its subcommands.
+  const flags = command.optsWithGlobals<Where & Readonly<{ dryRun?: true; into?: string }>>();
   // Without --into, a restore makes a new cluster.
   if (flags.dryRun || !(CHANGING.has(name) || (name === 'restore' && flags.into !== undefined))) return;
   await (await import('./command-note.ts')).noteCommand(name, command.args, flags);

@@ -26,6 +26,7 @@ import { addCaCommands } from './commands/security/program-ca.ts';
 import { addSecretCommands } from './commands/security/program-secret.ts';
 import { addShardsCommands } from './commands/shards/program-shards.ts';
 import { addStandbyCommands } from './commands/standby/program-standby.ts';
+import { recordGivenFlags, warnOfIgnoredFlags } from './ignored-flags.ts';
 import { setVerbose } from './output.ts';
 import { addTimeouts, noteIfChanging } from './program-common.ts';
 import { addCompletionCommand } from './program-completion.ts';
@@ -72,6 +73,7 @@ Exit status:
   130  interrupted
 
 A command without --config and --dir uses the configuration file that PHXSQL_CONFIG names, if it is set.
+A flag that has no effect gets a warning on stderr, and the command goes on.
 Colours are used only on a terminal. NO_COLOR turns them off.
 `,
     );
@@ -79,6 +81,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
     takeConfigFromEnvironment(command);
     const { verbose, json } = command.optsWithGlobals<{ verbose?: true; json?: true }>();
     setVerbose(verbose === true || json === true);
+    warnOfIgnoredFlags(command);
     await noteIfChanging(command);
   });
   addClusterCommands(program);
@@ -106,6 +109,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addCompletionCommand(program);
   addChaosCommand(program);
   addTimeouts(program);
+  recordGivenFlags(program);
   return program;
 }
 

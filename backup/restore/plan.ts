@@ -31,6 +31,7 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   const newest = manifests.at(-1);
   if (newest === undefined) throw unreadable(entries.at(-1) as BackupEntry);
   if (newest.keyId !== null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
+  else if (key !== null) say?.(`warning: a key was given, but backup ${newest.id} is not encrypted.`);
   say?.('Checking the archive.');
   const replay = withSkipped(await planReplay({ target, key }, manifests, stop, { signal }), skip);
   // A newer backup with an unreadable manifest may hold transactions that the archive lacks, so it is not skipped.

@@ -20,7 +20,7 @@ const NOT_SHARED: ReadonlySet<string> = new Set([
 /** A one-machine cluster keeps them in its directory, for nodes that are added later. */
 export const SETTINGS_FILE = 'settings.toml';
 
-export type SharedSettings = SettingsFile & Readonly<{ path: string; mysqld: UserSettings }>;
+export type SharedSettings = SettingsFile & Readonly<{ path: string; mysqld: UserSettings; partialRevokes: boolean }>;
 
 /** A file whose name ends in .cnf is read as a my.cnf. @throws PhxError CONFIG_INVALID with every fault found */
 export function readGivenSettings(path: string): SharedSettings {
@@ -35,8 +35,8 @@ export function readGivenSettings(path: string): SharedSettings {
   }
   const anyNode = { cluster: 'any', node: 1, nodes: [{ id: 1, host: 'localhost' }], data_dir: '.', secret_file: 's' };
   const files = { secret: () => 's'.repeat(SECRET_LENGTH_MIN), readFile: () => '' };
-  const { mysqld } = nodeConfigOf({ ...anyNode, ...file.settings }, path, files, file.text);
-  return { ...file, path, mysqld };
+  const { mysqld, server } = nodeConfigOf({ ...anyNode, ...file.settings }, path, files, file.text);
+  return { ...file, path, mysqld, partialRevokes: server.partialRevokes };
 }
 
 /** Empty if the cluster in `dir` was created without any. */

@@ -4,6 +4,7 @@ import { openTarget } from '../../../backup/target/open-target.ts';
 import type { Target } from '../../../backup/target/target.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { localConfig } from '../../local/local-config.ts';
+import { say } from '../../output.ts';
 
 export type TargetFlags = Readonly<{ to?: string; from?: string; keyFile?: string; dir?: string; config?: string }>;
 
@@ -18,6 +19,9 @@ export async function openChosenTarget(flags: TargetFlags, flag: 'to' | 'from'):
     throw new PhxError('CONFIG_INVALID', 'No backup target is named.', {
       hint: `Give --${flag} with a directory or s3://BUCKET/PREFIX, or set target in [backup].`,
     });
+  }
+  if (flag === 'to' && keyFile === null && localConfig(flags)?.backup?.keyFile) {
+    say('warning: key_file in [backup] has no effect with --to, so nothing is encrypted. Give --key-file as well.');
   }
   const key = keyFile === null ? null : await readKeyFile(keyFile);
   const target = await openTarget(url);

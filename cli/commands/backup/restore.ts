@@ -43,6 +43,7 @@ import { managerOf } from '../../local/manager.ts';
 import { readGivenSettings, SETTINGS_FILE, writeSettings } from '../../local/shared-settings.ts';
 import { report, say } from '../../output.ts';
 import { whereFlag } from '../../status-source.ts';
+import { withNeededSettings } from '../cluster/init-settings.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';
 import { watching } from './watched.ts';
 
@@ -97,6 +98,7 @@ async function inDirectory(flags: RestoreFlags): Promise<Destination> {
   };
   await requireFree();
   const given = flags.settings === undefined ? null : readGivenSettings(flags.settings);
+  for (const warning of given?.warnings ?? []) say(`warning: ${warning}`);
   const cluster = planCluster(1, flags.portOffset ?? 0);
   await checkPorts(portsOf(cluster.nodes), say);
   const fill: Destination['fill'] = async (plan, watched) => {
@@ -112,9 +114,8 @@ async function inDirectory(flags: RestoreFlags): Promise<Destination> {
       const clusterSecret = writeSecrets(dir, process.env.PHXSQL_ROOT_PASSWORD);
       const rootPassword = parsePassword(readText(passwordFileOf(dir)), passwordFileOf(dir));
       writeMysqlInstall(dir, install);
-      const mysqld = { ...(given?.settings['mysqld'] as object | undefined), ...needed };
       if (given === null && Object.keys(needed).length === 0) rmSync(join(dir, SETTINGS_FILE), { force: true });
-      else writeSettings(dir, { ...given?.settings, mysqld });
+      else writeSettings(dir, withNeededSettings(given?.settings ?? {}, { mysqld: needed }));
       const nodeDir = nodeDirOf(dir, 1);
       mkdirSync(nodeDir, { recursive: true, mode: 0o700 });
       const replayed = await restoreNode(plan, { nodeDir, install, clusterSecret, rootPassword }, watched);

@@ -16,6 +16,7 @@ import { lastBootstrapDay } from '../../../node/main/lone-bootstrap.ts';
 import { provideReadToken } from '../../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../node/pki/paths.ts';
+import { warnIfGiven } from '../../ignored-flags.ts';
 import { copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
 import {
   type Cluster,
@@ -79,6 +80,8 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
   if (before === null) writeCluster(out, cluster);
   const written = await provideClusterCertificates(out, cluster, now, { serviceNames: flags.serviceName });
   const files = nodes.map(({ id }) => configFileOf(out, id));
+  if (files.some((file) => existsSync(file)))
+    warnIfGiven(['--settings', '--data-dir'], 'on the hosts that already have a node.toml');
   for (const node of nodes) {
     const dir = nodeDirOf(out, node.id);
     copyShared(caDirOf(out), dir);

@@ -37,9 +37,10 @@ import {
 import { managerOf } from '../../local/manager.ts';
 import { readGivenSettings, SETTINGS_FILE, writeSettings } from '../../local/shared-settings.ts';
 import { report, say } from '../../output.ts';
+import { usableSettings, withNeededSettings } from './init-settings.ts';
 
-/** These flags say where the first node is. */
-export type NodeFlags = Readonly<{ dir: string; config?: string; portOffset?: number; json?: true }>;
+/** These flags say where the first node is, and how it is configured. */
+export type NodeFlags = Readonly<{ dir: string; config?: string; portOffset?: number; settings?: string; json?: true }>;
 export type InitOptions = NodeFlags & Readonly<{ datadir: string; binlogIndex?: string }>;
 
 export type FirstNode = Omit<AdoptOptions, 'datadir' | 'binlogIndex'> & Readonly<{ clusterSecret: string }>;
@@ -96,10 +97,13 @@ async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
     const given = process.env.PHXSQL_ROOT_PASSWORD;
     const secret = writeSecrets(dir, given === undefined || given === '' ? undefined : given, 'keep');
     writeMysqlInstall(dir, install);
-    const hasSettings = Object.keys(data.settings ?? {}).length > 0;
-    if (hasSettings) writeSettings(dir, data.settings ?? {});
-    const settings = hasSettings ? readGivenSettings(join(dir, SETTINGS_FILE)).mysqld : {};
-    const adopted = await data.provide(firstNode(nodeDirOf(dir, 1), install, secret, settings));
+    const shared = withNeededSettings(await usableSettings(flags.settings, install), data.settings ?? {});
+    const hasSettings = Object.keys(shared).length > 0;
+    if (hasSettings) writeSettings(dir, shared);
+    const settings = hasSettings ? readGivenSettings(join(dir, SETTINGS_FILE)) : null;
+    const adopted = await data.provide(
+      firstNode(nodeDirOf(dir, 1), install, secret, settings?.mysqld ?? {}, settings?.partialRevokes),
+    );
     await provideAuthority(caDirOf(dir), cluster.name, systemClock.wall());
     await provideClusterCertificates(dir, cluster, systemClock.wall());
     ensureNodes(dir, cluster);

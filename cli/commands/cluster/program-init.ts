@@ -38,7 +38,7 @@ export function addInitCommand(program: Command): void {
       [],
     )
     .option('--root-password-file <file>', "with --hosts: a file with root's password (default: generate one)")
-    .option('--settings <file>', 'with --hosts: settings for every node (TOML tables, or a my.cnf)')
+    .option('--settings <file>', 'settings for every node (TOML tables, or a my.cnf); not with --config')
     .option('--adopt', 'make an existing MySQL server node 1 of a new cluster, with its data, without a dump')
     .option('--datadir <dir>', 'with --adopt: the data directory of the server, which must be stopped')
     .option('--binlog-index <file>', 'with --adopt: the index of its binlogs, if that is not in the data directory')

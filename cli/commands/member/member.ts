@@ -3,6 +3,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { type JoinConfig, type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import type { ElectionRule, MemberKind } from '../../../proto/binlogsvr-types.ts';
+import { warnIfGiven } from '../../ignored-flags.ts';
 import { absoluteDir, existingCluster, nodeDirOf } from '../../local/cluster-dir.ts';
 import { askNodeToStop, startNode } from '../../local/node-start.ts';
 import { RemoteMembers } from '../../member/access.ts';
@@ -111,7 +112,7 @@ async function addHere(wanted: number | undefined, flags: AddOptions): Promise<S
   const asked = { kind: flags.kind ?? 'voter', election: flags.election ?? 'neutral' };
   const { node, join } = await beginNode(dir, wanted, asked, await takenIds(flags), say);
   const { options } = begin(flags, { ...sourceOf(flags), self: node });
-  return add(node, join, again(`add ${node}`, flags), options);
+  return add(node, join, flags, again(`add ${node}`, flags), options);
 }
 
 /** Adds the node of the configuration, starting it if necessary, or another node that is already running. */
@@ -120,13 +121,19 @@ async function addRemote(wanted: number | undefined, flags: AddOptions, config: 
   const { options } = begin(flags, sourceOf(flags));
   if (node !== config.node) {
     const join = { kind: flags.kind ?? 'voter', election: flags.election ?? 'neutral' };
-    return add(node, join, again(`add ${node}`, flags), options);
+    return add(node, join, flags, again(`add ${node}`, flags), options);
   }
   const join = requireJoin(config, flags);
-  return add(node, join, again('add', flags), { ...options, access: watching(options.access, config) });
+  return add(node, join, flags, again('add', flags), { ...options, access: watching(options.access, config) });
 }
 
-async function add(node: number, join: JoinConfig, hint: string, options: ReachOptions): Promise<Seen> {
+async function add(
+  node: number,
+  join: JoinConfig,
+  asked: AddOptions,
+  hint: string,
+  options: ReachOptions,
+): Promise<Seen> {
   const steps: readonly Goal[] = [
     joined(node, hint),
     added(node, join.kind, join.election, hint),
@@ -134,6 +141,11 @@ async function add(node: number, join: JoinConfig, hint: string, options: ReachO
   ];
   let seen: Seen | null = null;
   for (const step of steps) seen = await reach(step, options);
+  if (join.kind !== asked.kind) warnIfGiven(['--kind'], `on node ${node}, which was set up as a ${join.kind}`);
+  if (join.kind !== 'voter') warnIfGiven(['--election'], `on a ${join.kind}`);
+  else if (memberIn(seen as Seen, node)?.election !== asked.election) {
+    warnIfGiven(['--election'], `on node ${node}, which was set up with another rule. Use \`phxsql member set\``);
+  }
   say(`Node ${node} is now a ${join.kind} of the cluster.`);
   return seen as Seen;
 }
@@ -144,7 +156,10 @@ async function removeHere(node: number, flags: RemoveOptions): Promise<Seen> {
   requireManager(dir);
   const isOurs = existingCluster(dir).nodes.some(({ id }) => id === node);
   const seen = await removeMember(node, flags, isOurs);
-  if (!isOurs) return seen;
+  if (!isOurs) {
+    warnIfGiven(['--delete-data'], `on node ${node}, which has no directory in ${dir}`);
+    return seen;
+  }
   const deleted = flags.deleteData === true;
   await dropNode(dir, node, deleted, systemClock);
   say(`Node ${node} was removed and stopped. Its data is ${deleted ? 'deleted' : `in ${nodeDirOf(dir, node)}`}.`);

@@ -60,7 +60,7 @@ export function addMemberCommands(program: Command): void {
       .command('remove')
       .description('remove a learner')
       .argument('<node>', 'the node', nodeNumber)
-      .option('--delete-data', 'also delete its directory, if it is on this machine'),
+      .option('--delete-data', 'with --dir: also delete its directory'),
   )
     .addHelpText('after', '\nExample:\n  phxsql learner remove 4\n')
     .action(async (node: number, flags: RemoveOptions) => (await load()).learnerRemove(node, flags));
@@ -94,7 +94,7 @@ Examples:
       .command('remove')
       .description('remove a node; a master switches over first')
       .argument('<node>', 'the node', nodeNumber)
-      .option('--delete-data', 'also delete its directory, if it is on this machine'),
+      .option('--delete-data', 'with --dir: also delete its directory'),
   )
     .addHelpText('after', '\nExamples:\n  phxsql member remove 4\n  phxsql member remove 4 --delete-data\n')
     .action(async (node: number, flags: RemoveOptions) => (await load()).memberRemove(node, flags));

@@ -1,17 +1,21 @@
 import { systemClock } from '../../../base/system/system-clock.ts';
 import type { LogLevel } from '../../../node/log-level.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
-import { print, printJson, worded } from '../../output.ts';
+import { print, printJson, say, worded } from '../../output.ts';
 import { requireNode, sourceOf, type Where } from '../../status-source.ts';
 
 export type LogLevelOptions = Where & Readonly<{ json?: true; node?: number; process?: string }>;
 
 const ASK_MS = 3_000;
+const PROCESS_WITH_LEVEL = /^(binlogsvr|agent|proxy|monitor|archiver|supervisor)$/;
 
 /** `phxsql log level` changes how much running nodes log. It exits with 1 if a node could not be reached. */
 export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Promise<void> {
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
   if (flags.node !== undefined) requireNode(clients.nodes, flags.node);
+  if (flags.process && !PROCESS_WITH_LEVEL.test(flags.process)) {
+    say(`warning: no log level changes, because ${flags.process} is not one of the processes that --help lists.`);
+  }
   const answers = await clients.each(async (client, node) => {
     if (flags.node !== undefined && node.id !== flags.node) return false;
     await client.logLevel(level, flags.process ?? '', clients.timeoutMs);

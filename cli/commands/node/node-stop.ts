@@ -7,6 +7,7 @@ import { readNodeConfig } from '../../../node/config/config.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { markOf, unitOf } from '../../../node/process/processes.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import { warnIfGiven } from '../../ignored-flags.ts';
 import { absoluteDir, existingCluster, withStopped, writeCluster } from '../../local/cluster-dir.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
 import { askNodeToStop, startNode } from '../../local/node-start.ts';
@@ -15,7 +16,6 @@ import { lockMembers, requireManager } from '../../member/one-machine.ts';
 import { report } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
 import { requireAgreement, until } from './node-restart.ts';
-
 import { makeWay } from './switchover.ts';
 
 export type NodeStopOptions = Readonly<{ force?: true; json?: true; timeout: number; dir: string; config?: string }>;
@@ -52,6 +52,8 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
   if (refusal === null) await makeWay(source, collector, looked, node, 'stop');
   if (flags.config === undefined) await mark(flags, node, true);
   else askNodeToStop(dir);
+  if (flags.timeout * 1000 < NODE_STOP_MS)
+    warnIfGiven(['--timeout'], `below ${NODE_STOP_MS / 1000} s, which a clean stop may take`);
   await until(Math.max(NODE_STOP_MS, flags.timeout * 1000), async () =>
     readLivePids(dir).supervisor === null ? null : `Cannot stop node ${node}: it still runs`,
   );

@@ -28,6 +28,8 @@ const SINCE_MS_DEFAULT = 86_400_000;
 export async function showEvents(flags: EventsOptions): Promise<void> {
   const source = sourceOf(flags);
   await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+  if (flags.node !== undefined && clients.get(flags.node) === undefined)
+    say(`warning: the cluster has no node ${flags.node}.`);
   const since = flags.since ?? systemClock.wall() - SINCE_MS_DEFAULT;
   const first = await collect(source, clients, since);
   for (const { node, reason } of first.silent) say(oneLine(`The events of node ${node} are missing: ${reason}`));

@@ -7,7 +7,7 @@ import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { parsePassword } from '../../../base/text/secret-text.ts';
+import { decodeText, parsePassword } from '../../../base/text/secret-text.ts';
 import { restoreRoot } from '../../../mysqld/accounts/accounts.ts';
 import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
@@ -99,7 +99,7 @@ const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): 
  * @throws PhxError CONFIG_INVALID
  */
 export function readGivenPassword(file: string): string {
-  const text = parsePassword(file === '-' ? readFileSync(0, 'utf8') : readSecret(file), file);
+  const text = parsePassword(file === '-' ? decodeText(readFileSync(0)) : readSecret(file), file);
   if (text.length < PASSWORD_LENGTH_MIN) {
     throw new PhxError(
       'CONFIG_INVALID',

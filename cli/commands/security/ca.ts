@@ -12,6 +12,7 @@ import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import type { CertificateStatus } from '../../../proto/binlogsvr-types.ts';
 import { certificatesIn } from '../../../proto/tls-files.ts';
+import { warnIfGiven } from '../../ignored-flags.ts';
 import { beginAuthority, daysWithAuthority, finishAuthority, renew } from '../../local/certificate-rotation.ts';
 import { copyShared, knownServiceNames } from '../../local/cluster-certificates.ts';
 import { absoluteDir, type Cluster, existingCluster, nodeDirOf, statusSourceOf } from '../../local/cluster-dir.ts';
@@ -113,6 +114,8 @@ export async function rotateCertificates(flags: RotateOptions): Promise<void> {
   const copy = (): readonly string[] =>
     copied ? cluster.nodes.flatMap(({ id }) => copyShared(caDirOf(dir), nodeDirOf(dir, id))) : [];
   if (copied) {
+    warnIfGiven(['--timeout'], 'on a cluster on several hosts');
+    if (flags.finish) warnIfGiven(['--authority'], 'with --finish');
     if (flags.finish) finishAuthority(dir, cluster);
     else if (flags.authority) await beginAuthority(dir, cluster, now);
     const written = flags.finish || flags.authority ? copy() : await renew(dir, cluster, now);
@@ -121,6 +124,7 @@ export async function rotateCertificates(flags: RotateOptions): Promise<void> {
     warnIfAuthorityExpires(dir, now);
     return;
   }
+  warnIfGiven(['--finish'], 'on a cluster on one machine');
   const end = systemClock.now() + flags.timeout * 1000;
   if (flags.authority) {
     await beginAuthority(dir, cluster, now);

@@ -7,6 +7,7 @@ import { countOf, timeText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
+import { warnIfGiven } from '../../ignored-flags.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { CatchUp } from './catch-up.ts';
@@ -42,7 +43,8 @@ export async function promote(flags: PromoteOptions): Promise<void> {
     say(`warning: ${error.message}`);
     return null;
   });
-  if (!source.promoting) await catchUp(cluster, watch, flags);
+  if (source.promoting) warnIfGiven(['--stop-source-writes', '--when-read-only'], 'on a promotion that has begun');
+  else await catchUp(cluster, watch, flags);
   const last = await cluster.look();
   const end = await openForWrites(cluster);
   const position = (await watch?.position().catch(() => null)) ?? null;
