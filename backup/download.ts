@@ -40,27 +40,44 @@ export async function openBackup(
   return { target, key, manifest, contents };
 }
 
+export const bytesIn = (parts: readonly Readonly<{ bytes: number }>[]): number =>
+  parts.reduce((sum, { bytes }) => sum + bytes, 0);
+
 /** Creates `datadir` and syncs it. After a failure the caller has to remove it. */
 export async function downloadBackup(backup: OpenBackup, datadir: string, watched: Watched = {}): Promise<void> {
+  await downloadFiles(backup, backup.contents.files, datadir, watched);
+}
+
+/** Adds some of the backup's files to `datadir`, and fetches only the pieces that hold them. It overwrites no file. */
+export async function downloadFiles(
+  backup: OpenBackup,
+  files: Contents['files'],
+  datadir: string,
+  watched: Watched,
+): Promise<void> {
   const { target, key, manifest, contents } = backup;
   const { signal, onProgress } = watched;
+  const paths = new Set(files.map(({ path }) => path));
+  const totalBytes = bytesIn(files);
   let doneBytes = 0;
-  const report = (): void => onProgress?.({ stage: 'unpacking', doneBytes, totalBytes: manifest.dataBytes });
+  const report = (): void => onProgress?.({ stage: 'unpacking', doneBytes, totalBytes });
   try {
-    await mkdir(datadir, { mode: 0o700 });
+    await mkdir(datadir, { recursive: true, mode: 0o700 });
     for (const folder of contents.folders) await mkdir(join(datadir, folder), { recursive: true, mode: 0o700 });
-    for (const { path } of contents.files) await writeFile(join(datadir, path), '', { flag: 'wx', mode: 0o600 });
+    for (const { path } of files) await writeFile(join(datadir, path), '', { flag: 'wx', mode: 0o600 });
     report();
     await inParallel(spansOfPieces(contents.files, contents.pieceBytes), PIECES_AT_ONCE, async (spans, index) => {
+      const wanted = spans.filter(({ path }) => paths.has(path));
+      if (wanted.length === 0) return;
       const { name, sha256 } = contents.pieces[index] as Contents['pieces'][number];
       const stored = folderOf(manifest.id) + name;
-      if (!(await writeSpans(datadir, spans, getPacked(target, stored, { key, sha256, signal })))) {
+      if (!(await writeSpans(datadir, spans, paths, getPacked(target, stored, { key, sha256, signal })))) {
         throw new PhxError('STORE_CORRUPT', `${target.url}/${stored} is damaged: its content has the wrong size.`);
       }
-      doneBytes += spans.reduce((sum, { bytes }) => sum + bytes, 0);
+      doneBytes += bytesIn(wanted);
       report();
     });
-    await inParallel(contents.files, PIECES_AT_ONCE, async ({ path }) => {
+    await inParallel(files, PIECES_AT_ONCE, async ({ path }) => {
       await using file = await open(join(datadir, path), 'r');
       await file.sync();
     });
@@ -71,21 +88,30 @@ export async function downloadBackup(backup: OpenBackup, datadir: string, watche
   }
 }
 
-/** Reads `content` to its end, where its checksum is compared. Returns whether it filled the spans exactly. */
-async function writeSpans(datadir: string, spans: readonly Span[], content: AsyncGenerator<Buffer>): Promise<boolean> {
+/**
+ * Writes the spans that belong to `paths`, and reads `content` to its end, where its checksum is compared. Returns
+ * whether it had exactly the size of all spans.
+ */
+async function writeSpans(
+  datadir: string,
+  spans: readonly Span[],
+  paths: ReadonlySet<string>,
+  content: AsyncGenerator<Buffer>,
+): Promise<boolean> {
   try {
     let chunk: Buffer = Buffer.alloc(0);
     for (const { path, offset, bytes } of spans) {
-      await using file = await open(join(datadir, path), 'r+');
+      await using file = paths.has(path) ? await open(join(datadir, path), 'r+') : null;
       for (let done = 0; done < bytes; ) {
         if (chunk.length === 0) {
           const next = await content.next();
           if (next.done) return false;
           chunk = next.value;
         }
-        const { bytesWritten } = await file.write(chunk, 0, Math.min(chunk.length, bytes - done), offset + done);
-        chunk = chunk.subarray(bytesWritten);
-        done += bytesWritten;
+        const length = Math.min(chunk.length, bytes - done);
+        const taken = file === null ? length : (await file.write(chunk, 0, length, offset + done)).bytesWritten;
+        chunk = chunk.subarray(taken);
+        done += taken;
       }
     }
     return (await content.next()).done === true && chunk.length === 0;

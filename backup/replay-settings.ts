@@ -52,3 +52,14 @@ export function replaySettingsIn(row: Row = {}): ReplaySettings {
 export function replayArgs({ fullText = {}, ddl = {} }: ReplaySettings): readonly string[] {
   return Object.entries({ ...fullText, ...pick(ddl, DDL) }).map(([name, value]) => `--loose-${name}=${value}`);
 }
+
+/** The tables that InnoDB reads when it opens a FULLTEXT index. */
+export function stopwordTables({
+  fullText = {},
+  ddl = {},
+}: ReplaySettings): readonly Readonly<{ schema: string; table: string }>[] {
+  return [fullText.innodb_ft_server_stopword_table, ddl['innodb_ft_user_stopword_table']].flatMap((name = '') => {
+    const [schema = '', table] = name.split('/');
+    return table === undefined ? [] : { schema, table };
+  });
+}

@@ -6,8 +6,11 @@ import { systemClock } from '../base/system/system-clock.ts';
 import { initialiseArgs } from '../mysqld/host/datadir.ts';
 import { OfflineServer } from '../mysqld/host/offline-server.ts';
 import type { Manifest } from './manifest.ts';
+import { type ReplaySettings, replayArgs } from './replay-settings.ts';
 
-export type DataCopy = Readonly<{ install: MysqlInstall; datadir: string; settings: Manifest['settings'] }>;
+/** With the replay's settings, virtual columns and FULLTEXT searches give what they gave in the cluster. */
+export type DataCopy = Readonly<{ install: MysqlInstall; datadir: string; settings: Manifest['settings'] }> &
+  ReplaySettings;
 
 /** The names of its binlog and relay log begin with this. */
 const OWN_LOGS = 'phxsql_scratch';
@@ -36,6 +39,7 @@ export function startScratchServer(
     '--loose-caching-sha2-password-auto-generate-rsa-keys=OFF',
     '--loose-sha256-password-auto-generate-rsa-keys=OFF',
     ...initialiseArgs(settings),
+    ...replayArgs(copy),
   ];
   return OfflineServer.start({ install, datadir, clock: systemClock, args, withGrantTables });
 }

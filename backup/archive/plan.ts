@@ -12,6 +12,7 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { type Archive, type ArchiveFile, listFiles, namePrefix, withoutDuplicates } from './files.ts';
 import { type Head, readHead } from './head.ts';
 import type { Commits } from './history.ts';
+import { LoggedStatements } from './logged-statements.ts';
 import { OneHistory } from './one-history.ts';
 import { damaged, previousGtids, readFiles, startingFile } from './read-files.ts';
 import { type StopPoint, stopText } from './stop-point.ts';
@@ -53,6 +54,8 @@ export type ReplayPlan<Backup extends BackupFacts = BackupFacts> = Readonly<{
   gtidSet: GtidSet;
   /** The replayed transactions, divided where the master's MySQL series changes. */
   stretches: readonly Stretch[];
+  /** The DDL among the replayed transactions. */
+  statements: Pick<LoggedStatements, 'doubtAbout'>;
   skipped: string;
   /** The scheduled events that were disabled at the stop point. */
   disabledEvents: DisabledEvents;
@@ -120,6 +123,7 @@ class Planner<Backup extends BackupFacts> {
   #bytes = 0;
   #last: Transaction | null = null;
   readonly #stretches: Stretch[] = [];
+  readonly #statements = new LoggedStatements();
   #disabledEvents: DisabledEvents;
   /** The transactions that the backup's list of disabled events already follows from. */
   readonly #listed: GtidSet;
@@ -167,6 +171,7 @@ class Planner<Backup extends BackupFacts> {
       last: this.#last,
       gtidSet: this.#reached.union(this.#held),
       stretches: this.#stretches,
+      statements: this.#statements,
       skipped: this.#head?.skipped ?? '',
       disabledEvents: this.#disabledEvents,
       notes: this.#notes(),
@@ -210,8 +215,10 @@ class Planner<Backup extends BackupFacts> {
         (stop.kind === 'before-gtid' && sameGtid(gtid, stop.gtid));
       if (this.#stopped) return;
     }
+    const isReplayed = !this.#held.contains(gtid);
+    if (isReplayed) this.#statements.add(part);
     if (!last) return;
-    if (!this.#held.contains(gtid)) {
+    if (isReplayed) {
       this.#pastBackup ||= this.#held.isSubsetOf(this.#reached);
       const fits = this.#pastBackup || preparesXa(part);
       if (!fits && ruleHolds('replay-starts-where-the-backup-ends')) throw this.#foreign(gtid);

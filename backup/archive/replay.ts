@@ -28,10 +28,12 @@ import {
 } from '../../mysqld/objects/event-states.ts';
 import { eventName, rememberStatements } from '../../mysqld/objects/paused-events.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import { FilteredXa } from './filtered-xa.ts';
 import type { ReplayPlan } from './plan.ts';
 import { readFiles } from './read-files.ts';
 import { APPLIER_OPTIONS, RELAY_NAME, RelayApplier } from './relay-applier.ts';
 import { type RelayFile, RelayWriter } from './relay-files.ts';
+import { quotedTable, type TableName } from './table-names.ts';
 
 /** Each batch leaves a hole in gtid_executed until its file is done, and MySQL gets slow with very many holes. */
 const RELAY_BYTES = 32 * 1024 * 1024;
@@ -44,6 +46,8 @@ export type ReplayOptions = Readonly<{
   /** The mysqld options that the data needs, such as its page size. */
   args: readonly string[];
   beforeReplay?: ((server: OfflineServer) => Promise<void>) | undefined;
+  /** Only the changes of these tables are applied. The list must not be empty. */
+  onlyTables?: readonly TableName[];
   say?: (line: string) => void;
   signal?: AbortSignal | undefined;
   /** The size of a relay log file. Tests make it small. */
@@ -86,6 +90,8 @@ export async function replayInto(
 ): Promise<Replayed> {
   const applier = new RelayApplier(server, options.datadir, options.say);
   await applier.markExecuted(GtidSet.parse(plan.backup.gtidSet));
+  const filter = options.onlyTables?.map(quotedTable).join(', ');
+  if (filter !== undefined) await server.query(`CHANGE REPLICATION FILTER REPLICATE_DO_TABLE = (${filter})`);
   await new Replay(server, applier, plan, options).run();
   await server.query('RESET REPLICA ALL');
   const executed = await applier.executed();
@@ -159,6 +165,8 @@ class Replay {
     let triedAt = -1;
     let error = await this.#attempt(null);
     while (error !== null) {
+      // A repair is chosen by the foreign keys of other tables too, and a filter leaves those out of date.
+      if (this.#options.onlyTables !== undefined) throw failure(error, this.#plan);
       const at = (await this.#applier.executed()).count();
       const repairs = await search.next(error, String(at), (sql) => this.#server.query(sql));
       if (repairs === null && at === triedAt) throw failure(error, this.#plan);
@@ -189,9 +197,10 @@ class Replay {
 
   async *#relayFiles(executed: GtidSet, retry: Retry | null): AsyncGenerator<RelayFile, void> {
     const { archive, files, last, skipped } = this.#plan;
-    const { datadir, signal, relayBytes = RELAY_BYTES } = this.#options;
+    const { datadir, signal, onlyTables, relayBytes = RELAY_BYTES } = this.#options;
     if (last === null) return;
     const input = new ApplierInput(retry ?? []);
+    const filteredXa = onlyTables === undefined ? null : new FilteredXa(onlyTables);
     const ask = async (sql: string) => (await this.#server.query(sql)).map(Object.values);
     const fullText = new FullTextTables(executed, ask, systemClock, silentLogger);
     await fullText.learn();
@@ -213,7 +222,7 @@ class Replay {
           input,
           fullText,
         });
-        if (!writer.add(part)) await writer.write();
+        if (!writer.add(filteredXa?.edit(part) ?? part)) await writer.write();
         const isLast = transaction.position === last.position;
         if (!part.last || (writer.bytes < relayBytes && !isLast)) continue;
         yield await writer.finish();

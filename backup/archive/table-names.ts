@@ -1,6 +1,7 @@
 // Decides whether a statement or a row change concerns the table that somebody searches for.
 
 import { PhxError } from '../../base/errors.ts';
+import { quotedName } from '../../mysql/binlog/event-statement.ts';
 import { tokensOf } from '../../mysql/sql/tokenizer.ts';
 
 /** In a name that is searched for, `*` stands for any schema or any table. */
@@ -22,10 +23,13 @@ export function parseTableName(text: string): TableName {
   });
 }
 
-const fits = (name: string, wanted: string): boolean => wanted === '*' || name.toLowerCase() === wanted.toLowerCase();
+export const quotedTable = ({ schema, table }: TableName): string => `${quotedName(schema)}.${quotedName(table)}`;
+
+export const sameName = (name: string, wanted: string): boolean =>
+  wanted === '*' || name.toLowerCase() === wanted.toLowerCase();
 
 export const sameTable = (name: TableName, wanted: TableName): boolean =>
-  fits(name.schema, wanted.schema) && fits(name.table, wanted.table);
+  sameName(name.schema, wanted.schema) && sameName(name.table, wanted.table);
 
 /**
  * Returns true if the statement names the table or drops its schema. `schema` is the session's default. The statement
@@ -44,7 +48,7 @@ export function statementConcerns(statement: string, schema: string, wanted: Tab
   for (let i = 0; i < tokens.length; i += 1) {
     if (keyAt(i) === 'DROP' && ['DATABASE', 'SCHEMA'].includes(keyAt(i + 1))) {
       const dropped = nameAt(keyAt(i + 2) === 'IF' ? i + 4 : i + 2);
-      if (dropped !== null && fits(dropped, wanted.schema)) return true;
+      if (dropped !== null && sameName(dropped, wanted.schema)) return true;
     }
     const first = nameAt(i);
     if (first === null) continue;

@@ -160,7 +160,7 @@ export async function positionOf(executed: GtidSet, log: LogReader): Promise<Gti
 }
 
 /** Opening the copy applies its redo log, which also proves that MySQL can open it. */
-async function settleCopy(copy: DataCopy, log: LogReader): Promise<GtidSet> {
+export async function settleCopy(copy: DataCopy, log: LogReader): Promise<GtidSet> {
   await using server = await startScratchServer(copy, 'unlogged');
   const executed = GtidSet.parse(await gtidExecutedOf(server));
   const held = await positionOf(executed, log);

@@ -15,7 +15,7 @@ import { reachOfOldMysql, requireMysqlFor } from './needed-mysql.ts';
 import { type RestorePlan, withOtherBackupHint } from './plan.ts';
 
 /** Redo, undo and relay logs grow during the replay. */
-const WORKING_BYTES = 512 * 1024 * 1024;
+export const WORKING_BYTES = 512 * 1024 * 1024;
 
 /** Creates `datadir`, which the caller has to remove after a failure. No mysqld has it open afterwards. */
 export async function rebuildData(

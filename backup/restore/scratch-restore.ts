@@ -5,10 +5,12 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import type { Replayed } from '../archive/replay.ts';
+import type { TableName } from '../archive/table-names.ts';
 import type { Watched } from '../progress.ts';
 import { startScratchServer } from '../scratch-server.ts';
 import type { RestorePlan } from './plan.ts';
 import { rebuildData } from './rebuild.ts';
+import { type RebuiltTables, rebuildTables } from './rebuild-tables.ts';
 
 /** `work` gets a private server with the restored data, which is removed afterwards. */
 export async function withScratchRestore<T>(
@@ -18,6 +20,30 @@ export async function withScratchRestore<T>(
   watched: Watched,
   work: (server: OfflineServer, replayed: Replayed) => Promise<T>,
 ): Promise<T> {
+  const rebuild = (datadir: string): Promise<Replayed> => rebuildData(plan, install, datadir, watched);
+  return await withScratchServer(plan, install, scratchDir, rebuild, work);
+}
+
+/** The same for work that reads only `tables`. Other tables may be missing or out of date. */
+export async function withScratchTables<T>(
+  plan: RestorePlan,
+  tables: readonly TableName[],
+  install: MysqlInstall,
+  scratchDir: string,
+  watched: Watched,
+  work: (server: OfflineServer, rebuilt: RebuiltTables) => Promise<T>,
+): Promise<T> {
+  const rebuild = (datadir: string): Promise<RebuiltTables> => rebuildTables(plan, tables, install, datadir, watched);
+  return await withScratchServer(plan, install, scratchDir, rebuild, work);
+}
+
+async function withScratchServer<Rebuilt, T>(
+  plan: RestorePlan,
+  install: MysqlInstall,
+  scratchDir: string,
+  rebuild: (datadir: string) => Promise<Rebuilt>,
+  work: (server: OfflineServer, rebuilt: Rebuilt) => Promise<T>,
+): Promise<T> {
   const scratch = await mkdir(scratchDir, { recursive: true })
     .then(() => mkdtemp(resolve(scratchDir, 'phxsql-verify-')))
     .catch((cause: unknown) => {
@@ -25,13 +51,9 @@ export async function withScratchRestore<T>(
     });
   try {
     const datadir = join(scratch, 'data');
-    const replayed = await rebuildData(plan, install, datadir, watched);
-    const server = await startScratchServer(
-      { install, datadir, settings: plan.backup.manifest.settings },
-      'unlogged',
-      true,
-    );
-    return await work(server, replayed).finally(() => server.kill());
+    const rebuilt = await rebuild(datadir);
+    const server = await startScratchServer({ ...plan.backup.manifest, install, datadir }, 'unlogged', true);
+    return await work(server, rebuilt).finally(() => server.kill());
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }

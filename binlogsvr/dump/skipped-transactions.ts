@@ -37,7 +37,7 @@ export class SkippedTransactions {
   }
 }
 
-function emptyTransaction(head: Buffer): Buffer[] {
+export function emptyTransaction(head: Buffer): Buffer[] {
   const { serverId, timestamp, logPos } = parseEventHeader(head);
   const queries = ['BEGIN', 'COMMIT'].map((sql) => {
     const body = Buffer.concat([EMPTY_QUERY_HEAD, Buffer.from(sql)]);

@@ -3,13 +3,14 @@ import type { Archive } from '../../../backup/archive/files.ts';
 import { readHead } from '../../../backup/archive/head.ts';
 import { parseSkipped, parseStopPoint } from '../../../backup/archive/stop-point.ts';
 import { planRestore } from '../../../backup/restore/plan.ts';
-import { withScratchRestore } from '../../../backup/restore/scratch-restore.ts';
+import { withScratchTables } from '../../../backup/restore/scratch-restore.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { scratchFolder } from '../../../base/system/disk-space.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { movesOf, parseTableChoice } from '../../../migrate/copy/table-choice.ts';
 import { copyTables, requireFree } from '../../../migrate/copy/table-copy.ts';
 import { ByteSession } from '../../../migrate/import/byte-session.ts';
+import { shown } from '../../../migrate/import/tokens.ts';
 import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { localConfig } from '../../local/local-config.ts';
@@ -43,16 +44,18 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
     const install = await (config === null
       ? findMysqld({ env: process.env, progress: say })
       : mysqlOfNode(config, say));
-    return await withScratchRestore(
+    return await withScratchTables(
       plan,
+      (choice.tables ?? ['*']).map((name) => ({ schema: shown(choice.schema), table: shown(name) })),
       install,
       flags.scratch ?? scratchFolder(),
       watched,
-      async (server, { gtidSet }) => {
+      async (server, { gtidSet, wholeBackupReason }) => {
         using past = await ByteSession.open('the restored copy', server.login);
         return {
           backup: plan.backup.manifest.id,
           gtidSet,
+          wholeBackupReason,
           ...(await copyTables(past, () => openRootSession(flags), choice, watched)),
         };
       },

@@ -44,6 +44,7 @@ describe.runIf(FULL)('one target', () => {
   test('A table comes back beside the damaged one, although the archive did not have the accident yet.', async () => {
     const said = await cluster.cli(restore('--table', 'größe.wérte', '--into', 'größe.früher', '--json'));
     expect(JSON.parse(said)).toMatchObject({
+      wholeBackupReason: expect.stringContaining('is DDL that may change größe.wérte'),
       tables: [{ from: 'größe.wérte', to: 'größe.früher', rows: 2 }],
       leftOut: ['foreign key to_parent'],
       warnings: [],
@@ -79,6 +80,23 @@ describe.runIf(FULL)('one target', () => {
       /Cannot copy `odd`.`t`.`vote`/,
     );
     expect((await cluster.converged()).gtid).toBe(gtid);
+  });
+
+  test('A table or a schema that is older than the backup is restored without the other tables.', async () => {
+    await sql(`CREATE DATABASE small; USE small; CREATE TABLE parent (id INT PRIMARY KEY); CREATE VIEW v AS TABLE odd.t;
+      CREATE TABLE bücher (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES parent (id) ON DELETE CASCADE);
+      CREATE TABLE other (id INT PRIMARY KEY); INSERT INTO parent VALUES (1), (2); INSERT INTO bücher TABLE parent`);
+    await cluster.converged();
+    await cluster.cli(['backup', 'create', '--to', target]);
+    await sql('DELETE FROM small.parent WHERE id = 1');
+    for (const [table, into] of [
+      ['small.bücher', 'one'],
+      ['small', 'every'],
+    ] as const) {
+      const said = await cluster.cli(['restore', '--from', target, '--table', table, '--into', into, '--json']);
+      expect(JSON.parse(said).wholeBackupReason).toBeNull();
+      expect(await sql(`TABLE ${into}.bücher`)).toEqual([{ id: 2 }]);
+    }
   });
 
   test('A cluster that was rolled back to a snapshot is refused, and the target still restores the first history.', async () => {

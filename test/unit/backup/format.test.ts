@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { listBackups } from '../../../backup/catalog.ts';
-import { downloadBackup, openBackup } from '../../../backup/download.ts';
+import { downloadBackup, downloadFiles, openBackup } from '../../../backup/download.ts';
 import {
   BACKUP_FORMAT,
   contentsSchema,
@@ -214,4 +214,21 @@ it('prunes a backup with its folder', async () => {
   expect(await pruneBackups(target, null, { keep: 1 })).toMatchObject({ removed: [SAMPLE_FACTS.id], kept: [LATER] });
   expect(existsSync(join(target.url, FOLDER))).toBe(false);
   expect(await restored(target)).toEqual(SAMPLE_TREE);
+});
+
+it('reads one file of a released backup from only the pieces that hold it', async () => {
+  const target = new DirectoryTarget(join(fixtureOf(1), 'encrypted'));
+  const { backup } = await planRestore({ target, key: SAMPLE_KEY, stop: { kind: 'end' } });
+  const get = vi.spyOn(target, 'get');
+  const dir = fresh();
+  await downloadFiles(
+    backup,
+    backup.contents.files.filter(({ path }) => path === 'ibdata1'),
+    dir,
+    {},
+  );
+  expect(Object.entries(readTree(dir)).filter(([, content]) => content !== null)).toEqual([
+    ['ibdata1', SAMPLE_TREE['ibdata1']],
+  ]);
+  expect(get.mock.calls.map(([name]) => name)).toEqual([`${FOLDER}/data-000001.zst.enc`]);
 });
