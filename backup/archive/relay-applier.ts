@@ -16,7 +16,7 @@ import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
-import type { RelayFile } from './relay-files.ts';
+import { closingFile, type RelayFile } from './relay-files.ts';
 
 /** Every file that the replay puts into the data directory has a name that begins with this. */
 export const RELAY_NAME = 'phxsql-replay';
@@ -76,11 +76,12 @@ export class RelayApplier {
 
   /** Returns the error at which the applier has stopped, or null. Either way gtid_executed is exact afterwards. */
   async apply(file: RelayFile, signal?: AbortSignal): Promise<ApplierError | null> {
-    const name = `${RELAY_NAME}.000001`;
+    const [name, closing] = [`${RELAY_NAME}.000001`, `${RELAY_NAME}.000002`];
     await this.#server.query('RESET REPLICA ALL');
     const { size } = await stat(file.path);
     await rename(file.path, join(this.#datadir, name));
-    await writeFile(join(this.#datadir, `${RELAY_NAME}.index`), `./${name}\n`);
+    await writeFile(join(this.#datadir, closing), closingFile(file));
+    await writeFile(join(this.#datadir, `${RELAY_NAME}.index`), `./${name}\n./${closing}\n`);
     // MySQL wants a host for every channel. Nothing connects to it, because the receiver is never started.
     const channel = `SOURCE_HOST = 'localhost', RELAY_LOG_FILE = ${sqlText(name)}, RELAY_LOG_POS = 4`;
     for (const statement of [...APPLIER_SETTINGS, `CHANGE REPLICATION SOURCE TO ${channel}`]) {

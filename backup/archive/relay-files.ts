@@ -24,6 +24,25 @@ export type RelayOptions = Readonly<{
 /** A finished file. `bytes` is the size that its transactions have in the archive. */
 export type RelayFile = Readonly<{ path: string; gtids: GtidSet; last: Transaction; bytes: number }>;
 
+/**
+ * Returns a relay log file without transactions, to follow `file`. From 8.4 on, mysqld checks the newest relay log file
+ * that has a Rotate event or a transaction, and silently truncates it at the second use of an XID. An application may
+ * reuse the XID of an XA transaction, and two masters can use the same internal one. This file takes that check instead.
+ */
+export function closingFile({ last: { description } }: RelayFile): Buffer {
+  return Buffer.concat([BINLOG_MAGIC, ...openingEvents(description), rotateEvent(description)]);
+}
+
+function openingEvents(description: Buffer): readonly Buffer[] {
+  const { serverId } = parseEventHeader(description);
+  return [description, encodePreviousGtids({ gtidSet: GtidSet.EMPTY, serverId })];
+}
+
+function rotateEvent(description: Buffer): Buffer {
+  const { serverId } = parseEventHeader(description);
+  return encodeRotate({ file: 'archive.000001', position: 4, serverId, crc: true });
+}
+
 /** Writes one relay log file. Its transactions pass through the same stages as those for a replica's mysqld. */
 export class RelayWriter {
   readonly #path: string;
@@ -41,18 +60,14 @@ export class RelayWriter {
     this.#path = path;
     this.#options = options;
     this.#last = first;
-    const { serverId } = parseEventHeader(first.description);
-    this.#keep([first.description, encodePreviousGtids({ gtidSet: GtidSet.EMPTY, serverId })]);
+    this.#keep(openingEvents(first.description));
   }
 
   get bytes(): number {
     return this.#bytes;
   }
 
-  /**
-   * Returns false for a transaction of another binlog file, which needs a new relay log file. Two masters can use the
-   * same XID, and from 8.4 on mysqld silently truncates a relay log file at the second use.
-   */
+  /** Returns false where the logical clock starts again. Another binlog file begins there, and gets its own relay log file. */
   takes({ sequence }: Transaction): boolean {
     return sequence > this.#last.sequence;
   }
@@ -62,10 +77,7 @@ export class RelayWriter {
     if (first) {
       const { description, sequence, gtid, bytes } = transaction;
       // The applier accepts logical clocks that start again only after the events that begin a binlog file.
-      if (sequence !== this.#last.sequence + 1) {
-        const { serverId } = parseEventHeader(description);
-        this.#pass([encodeRotate({ file: 'archive.000001', position: 4, serverId, crc: true }), description]);
-      }
+      if (sequence !== this.#last.sequence + 1) this.#pass([rotateEvent(description), description]);
       this.#last = transaction;
       this.#gtids = this.#gtids.add(gtid);
       this.#bytes += bytes;
