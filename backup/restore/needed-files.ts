@@ -17,6 +17,8 @@ export type Needed = Readonly<{
   tables: readonly TableName[];
   /** The tables that their foreign keys refer to. Such a table need not exist. */
   parents: readonly TableName[];
+  /** The other tables whose foreign keys refer to them. */
+  children: readonly TableName[];
   /** Their tablespaces, relative to the data directory. */
   paths: ReadonlySet<string>;
 }>;
@@ -26,6 +28,7 @@ export const isSystemFile = (path: string): boolean =>
   !path.endsWith('.ibd') || /^(mysql\.ibd$|mysql\/|sys\/)/.test(path);
 
 const nameIn = ({ s, t }: Row): TableName => ({ schema: String(s), table: String(t) });
+const parentIn = (row: Row): TableName => nameIn({ s: row['parent_schema'], t: row['parent'] });
 const keyOf = ({ schema, table }: TableName): string => `${schema}/${table}`.toLowerCase();
 
 /**
@@ -36,16 +39,16 @@ export async function findNeeded(query: Query, wanted: readonly TableName[]): Pr
   const all = (await query(TABLES_SQL)).map(nameIn);
   const foreignKeys = Map.groupBy(await query(FOREIGN_KEYS_SQL), (row) => keyOf(nameIn(row)));
   const needed = new Set(all.filter((name) => wanted.some((each) => sameTable(name, each))).map(keyOf));
-  const parents: TableName[] = [];
-  for (const child of needed) {
-    for (const row of foreignKeys.get(child) ?? []) {
-      const parent = nameIn({ s: row['parent_schema'], t: row['parent'] });
-      parents.push(parent);
-      needed.add(keyOf(parent));
-    }
-  }
-  const tables = all.filter((name) => needed.has(keyOf(name)));
-  return { tables, parents, paths: await tablespacesOf(query, tables) };
+  const parentsOf = (key: string): readonly TableName[] => foreignKeys.get(key)?.map(parentIn) ?? [];
+  for (const key of needed) for (const parent of parentsOf(key)) needed.add(keyOf(parent));
+  const isNeeded = (name: TableName): boolean => needed.has(keyOf(name));
+  const tables = all.filter(isNeeded);
+  return {
+    tables,
+    parents: [...needed].flatMap(parentsOf),
+    children: all.filter((name) => !isNeeded(name) && parentsOf(keyOf(name)).some(isNeeded)),
+    paths: await tablespacesOf(query, tables),
+  };
 }
 
 /**

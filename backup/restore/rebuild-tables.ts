@@ -66,7 +66,7 @@ async function rebuildOnly(
   await requireFreeDisk(datadir, 2 * bytesIn(system) + WORKING_BYTES, "two copies of MySQL's own files");
   say(`Unpacking MySQL's own files from backup ${manifest.id} (${sizeText(bytesIn(system))}).`);
   await downloadFiles(backup, system, datadir, watched);
-  const { tables, parents, paths } = await askDictionary(copy, named);
+  const { tables, parents, children, paths } = await askDictionary(copy, named);
   requireOnlyRows(parents);
 
   const files = contents.files.filter(({ path }) => paths.has(path) && !isSystemFile(path));
@@ -75,6 +75,10 @@ async function rebuildOnly(
   await downloadFiles(backup, files, datadir, watched);
 
   const beforeReplay = async (server: OfflineServer): Promise<void> => {
+    // A change of a parent reaches its children. InnoDB crashes if their FULLTEXT indexes are missing, and refuses the
+    // change if their outdated rows came along in a shared tablespace.
+    await server.query('SET foreign_key_checks = 0');
+    for (const child of children) await server.query(`DROP TABLE ${quotedTable(child)}`);
     // This fails if a tablespace was overlooked.
     for (const table of tables) await server.query(`SELECT 1 FROM ${quotedTable(table)} LIMIT 1`);
   };

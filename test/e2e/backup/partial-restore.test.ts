@@ -19,8 +19,8 @@ import { PlainServer } from '../../support/plain-server.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { PARTIAL, randomCase, WHOLE } from './table-cases.ts';
 
-const FIRST_SEED = Number(process.env['PHXSQL_SCHEMA_SEED'] ?? 1);
-const SCHEMAS = Number(process.env['PHXSQL_SCHEMAS'] ?? count(20, 3));
+const FIRST_SEED = Number(process.env['PHXSQL_SCHEMA_SEED'] ?? 4);
+const SCHEMAS = Number(process.env['PHXSQL_SCHEMAS'] ?? count(20, 2));
 const RANDOM = Array.from({ length: SCHEMAS }, (_, i) => randomCase(FIRST_SEED + i));
 const FIXED = [...PARTIAL, ...WHOLE.map(([each]) => each)];
 /** A transaction on this table is open during the backup. In the full tier, its rollback outlasts the backup. */

@@ -103,6 +103,12 @@ export const PARTIAL: readonly Case[] = [
       ...['RENAME TABLE other TO gone', 'DROP TABLE gone', ...changed('t')],
     ],
   ),
+  // The child's rows come with the system tablespace, and their deletion is filtered out.
+  inSchema(
+    'stale_child',
+    [...filled('t'), ...filled('c', ', FOREIGN KEY (p) REFERENCES t (id)', 'TABLESPACE innodb_system')],
+    ['DELETE FROM c', ...changed('t')],
+  ),
   inSchema('whole', [...filled('a'), ...child('b', 'a')], changed('a'), '*'),
 ];
 
@@ -133,13 +139,13 @@ export const WHOLE: readonly (readonly [Case, RegExp])[] = [
     /is DDL that may change exchanged.t/,
   ],
   [
-    // The child's rows come with the system tablespace, and still refer to the parent because their deletion is filtered.
+    // The applier rejects the deletion of a row that a cascade has removed, and only the full restore repairs that.
     inSchema(
-      'stale_child',
-      [...filled('t'), ...filled('c', ', FOREIGN KEY (p) REFERENCES t (id)', 'TABLESPACE innodb_system')],
-      ['DELETE FROM c', ...changed('t')],
+      'repaired',
+      [...filled('parent'), ...child('t', 'parent')],
+      ['DELETE parent, t FROM parent JOIN t ON t.id = parent.id WHERE parent.id = 1'],
     ),
-    /error 1451/,
+    /error 1032/,
   ],
 ];
 
