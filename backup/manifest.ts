@@ -50,6 +50,8 @@ const manifestSchema = z.object({
     innodb_data_file_path: z.string(),
   }),
   ...replaySettingsShape,
+  /** Whether InnoDB had encrypted a tablespace, so that a restore needs MySQL's keyring. Older releases do not say. */
+  needsKeyring: z.boolean().optional(),
   /** Null if the backup is not encrypted. */
   keyId: z.string().nullable(),
   dataBytes: size,

@@ -32,6 +32,7 @@ export type BackupSummary = Readonly<{
   finishedAt: string;
   mysqlVersion: string;
   skipped?: string | undefined;
+  needsKeyring?: boolean | undefined;
 }>;
 
 export type ScheduledBackupsPort = Readonly<{
@@ -157,6 +158,8 @@ export class ScheduledBackups {
       const created = await createBackup(signal);
       this.#setNewest(created);
       log.event('backup', 'a scheduled backup is complete', { id: created.id });
+      if (created.needsKeyring)
+        log.event('backup', 'the backup has encrypted tables, but not their keys', { id: created.id });
       const { removed, archiveFiles } = await prune();
       if (removed.length + archiveFiles > 0) log.event('backup', 'old backups were removed', { removed, archiveFiles });
     } catch (error) {

@@ -16,6 +16,7 @@ import { cloneAddress } from '../../mysqld/host/clone-address.ts';
 import { progressOf } from '../../mysqld/host/local-clone.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
+import { encryptedText, findEncrypted, KEYRING_ADVICE } from '../../mysqld/objects/encrypted-tables.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Manifest } from '../manifest.ts';
 import { sizeText, type Watched } from '../progress.ts';
@@ -58,8 +59,10 @@ export type CloneOptions = Watched &
  * Returns the settings that are needed to open the copy. The caller holds the node's backup lock, so a copy that is
  * still running or lies at `datadir` was left by a command that was killed, and is removed.
  */
-export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, 'settings'> & ReplaySettings> {
-  const { source, datadir, maxMiBPerS = 0, signal } = options;
+export async function cloneData(
+  options: CloneOptions,
+): Promise<Pick<Manifest, 'settings' | 'needsKeyring'> & ReplaySettings> {
+  const { source, datadir, maxMiBPerS = 0, signal, say } = options;
   const login = {
     socket: nodePaths(source.dataDir).socket,
     user: INTERNAL_ACCOUNTS.agent,
@@ -77,6 +80,9 @@ export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, '
     await rm(datadir, { recursive: true, force: true });
     const dataBytes = await tablespaceBytes(nodePaths(source.dataDir).datadir);
     await requireRoom(datadir, dataBytes);
+    // The warning comes first, because encrypted tables can make the later steps fail. The query looks at every file.
+    const encrypted = await findEncrypted(async (sql) => (await watch.run([sql], STALLED_MS_MAX)).flat());
+    if (encrypted.length > 0) say?.(`warning: the cluster has ${encryptedText(encrypted)}. ${KEYRING_ADVICE}`);
     [before] = await ask(SETTINGS_SQL);
     await ask(`SET GLOBAL clone_max_data_bandwidth = ${Math.ceil(maxMiBPerS)}`);
     signal?.throwIfAborted();
@@ -86,7 +92,7 @@ export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, '
       innodb_page_size: String(before?.['page']),
       innodb_data_file_path: String(before?.['files']),
     };
-    return { settings, ...replaySettingsIn(before) };
+    return { settings, needsKeyring: encrypted.length > 0, ...replaySettingsIn(before) };
   } catch (error) {
     await endCopies(ask).catch(() => {});
     if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;

@@ -67,7 +67,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   const datadir = join(await makeScratchFolder(source, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
-    const { settings, ...replaySettings } = await cloneData({ ...options, datadir });
+    const { settings, needsKeyring, ...replaySettings } = await cloneData({ ...options, datadir });
     const { disabledEvents = [], gtidSet: disabledEventsAt } = await readView();
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
@@ -98,6 +98,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       disabledEvents,
       disabledEventsAt,
       settings,
+      needsKeyring,
       ...replaySettings,
     };
     const throttle = maxMiBPerS > 0 ? new Throttle(systemClock, maxMiBPerS) : undefined;

@@ -37,6 +37,9 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   // A newer backup with an unreadable manifest may hold transactions that the archive lacks, so it is not skipped.
   const passedOver = entries.find(({ id, manifest }) => manifest === null && id > replay.backup.id);
   if (passedOver !== undefined) throw unreadable(passedOver);
+  const { id, needsKeyring } = replay.backup;
+  if (needsKeyring)
+    say?.(`warning: backup ${id} has encrypted tables, so mysqld needs the keyring of the node that took it.`);
   try {
     return { backup: await openBackup(target, key, replay.backup, signal), replay };
   } catch (error) {

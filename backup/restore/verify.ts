@@ -5,13 +5,19 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { countOf } from '../../base/text/wording.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import { findEncrypted } from '../../mysqld/objects/encrypted-tables.ts';
 import type { Replayed } from '../archive/replay.ts';
 import type { Watched } from '../progress.ts';
 import type { RestorePlan } from './plan.ts';
 import { withScratchRestore } from './scratch-restore.ts';
 
 export type TableProblem = Readonly<{ table: string; problem: string }>;
-export type Verified = Readonly<{ replayed: Replayed; tables: number; problems: readonly TableProblem[] }>;
+export type Verified = Readonly<{
+  replayed: Replayed;
+  tables: number;
+  problems: readonly TableProblem[];
+  encrypted: readonly string[];
+}>;
 
 /** CLONE copies only InnoDB tables, and the cluster allows no others outside MySQL's own schemas. */
 const TABLES_SQL = `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information_schema.TABLES
@@ -25,12 +31,16 @@ export async function verifyBackup(
 ): Promise<Verified> {
   return await withScratchRestore(plan, install, scratchDir, watched, async (server, replayed) => ({
     replayed,
+    encrypted: await findEncrypted((sql) => server.query(sql)),
     ...(await checkTables(server, watched)),
   }));
 }
 
 /** CHECK TABLE reads every page of every index, and compares the number of entries in the indexes. */
-async function checkTables(server: OfflineServer, { signal, say }: Watched): Promise<Omit<Verified, 'replayed'>> {
+async function checkTables(
+  server: OfflineServer,
+  { signal, say }: Watched,
+): Promise<Pick<Verified, 'tables' | 'problems'>> {
   const quoted = (name: unknown): string => `\`${String(name).replaceAll('`', '``')}\``;
   const tables = (await server.query(TABLES_SQL)).map(({ s, t }) => `${quoted(s)}.${quoted(t)}`);
   say?.(`Checking ${countOf(tables.length, 'table')}.`);

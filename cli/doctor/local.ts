@@ -7,6 +7,7 @@ import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { findRevocations, type Revocation } from '../../mysqld/datadir/adoption.ts';
 import { DataFolder } from '../../mysqld/host/data-folder.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { encryptedText, findEncrypted, KEYRING_ADVICE } from '../../mysqld/objects/encrypted-tables.ts';
 import { memorySettings } from '../../mysqld/settings/memory-sizing.ts';
 import { findProgram } from '../../node/process/launcher.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
@@ -116,11 +117,15 @@ export async function judgeMysql(
     };
     const engines = await ask(ENGINES_SQL);
     const grants = await findRevocations(ask);
+    const encrypted = await findEncrypted(ask);
     const [pool] = await ask('SELECT @@GLOBAL.innodb_buffer_pool_size AS bytes');
     return [
       ...(memoryBytes === null ? [] : [judgeBufferPool(node, Number(pool?.['bytes']), memoryBytes)]),
       await judgeWildcardGrants(node, ask),
       await judgeCascades(node, ask),
+      encrypted.length === 0
+        ? ok('encryption', node, 'no table needs a keyring')
+        : warning('encryption', node, `has ${encryptedText(encrypted)}`, KEYRING_ADVICE),
       engines.length === 0
         ? ok('engines', node, 'all tables are InnoDB')
         : fault(

@@ -91,7 +91,8 @@ function addVerifyCommand(backup: Command): void {
       'after',
       `
 It compares every checksum, replays the archive to its end, runs CHECK TABLE on every table, and removes the copy. It needs
-no cluster, so it can run on any machine. Exit status: 0 if all is well, 1 if it is not.
+no cluster, so it can run on any machine. Exit status: 0 if all is well, 1 if it is not. Tables that MySQL has
+encrypted get a warning, because they can be read only on a machine that has their keyring.
 
 Example:
   phxsql backup verify --from ./backups
@@ -147,7 +148,7 @@ function addRestoreCommand(program: Command): void {
     .option('--key-file <file>', KEY_FILE)
     .option('--port-offset <n>', 'with --dir: add this number to every port', portOffset)
     .option('--settings <file>', 'with --dir: settings for every node (TOML, or a my.cnf)')
-    .option('--scratch <dir>', 'with --table: where to restore the whole backup first (default: TMPDIR, or /var/tmp)')
+    .option('--scratch <dir>', 'with --table: where to restore the tables first (default: TMPDIR, or /var/tmp)')
     .option('--password-file <file>', "with --table: read root's password from this file")
     .option('--json', 'print the result as JSON')
     .addHelpText(
@@ -160,6 +161,10 @@ stop point, scheduled events are paused until phxsql scheduler resume.
 
 With --table it restores into a scratch directory, and copies the tables from there into the running cluster. They must not
 exist there. Triggers, other stored code and foreign keys to live tables are left out.
+
+It fetches only MySQL's own files, the archive since the backup, and the tablespaces of the tables and of their ancestors by
+foreign keys. It restores the whole backup, and says why, if DDL between the backup and the stop point names one of those
+tables, if mysqld is of another version than the backup, or if the replay meets an error.
 
 Examples:
   phxsql restore --from ./backups --dir ./restored --port-offset 100

@@ -106,7 +106,7 @@ Examples:
       'after',
       `
 It reports everything that status warns of, and also checks ports, clocks, versions and the number of voters. For nodes
-on this machine it checks disk space, table engines and privileges too, so run it on each host.
+on this machine it checks disk space, table engines, encrypted tables and privileges too, so run it on each host.
 Exit status: 0 if there are at most warnings, 1 if there is an error, such as a node that cannot serve.
 
 Examples:
