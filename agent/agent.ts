@@ -11,12 +11,14 @@ import { ApplierCrashes } from './applier/applier-crashes.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
 import { ReplicaRepair } from './applier/replica-repair.ts';
 import { type Action, decide, type Observation } from './decide.ts';
+import { DamageWatch } from './health/damage-watch.ts';
 import { DiskProbe } from './health/disk-probe.ts';
 import { healthOf } from './health/health.ts';
 import { Slowdown } from './health/slowdown.ts';
 import { SuspendDetector } from './health/suspend-detector.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
+import { DamagedData } from './recovery/damaged-data.ts';
 import type { Recloner } from './recovery/reclone.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
@@ -112,6 +114,8 @@ class AgentRunner implements Agent {
   readonly #index: number;
   readonly #orders: RepairOrders | null;
   readonly #recloner: Recloner | null;
+  readonly #damageWatch: DamageWatch;
+  readonly #damagedData: DamagedData;
   readonly #tasks: TaskRunner;
   readonly #applierStop: ApplierStop;
   readonly #follower: SourceFollower;
@@ -198,6 +202,8 @@ class AgentRunner implements Agent {
     });
     this.#orders = options.reclone === undefined ? null : new RepairOrders(this.#context, options.reclone);
     this.#recloner = this.#orders?.recloner ?? null;
+    this.#damageWatch = new DamageWatch(this.#context);
+    this.#damagedData = new DamagedData(this.#context, this.#recloner);
     this.#incarnation = clock.wall();
     this.#index = campaignTurn(options, null);
     this.#attachedAt = clock.now();
@@ -211,6 +217,7 @@ class AgentRunner implements Agent {
     try {
       await this.#recloner?.load();
       await server.skipped.load();
+      await this.#damageWatch.load();
     } catch (error) {
       this.#failure = reasonOf(error);
       this.#become('failed', this.#failure);
@@ -254,6 +261,8 @@ class AgentRunner implements Agent {
       mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
       reclone: this.#orders?.report ?? null,
+      damage: copyBase === '' ? this.#damageWatch.damage : [],
+      damageKept: this.#damagedData.refusal,
       warnings: [
         ...this.#crashes.warnings,
         ...this.#follower.warnings,
@@ -374,6 +383,7 @@ class AgentRunner implements Agent {
       mayRepairRows: this.#repair.mayHelp(watch.channel),
       applierNeedsRestart: this.#tasks.housekeeping.applier.needsRestart,
       newSkips: hasNewSkips(this.#context),
+      replacesDamaged: this.#damagedData.isDue,
       followerIsDue: this.#follower.isDue,
       repair: this.#orders?.newOrder(view) ?? null,
       ...(this.#recloner === null ? {} : { reclone: this.#recloner.facts(now) }),
@@ -402,6 +412,7 @@ class AgentRunner implements Agent {
         this.#ignored = await context.server.ignoredSettings();
         return;
       case 'settle':
+        await this.#damageWatch.settling();
         if (await this.#replacesCrashingData()) return;
         this.#applierStop.setPermanent(false);
         await settle(context, action.reason);
@@ -466,6 +477,8 @@ class AgentRunner implements Agent {
           action.reason,
           this.#applierStop.blockedAt || this.#crashes.blockedAt,
         );
+      case 'replaceDamaged':
+        return await this.#damagedData.replace();
       case 'restartApplier':
         return await this.#tasks.housekeeping.applier.restart();
       case 'repairRows':
@@ -503,6 +516,7 @@ class AgentRunner implements Agent {
     const { probe, channel } = this.#context.watch;
     if (probe !== null) this.#applierStop.update(probe, channel);
     if (probe !== null) this.#crashes.sawExecuted(probe.gtidExecuted);
+    if (probe !== null) this.#damageWatch.probed();
     if (!this.#stopping) this.#tasks.update();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();

@@ -79,6 +79,8 @@ export type Observation = Readonly<{
   followerIsDue?: boolean;
   /** An order to replace this replica's data, which has not been taken up yet (repair-orders.ts). */
   repair?: RepairOrder | null;
+  /** It is time for an attempt to replace this replica's damaged data (recovery/damaged-data.ts). */
+  replacesDamaged?: boolean;
   /** Absent: this agent does not replace its node's data. */
   reclone?: RecloneFacts;
   /**
@@ -139,6 +141,7 @@ export type Action =
   /** Have the dump server repair the transaction at which the applier has stopped, and attach the applier again. */
   | Readonly<{ do: 'repairRows'; reason: string }>
   | Readonly<{ do: 'restartApplier' }>
+  | Readonly<{ do: 'replaceDamaged' }>
   | Readonly<{ do: 'fail'; reason: string; remedy: Remedy }>
   /** Begin a repair, which replaces this node's data. */
   | Readonly<{ do: 'takeOrder'; order: RepairOrder }>
@@ -312,6 +315,7 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
     return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);
   }
   if (!asked && o.repair) return { do: 'takeOrder', order: o.repair };
+  if (!asked && o.replacesDamaged) return { do: 'replaceDamaged' };
   const { cloneIsFaster = '', retryInMs } = o.reclone ?? {};
   if (!asked && cloneIsFaster !== '' && retryInMs === 0) return { do: 'reclone', kind: 'empty', reason: cloneIsFaster };
   const partly = view.xa?.complete === false && (probe.prepared?.length ?? 0) > 0;

@@ -27,6 +27,8 @@ export type Finding = Subject &
     reference?: number | undefined;
     /** The nodes that could not read the table. Nothing is known of their rows, whichever group they are in. */
     unreadable?: readonly number[] | undefined;
+    /** Those of them whose data is damaged, so that a clone would mend it. */
+    damaged?: readonly number[] | undefined;
     what: string;
     at: number;
   }>;
@@ -53,6 +55,8 @@ export type RunningPass = Tally &
     position: string;
     /** The number of tables that the pass has to compare. */
     total: number;
+    /** The members that have had their present data since the pass began. Older builds omit it. */
+    nodes?: readonly number[] | undefined;
   }>;
 
 export type EndedPass = Tally & Readonly<{ endedAt: number; differences: number }>;
@@ -69,7 +73,7 @@ export type CheckState = Readonly<{
   findings: readonly Finding[];
   /** The nodes that have been master since they were last cloned. */
   masters: readonly number[];
-  /** The nodes that a whole pass has found equal to the master. */
+  /** The nodes that a pass has found equal to the master, without skipping anything. */
   wereEqual: readonly number[];
   /** The id of each node's last clone that `findings` takes into account. */
   clones: Readonly<Record<string, number>>;
@@ -96,6 +100,10 @@ export const groupOf = (groups: Groups, node: number): readonly number[] | undef
 
 /** A FULLTEXT search is not exact, so a difference in its result is only a warning. */
 export const isAlarm = ({ aspect }: Pick<Finding, 'aspect'>): boolean => aspect !== 'fulltext';
+
+/** Leaves out the findings that say only that a node cannot read a table. */
+export const differencesIn = (findings: readonly Finding[]): readonly Finding[] =>
+  findings.filter(({ unreadable }) => unreadable === undefined);
 
 type Sides = Pick<Finding, 'aspect' | 'groups' | 'unreadable'>;
 

@@ -18,7 +18,7 @@ export const EVENT_KINDS = [
   'command', // somebody ran a command that changes the cluster
   'hook',
   'verify',
-  'check', // the background check found that nodes differ, or that they are equal again
+  'check', // the background check found that nodes differ or cannot read a table, or that this has ended
   'backup', // a scheduled backup ended, or the log could not be archived
 ] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];

@@ -4,8 +4,11 @@
  */
 import { type CheckState, differingFrom, type Finding, groupOf, sidesOf, subjectText } from './check-state.ts';
 
-/** What a node with data says about itself. With `unreadable`, its MySQL cannot open some objects after an upgrade. */
-export type SelfReport = Readonly<{ node: number; unreadable: boolean }>;
+/**
+ * What a node with data says about itself. With `unreadable`, its MySQL cannot open some objects after an upgrade. With
+ * `damaged`, it has found damage in its data (damage.ts).
+ */
+export type SelfReport = Readonly<{ node: number; unreadable: boolean; damaged?: boolean }>;
 
 export type TrustFacts = Readonly<{
   self: number;
@@ -31,12 +34,14 @@ export function trustOf({ self, members, master, findings, reports }: TrustFacts
   const reference = referenceOf(findings, master);
   const because = (why: string, nodes: readonly number[]): readonly Suspect[] => nodes.map((node) => ({ node, why }));
   const upgraded = reports.filter(({ unreadable }) => unreadable).map(({ node }) => node);
+  const damaged = reports.filter((each) => each.damaged).map(({ node }) => node);
   return {
     suspects: [
       ...findings.flatMap((finding) => because(`it cannot read ${subjectText(finding)}`, finding.unreadable ?? [])),
       ...because(`its data differs from that of node ${reference}`, differingFrom(findings, reference)),
       // If no node can read them, none is worse than another.
       ...because('its MySQL cannot read some objects', upgraded.length < reports.length ? upgraded : []),
+      ...because('its data is damaged', damaged.length < reports.length ? damaged : []),
     ],
     // Both directions are needed, because one of the two nodes may not have been compared.
     unlike: members.filter(

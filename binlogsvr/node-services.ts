@@ -22,6 +22,7 @@ import { PreparedXaWatch } from './api/prepared-xa.ts';
 import { buildView } from './api/view.ts';
 import { ViewFeed } from './api/view-feed.ts';
 import { CheckKeeper } from './check-keeper.ts';
+import { DamageKeeper } from './damage-keeper.ts';
 import type { Waiting } from './dump/feed.ts';
 import { RepairedTables } from './dump/repaired-tables.ts';
 import { Candidacy } from './election/candidacy.ts';
@@ -83,6 +84,7 @@ export class NodeServices {
   readonly #candidacy: Candidacy;
   readonly #succession: Succession;
   readonly #switchover: Switchover;
+  readonly #damage: DamageKeeper;
   readonly #candidates: Candidates;
   readonly #preparedXa: PreparedXaWatch;
   readonly #reportListeners = new Set<(report: AgentReport) => void>();
@@ -161,6 +163,15 @@ export class NodeServices {
     replicatedLog.events.onProgress((from, message) => this.#candidates.heard(from, message));
     const { repairsItself = () => false } = process;
     this.check = new CheckKeeper({ replicatedLog, clock, repairsItself, changed: () => this.feed.touch() });
+    this.#damage = new DamageKeeper({
+      self,
+      clock,
+      log,
+      state,
+      suspects,
+      peers: () => replicatedLog.membership.connected.filter(({ runs }) => runs?.mysql).map(({ node }) => node),
+      switchover: (timeoutMs) => this.switchover(0, timeoutMs),
+    });
     this.feed = new ViewFeed(clock, () => this.view());
     let writtenEpoch = 0;
     replicatedLog.onApplied((applied, state) => {
@@ -220,6 +231,7 @@ export class NodeServices {
       }),
       trust,
       repair: this.check.order,
+      replaceDamaged: this.#damage.replaceReason,
       pause: pauseAt(replicatedLog.state, this.#clock.wall()),
       nowMs: this.#clock.now(),
     });
@@ -362,11 +374,13 @@ export class NodeServices {
     this.repairedTables.reported(report);
     // A node that is stopping need not be able to follow the next master, so newer nodes do not wait for it.
     const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
-    this.replicatedLog.describeMysql({ mysql, unreadable: (report.unreadable ?? []).length > 0 });
+    const { unreadable = [], damage = [] } = report;
+    this.replicatedLog.describeMysql({ mysql, unreadable: unreadable.length > 0, damaged: damage.length > 0 });
     for (const listener of this.#reportListeners) listener(report);
     this.#succession.reported();
     this.#preparedXa.poll();
     this.check.reported(report);
+    this.#damage.reported(report);
     this.#candidates.reported();
     this.feed.touch();
     return this.view();

@@ -431,9 +431,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   /** Tells the peers what has changed about this node's MySQL. */
-  describeMysql(change: Pick<Software, 'mysql' | 'unreadable'>): void {
+  describeMysql(change: Pick<Software, 'mysql' | 'unreadable' | 'damaged'>): void {
     const before = this.#runs ?? this.#options.runs;
-    if (before === undefined || (before.mysql === change.mysql && !before.unreadable === !change.unreadable)) return;
+    if (before === undefined) return;
+    const hasSameFlags = !before.unreadable === !change.unreadable && !before.damaged === !change.damaged;
+    if (before.mysql === change.mysql && hasSameFlags) return;
     this.#runs = { ...before, ...change };
     this.#options.transport.announce();
   }

@@ -110,8 +110,11 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   async view(): Promise<ClusterView> {
     const status = await this.#collector.collect(STATUS_MS);
     this.#last = status;
-    const { master, epoch, nodes, check } = status;
-    const alarms = check?.differences.filter(isAlarm).map((each) => alarmOf(each, each.master, [], '').what) ?? [];
+    const { master, epoch, nodes, check, damage = [] } = status;
+    const alarms = [
+      ...(check?.differences ?? []).filter(isAlarm).map((each) => alarmOf(each, each.master, [], '').what),
+      ...damage.map(({ node, table, why }) => `node ${node} cannot read ${table} (${why})`),
+    ];
     return {
       master,
       epoch,

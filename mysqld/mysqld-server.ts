@@ -1,6 +1,7 @@
 // The interfaces through which the agent reaches mysqld's connections, processes and files.
 
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
+import type { DamageNotes } from './damage/damage-notes.ts';
 import type { BinlogIndex } from './datadir/binlog-index.ts';
 import type { TruncationPlan } from './datadir/binlog-truncation.ts';
 import type { MysqldAdmin, Row } from './mysqld-admin.ts';
@@ -159,6 +160,8 @@ export interface MysqldServer {
 
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedNote;
+  /** It is absent if mysqld has no error log, as in the simulator. */
+  readonly damage?: DamageNotes;
 
   /** Records that something was written without going through the log, for as long as that data exists. */
   unlogged: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;

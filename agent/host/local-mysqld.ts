@@ -46,6 +46,7 @@ import { placeholderFor } from '../mysqld/binlog-numbers.ts';
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
 import { LocalBinlogDeletions } from './datadir/binlog-deletions.ts';
 import { finishTruncation, readRemoved, truncate } from './datadir/binlog-truncator.ts';
+import { DamageFile } from './datadir/damage-file.ts';
 import { lastSavedCommit, requireKnownRedoFormat } from './datadir/redo-log.ts';
 import { claimServerUuid, readServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
@@ -91,6 +92,7 @@ export class LocalMysqld implements MysqldServer {
   readonly binlog: LocalBinlog;
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedFile;
+  readonly damage: DamageFile;
   readonly startup: LocalStartup;
   readonly standby: StandbyHost;
   readonly #options: LocalMysqldOptions;
@@ -127,6 +129,7 @@ export class LocalMysqld implements MysqldServer {
     this.standby = localStandby(paths, security);
     this.lastCommit = lastCommitNote(paths);
     this.skipped = new SkippedFile(paths.skipped);
+    this.damage = new DamageFile(paths, log);
     this.unlogged = {
       file: paths.unlogged,
       read: async () => (await readFile(paths.unlogged, 'utf8').catch(() => '')).trim(),
@@ -178,6 +181,7 @@ export class LocalMysqld implements MysqldServer {
     await makePrivateDirectory(logDir);
     if (await holdsSomething(datadir)) return;
     creating();
+    await this.damage.forget();
     await this.#initialise(datadir);
   }
 
@@ -250,6 +254,8 @@ export class LocalMysqld implements MysqldServer {
     await rm(`${socket}.lock`, { force: true });
     const placeholder = placeholderFor((await this.binlog.index()).lines.at(-1) ?? '');
     if (placeholder !== null) await writeFile(join(datadir, placeholder), '');
+    // The cause of the last crash is saved now, in case the node stops before this mysqld answers.
+    await this.damage.update();
     const { file, args } = mysqldCommand(mysqlInstall, myCnf);
     return host.start({ file, args, cwd: datadir, logFile: outputLog });
   }

@@ -41,6 +41,7 @@ export type ViewFacts = Readonly<{
   repair?: RepairOrder | null;
   pause?: Pause | null;
   trust?: Trust;
+  replaceDamaged?: string;
   nowMs: number;
 }>;
 
@@ -80,6 +81,7 @@ export function buildView(facts: ViewFacts): View {
     logVersion: state.logVersion,
     differing: differingNodes(state),
     trust: facts.trust ?? null,
+    replaceDamaged: facts.replaceDamaged ?? '',
     repair: facts.repair ?? null,
     pause: facts.pause ?? null,
   };

@@ -93,7 +93,7 @@ export class Membership {
   get trust(): Trust {
     const { self, state, hello, hellos } = this.#port;
     const reports = [hello(), ...hellos()].flatMap(({ node, runs }) =>
-      runs?.mysql ? [{ node, unreadable: runs.unreadable === true }] : [],
+      runs?.mysql ? [{ node, unreadable: runs.unreadable === true, damaged: runs.damaged === true }] : [],
     );
     const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
     return trustOf({ self, members, master: state().master, findings: loggedCheck(state()).findings, reports });

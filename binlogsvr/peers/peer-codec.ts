@@ -270,6 +270,7 @@ export function helloFromWire(wire: WireHello): PeerHello {
             build: wire.runs.build,
             mysql: wire.runs.mysql,
             ...(wire.runs.unreadable ? { unreadable: true } : {}),
+            ...(wire.runs.damaged ? { damaged: true } : {}),
           },
         }
       : {}),

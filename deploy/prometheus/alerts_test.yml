@@ -376,6 +376,21 @@ tests:
             exp_annotations:
               summary: "the nodes of cluster c are not being compared"
               description: "Run phxsql status to see why, and when the last pass ended."
+  - name: a node that cannot read a table until it is re-cloned
+    interval: 1m
+    input_series:
+      - series: 'phxsql_unreadable_tables{cluster="c", instance="a"}'
+        values: "0x10 1x10 0x10"
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: PhxsqlTableUnreadable
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a cannot read some of its tables"
+              description: "Run phxsql status, which names the tables and says whether the node repairs itself. Check its disk."
+      - eval_time: 30m
+        alertname: PhxsqlTableUnreadable
   - name: no pass of the check has ended for two weeks
     interval: 1m
     input_series:

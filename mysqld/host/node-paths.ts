@@ -38,6 +38,8 @@ export type NodePaths = Readonly<{
   skipped: string;
   /** Records that something was written to this data without going through the log. */
   unlogged: string;
+  /** What mysqld has found damaged in this data. */
+  damage: string;
   /** The version of MySQL that has last opened all objects of this data. */
   checkedVersion: string;
   /** What mysqld had executed when it began to follow a standby's source. */
@@ -74,6 +76,7 @@ export function nodePaths(dataDir: string): NodePaths {
     truncatedGtids: join(datadir, 'phxsql_cut_gtids'),
     unsynced: join(datadir, 'phxsql_unsynced'),
     unlogged: join(datadir, 'phxsql_unlogged'),
+    damage: join(datadir, 'phxsql_damage'),
     checkedVersion: join(datadir, 'phxsql_checked_version'),
     fromLog: join(datadir, 'phxsql_gtids_from_log'),
     unwanted: join(datadir, 'phxsql_unwanted'),

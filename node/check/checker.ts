@@ -5,14 +5,17 @@ import type { NodeId } from '../../base/brands.ts';
 import {
   type CheckState,
   checkStateOf,
+  differencesIn,
   differingFrom,
   type Finding,
   isAlarm,
   subjectKey,
   subjectText,
 } from '../../base/check-state.ts';
+import { cannotRead } from '../../base/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { nodeList } from '../../base/text/wording.ts';
 import type { Security } from '../../base/topology.ts';
 import { sealPassword, unsealPassword } from '../../mysqld/host/sealed-password.ts';
 import type { CheckConfig } from '../config/check-schema.ts';
@@ -20,8 +23,9 @@ import { alarmOf } from '../status/check-status.ts';
 import type { Collected, StatusCollector } from '../status/status-collector.ts';
 import { groupsOf } from './compare.ts';
 import { Comparison, type Mismatch } from './comparison.ts';
-import { topicOf, withClone, withMembers, withMismatch, withOutcome } from './findings.ts';
-import { Obstacle } from './node-reader.ts';
+import { topicOf, withClone, withMembers, withMismatch, withOutcome, withReadability } from './findings.ts';
+import { type ListedTable, type NodeReader, Obstacle } from './node-reader.ts';
+import type { Readability } from './readability.ts';
 import { type Opened, Readers, type Snapshot, withData } from './readers.ts';
 import { type Entry, Schedule } from './schedule.ts';
 import type { KeyValue } from './table.ts';
@@ -107,6 +111,8 @@ export class Checker {
   /** The comparison that has asked for the next snapshot. */
   #confirming: Work | null = null;
   readonly #tooLarge = new Map<string, Readonly<{ bytes: number; limitMs: number; until: number }>>();
+  /** The tables that the nodes reported as damaged at the last round, each after its node. */
+  #damage: ReadonlySet<string> = new Set();
   /** When the check is within its share of the time again. */
   #restsUntil = 0;
   #listed = { at: Number.NEGATIVE_INFINITY, costMs: 0 };
@@ -137,7 +143,9 @@ export class Checker {
     } catch (error) {
       this.#failed(error);
     }
-    if (hasWork) this.#restsUntil = Math.max(this.#restsUntil, now + this.#stretched(meter()));
+    // InnoDB tries to read a corrupt page for seconds before it gives up, and the repair should not wait 25 times as long.
+    const costMs = this.#failures === 1 ? Math.min(ROUND_MS, meter()) : meter();
+    if (hasWork) this.#restsUntil = Math.max(this.#restsUntil, now + this.#stretched(costMs));
     await this.#save().catch((error: unknown) =>
       log.info('cannot store the state of the check', { reason: reasonOf(error) }),
     );
@@ -204,6 +212,8 @@ export class Checker {
       findings = withClone(findings, node, donor);
       masters = masters.filter((each) => each !== node);
       wereEqual = wereEqual.filter((each) => each !== node);
+      const { pass } = this.#schedule;
+      if (pass !== null) this.#schedule.pass = { ...pass, nodes: (pass.nodes ?? members).filter((id) => id !== node) };
     }
     const alone = members.length < 2 ? 'only one node has data' : '';
     this.#change({
@@ -235,6 +245,7 @@ export class Checker {
     }
     const opened = await this.#readers.open(collected);
     if (mustList) await this.#list(opened);
+    this.#hurryDamaged(opened);
     if (this.#confirming !== null || this.#schedule.next(clock.now()) !== null) {
       await this.#readers.inSnapshot(opened, this.#confirming?.comparison.pinned ?? null, (each) => this.#read(each));
     }
@@ -243,13 +254,32 @@ export class Checker {
     if (this.#schedule.atPass === null) this.#endPass(withData(collected).map(({ id }) => id));
   }
 
-  async #list({ readers }: Opened): Promise<void> {
+  /** A damaged node waits with its clone until another node has read the table (binlogsvr/damage-keeper.ts). */
+  #hurryDamaged({ damage }: Opened): void {
+    const reported = [...(damage ?? [])].flatMap(([node, tables]) =>
+      tables.map(subjectKey).map((key) => ({ key, id: `${node} ${key}` })),
+    );
+    for (const { key, id } of reported) if (!this.#damage.has(id)) this.#schedule.hurry(key, this.#options.clock.now());
+    this.#damage = new Set(reported.map(({ id }) => id));
+  }
+
+  async #list({ readers, leftOut, damage }: Opened): Promise<void> {
     const { clock, config } = this.#options;
     const meter = this.#meter();
-    const tables = (await Promise.all(readers.map((reader) => reader.tablesWithChanges()))).flat();
+    // InnoDB may open a table to tell its size, which could crash a damaged node.
+    const tablesOn = async (reader: NodeReader): Promise<readonly ListedTable[]> =>
+      damage?.get(reader.node)?.length
+        ? (await reader.tables()).map((table) => ({ ...table, changedMsAgo: null, bytes: 0 }))
+        : await reader.tablesWithChanges();
+    const tables = (await Promise.all(readers.map(tablesOn))).flat();
     const [now, { pauseMs }] = [clock.now(), config];
     const begins = this.#schedule.pass === null && now >= this.#passEndedAt + pauseMs;
-    this.#schedule.listed(tables, this.#state.findings, { now, pauseMs, passBeginsAt: begins ? clock.wall() : null });
+    const nodes = [...readers.map(({ node }) => node), ...leftOut.keys()];
+    this.#schedule.listed(tables, this.#state.findings, {
+      now,
+      pauseMs,
+      newPass: begins ? { beganAt: clock.wall(), nodes } : null,
+    });
     for (const kept of [this.#work, this.#tooLarge]) {
       for (const key of kept.keys()) if (!this.#schedule.has(key)) kept.delete(key);
     }
@@ -334,6 +364,9 @@ export class Checker {
     let { findings } = this.#state;
     for (const [aspect, groups] of outcome)
       findings = withOutcome(findings, { ...entry.subject, aspect }, groups, self);
+    const shown = readabilityOf(comparison);
+    if (shown !== null)
+      findings = withReadability(findings, { ...entry.subject, master: self, at: clock.wall() }, shown);
     this.#change({ findings });
     this.#schedule.ended(entry, { rows, skipped, leftOut: [...leftOut] });
   }
@@ -341,10 +374,20 @@ export class Checker {
   #endPass(members: readonly number[]): void {
     const { self, clock, log } = this.#options;
     if (this.#schedule.pass === null) return;
-    const { done: _, position: __, total: ___, ...tally } = this.#schedule.pass;
+    const { done: _, position: __, total: ___, nodes = members, ...tally } = this.#schedule.pass;
     const { findings, wereEqual } = this.#state;
-    const unequal = tally.skippedCount > 0 ? members : [...differingFrom(findings, self), ...tally.leftOut];
-    const last = { ...tally, endedAt: clock.wall(), differences: findings.filter(isAlarm).length };
+    const newcomers = members.filter((node) => !nodes.includes(node) && !tally.leftOut.includes(node));
+    const leftOut = [...tally.leftOut, ...newcomers].sort((a, b) => a - b);
+    // The rows of a table are compared on no node if its columns differ on one.
+    const isWhole =
+      tally.skippedCount === 0 && !findings.some(({ schema, aspect }) => schema !== '' && aspect === 'definition');
+    const unequal = isWhole ? [...differingFrom(findings, self), ...leftOut] : members;
+    const last = {
+      ...tally,
+      leftOut,
+      endedAt: clock.wall(),
+      differences: differencesIn(findings).filter(isAlarm).length,
+    };
     this.#schedule.pass = null;
     this.#passEndedAt = clock.now();
     this.#change({ last, wereEqual: members.filter((node) => wereEqual.includes(node) || !unequal.includes(node)) });
@@ -362,6 +405,13 @@ export class Checker {
     const same = (list: readonly Finding[], finding: Finding): Finding | undefined =>
       list.find((each) => topicOf(each) === topicOf(finding));
     for (const finding of after.findings) {
+      const { unreadable, aspect, what } = finding;
+      if (unreadable === undefined || same(before.findings, finding)?.unreadable?.join() === unreadable.join())
+        continue;
+      const facts = { alarm: true, table: subjectText(finding), aspect, unreadable };
+      log.event('check', `${nodeList(unreadable)} ${cannotRead(finding)} (${what})`, facts);
+    }
+    for (const finding of differencesIn(after.findings)) {
       const { groups, aspect } = finding;
       if (JSON.stringify(same(before.findings, finding)?.groups) === JSON.stringify(groups)) continue;
       const { what, next } = alarmOf({ ...finding, table: subjectText(finding) }, self, after.masters, '');
@@ -376,7 +426,8 @@ export class Checker {
     }
     for (const finding of before.findings.filter((each) => same(after.findings, each) === undefined)) {
       const [table, { aspect }] = [subjectText(finding), finding];
-      log.event('check', `the nodes no longer differ in ${table}`, { alarm: false, table, aspect });
+      const how = finding.unreadable ? 'no node is suspect any more because of' : 'the nodes no longer differ in';
+      log.event('check', `${how} ${table}`, { alarm: false, table, aspect });
     }
   }
 
@@ -389,12 +440,26 @@ export class Checker {
     let { pass } = this.#schedule;
     const work = this.#work.get(this.#schedule.atPass?.key ?? '');
     if (pass !== null && work?.comparison.after) {
-      const { after, rows } = work.comparison;
-      const text = JSON.stringify({ key: work.entry.key, after, rows, leftOut: [...work.leftOut] } satisfies Position);
+      const { after, rows, readability } = work.comparison;
+      // While one node cannot read the table, the others only read it and are not compared.
+      const leftOut = [...work.leftOut, ...(readability.skipped === null ? [] : (pass.nodes ?? []))];
+      const text = JSON.stringify({ key: work.entry.key, after, rows, leftOut } satisfies Position);
       if (text.length <= POSITION_CHARS_MAX) pass = { ...pass, position: sealPassword(text, security.clusterSecret) };
     }
     await save(JSON.stringify({ ...state, pass } satisfies CheckState), SAVE_MS_MAX);
     this.#saved = { state, at: clock.now() };
     this.#hasProgressed = false;
   }
+}
+
+/** Says which nodes can read a table, or returns null if its comparison has ended too early to show that. */
+function readabilityOf({
+  outcome,
+  readability,
+  skipped,
+}: Comparison): Pick<Readability, 'readable' | 'unreadable'> | null {
+  const readAllRows = outcome.get('rows')?.flat();
+  if (readAllRows !== undefined) return { readable: readAllRows, unreadable: [] };
+  const wasHindered = skipped !== readability.skipped;
+  return wasHindered || readability.unreadable.length === 0 ? null : readability;
 }

@@ -156,6 +156,7 @@ export class Comparison {
     else if (kind === 'slow' && this.#shape?.table.key.length === 0) this.#skipAsTooLarge();
     else if (this.#obstacles > this.#options.obstaclesMax) this.#skip(message, kind === 'slow' || kind === 'refused');
     else if (kind === 'slow') this.#size.timedOut();
+    if (this.isDone) this.skipped ??= this.readability.skipped;
   }
 
   /** In a row, only a JSON document can be too large to be hashed. The other columns are still compared. */

@@ -1,6 +1,6 @@
 /** Keeps the list of confirmed differences up to date. All functions are pure. */
 import {
-  type Aspect,
+  differencesIn,
   type Finding,
   type Groups,
   groupOf,
@@ -10,6 +10,7 @@ import {
 } from '../../base/check-state.ts';
 import { referenceOf } from '../../base/trust.ts';
 import { groupsOf } from './compare.ts';
+import type { Readability } from './readability.ts';
 
 /**
  * The list is part of the replicated state, so it is bounded. Beyond this length it takes only a finding that tells
@@ -18,9 +19,11 @@ import { groupsOf } from './compare.ts';
 export const FINDINGS_MAX = 10;
 const WHAT_CHARS_MAX = 200;
 
-type Topic = Subject & Readonly<{ aspect: Aspect }>;
+type Topic = Subject & Pick<Finding, 'aspect' | 'unreadable'>;
 
-export const topicOf = (topic: Topic): string => `${subjectKey(topic)}\0${topic.aspect}`;
+/** That a node cannot read a table is a finding of its own, beside any difference in that table. */
+export const topicOf = (topic: Topic): string =>
+  `${subjectKey(topic)}\0${topic.unreadable ? 'unreadable' : topic.aspect}`;
 
 /**
  * Names the group of `node` in `groups`. A node that they lack goes with the nodes that `other` puts beside it, and
@@ -47,8 +50,8 @@ export function withMismatch(findings: readonly Finding[], found: Finding): read
   const areApart = ({ groups }: Finding, a: number, b: number): boolean =>
     [a, b].every((node) => groupOf(groups, node) !== undefined) && groupOf(groups, a) !== groupOf(groups, b);
   const nodes = found.groups.flat();
-  // Warnings must not keep an alarm out of the list.
-  const rivals = isAlarm(found) ? findings.filter(isAlarm) : findings;
+  // Warnings and unreadable tables must not keep a difference out of the list.
+  const rivals = isAlarm(found) ? differencesIn(findings).filter(isAlarm) : findings;
   const tellsMore =
     isAlarm(found) &&
     nodes.some((a) => nodes.some((b) => areApart(found, a, b) && !rivals.some((each) => areApart(each, a, b))));
@@ -75,23 +78,58 @@ export function withOutcome(
   );
 }
 
-/** A clone has its donor's data. */
+/**
+ * Takes which nodes could read a table and which could not. An absent node stays as it was. If no node could read the
+ * table, none is accused.
+ */
+export function withReadability(
+  findings: readonly Finding[],
+  found: Subject & Pick<Finding, 'master' | 'at'>,
+  { readable, unreadable: failed }: Pick<Readability, 'readable' | 'unreadable'>,
+): readonly Finding[] {
+  const old = findings.find((each) => each.unreadable && subjectKey(each) === subjectKey(found));
+  const others = findings.filter((each) => each !== old);
+  const isAbsent = (node: number): boolean => !readable.includes(node) && !failed.some((each) => each.node === node);
+  const merged = (before: readonly number[] = [], now = failed): readonly number[] =>
+    [...before.filter(isAbsent), ...now.map(({ node }) => node)].sort((a, b) => a - b);
+  const unreadable = merged(old?.unreadable);
+  const damaged = merged(
+    old?.damaged,
+    failed.filter(({ isDamage }) => isDamage),
+  );
+  if (readable.length === 0 || unreadable.length === 0) return others;
+  const tellsMore =
+    unreadable.some((node) => !others.some((each) => each.unreadable?.includes(node))) ||
+    damaged.some((node) => !others.some((each) => each.damaged?.includes(node)));
+  if (old === undefined && findings.length >= FINDINGS_MAX && !tellsMore) return findings;
+  const what = failed[0]?.why ?? old?.what ?? '';
+  // An older build knows only the groups, by which it elects these nodes last.
+  const groups = [readable, unreadable];
+  const finding: Finding = { ...found, at: old?.at ?? found.at, aspect: 'rows', groups, unreadable, damaged, what };
+  return old === undefined ? [...findings, finding] : findings.map((each) => (each === old ? finding : each));
+}
+
+/** Keeps only some of the nodes in a finding. */
+function only(finding: Finding, isKept: (node: number) => boolean): Finding {
+  const { groups, unreadable, damaged = [] } = finding;
+  return {
+    ...finding,
+    groups: groups.map((group) => group.filter(isKept)).filter(({ length }) => length > 0),
+    ...(unreadable && { unreadable: unreadable.filter(isKept), damaged: damaged.filter(isKept) }),
+  };
+}
+
+/** A clone has its donor's data. Whether it can read a table is found out anew. */
 export function withClone(findings: readonly Finding[], node: number, donor: number): readonly Finding[] {
-  return changed(findings, (old) => ({
-    ...old,
-    groups: old.groups
-      .map((group) => [...group.filter((each) => each !== node), ...(group.includes(donor) ? [node] : [])])
-      .map((group) => group.sort((a, b) => a - b))
-      .filter(({ length }) => length > 0),
-  }));
+  const joined = (group: readonly number[]): readonly number[] =>
+    group.includes(donor) ? [...group, node].sort((a, b) => a - b) : group;
+  return changed(findings, (old) => {
+    const rest = only(old, (each) => each !== node);
+    return old.unreadable?.includes(donor) ? rest : { ...rest, groups: rest.groups.map(joined) };
+  });
 }
 
 /** Forgets the nodes that are no longer members. */
 export function withMembers(findings: readonly Finding[], members: readonly number[]): readonly Finding[] {
-  return changed(findings, (old) => ({
-    ...old,
-    groups: old.groups
-      .map((group) => group.filter((node) => members.includes(node)))
-      .filter(({ length }) => length > 0),
-  }));
+  return changed(findings, (old) => only(old, (node) => members.includes(node)));
 }

@@ -18,8 +18,8 @@ export function remedies(differences: readonly Difference[]): readonly string[] 
   return [
     ...lines,
     `node ${master}, the master, differs from nodes ${right.join(', ')}. No node was taken out of service, because ` +
-      "the replicas may all have gone wrong in the same way, and clients wrote and read the master's data. Compare what differs through a read-write port " +
-      `and the replicas' read-only ports. Then run phxsql repair ${right.join(' ')} --from ${master} if the master is right, ` +
+      "the replicas may all have gone wrong in the same way, and clients wrote and read the master's data. Compare what differs with " +
+      `phxsql sql --direct --node N. Then run phxsql repair ${right.join(' ')} --from ${master} if the master is right, ` +
       `or phxsql repair ${master} --from ${right[0]} if it is wrong`,
   ];
 }

@@ -37,6 +37,8 @@ export type VerifyOptions = Readonly<{
   say: (line: string) => void;
 }>;
 
+export type UnreadableTable = Readonly<{ node: number; table: string; why: string }>;
+
 export type VerifyResult = Readonly<{
   tables: number;
   rows: number;
@@ -51,6 +53,8 @@ export type VerifyResult = Readonly<{
   warnings: readonly Difference[];
   /** The tables whose FULLTEXT indexes could not be searched, with the reason. */
   unsearched: Readonly<Record<string, string>>;
+  /** The tables that a node could not read although another could. They are among `skipped` too. */
+  unreadable: readonly UnreadableTable[];
   snapshots: number;
   /** The longest time for which a snapshot made commits wait. */
   heldMsMax: number;
@@ -70,6 +74,7 @@ export class Verification {
   readonly #options: VerifyOptions;
   readonly #progress: Progress;
   readonly #skipped = new Map<string, string>();
+  readonly #unreadable: UnreadableTable[] = [];
   readonly #isolated = new Set<number>();
   #current: Comparison | null = null;
   #snapshots = 0;
@@ -170,6 +175,7 @@ export class Verification {
         if (!comparison.isDone && clock.now() > until) return;
       }
       this.#finish(table, comparison);
+      await this.#noteUnreadable(table, comparison, snapshot.readers[0].node);
       if (clock.now() > until) return;
     }
   }
@@ -191,6 +197,17 @@ export class Verification {
     else this.#skipped.set(table, skipped.why);
     this.#save();
     if (skipped === null) this.#options.say(isTableName(table) ? `${table}: ${rows} rows` : `${table}: compared`);
+  }
+
+  /** A node that reports its own damage is suspect already, and maintenance would outlast its repair. */
+  async #noteUnreadable(table: string, { readability }: Comparison, master: number): Promise<void> {
+    const right = [...readability.readable];
+    for (const { node, why, isKnown } of right.length === 0 ? [] : readability.unreadable) {
+      this.#unreadable.push({ node, table, why });
+      if (isKnown || !right.includes(master) || this.#isolated.has(node)) continue;
+      await this.#options.isolate({ node, table, what: why, from: null, to: null, right, master });
+      this.#isolated.add(node);
+    }
   }
 
   #save(): void {
@@ -235,6 +252,7 @@ export class Verification {
       differences,
       warnings,
       unsearched,
+      unreadable: this.#unreadable,
       snapshots: this.#snapshots,
       nodes: nodes.toSorted((a, b) => a - b),
       leftOut: new Map(Object.entries(leftOut).map(([node, why]) => [Number(node), why])),

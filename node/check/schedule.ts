@@ -15,6 +15,8 @@ export type Covered = Readonly<{ rows: number; leftOut: readonly number[]; skipp
 
 export type Entry = Readonly<{ subject: Subject; key: string }>;
 
+type NewPass = Pick<RunningPass, 'beganAt' | 'nodes'>;
+
 type Tracked = Entry & {
   /** 0 unless the table has changed recently. */
   bytes: number;
@@ -64,12 +66,12 @@ export class Schedule {
 
   /**
    * Takes the tables of all nodes. `suspects` are compared after every pause, whether they have changed or not. With
-   * `passBeginsAt`, a new pass begins.
+   * `newPass`, a new pass begins.
    */
   listed(
     tables: readonly ListedTable[],
     suspects: readonly Subject[],
-    { now, pauseMs, passBeginsAt }: Readonly<{ now: number; pauseMs: number; passBeginsAt: number | null }>,
+    { now, pauseMs, newPass }: Readonly<{ now: number; pauseMs: number; newPass: NewPass | null }>,
   ): void {
     const before = this.#entries;
     this.#entries = new Map();
@@ -105,8 +107,8 @@ export class Schedule {
     }
     for (const entry of this.#due) if (!this.#entries.has(entry.key)) this.#due.delete(entry);
     const all = [...this.#entries.values()];
-    if (passBeginsAt !== null) {
-      const tally = { beganAt: passBeginsAt, tables: 0, rows: 0, leftOut: [], skipped: [], skippedCount: 0 };
+    if (newPass !== null) {
+      const tally = { ...newPass, tables: 0, rows: 0, leftOut: [], skipped: [], skippedCount: 0 };
       this.pass = { ...tally, done: '', position: '', total: 0 };
       for (const entry of all) entry.covered = null;
     }
@@ -115,6 +117,14 @@ export class Schedule {
       pass === null ? [] : all.filter(({ key }) => key > pass.done).sort((a, b) => (a.key < b.key ? 1 : -1));
     if (pass !== null) this.pass = { ...pass, total: pass.tables + this.#ahead.filter(isTable).length };
     this.#advance();
+  }
+
+  /** Has a subject compared now, without the pause after its last comparison. */
+  hurry(key: string, now: number): void {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return;
+    Object.assign(entry, { dueAt: now, changedAt: now });
+    this.#due.add(entry);
   }
 
   has(key: string): boolean {

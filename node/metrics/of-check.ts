@@ -1,5 +1,6 @@
-import { checkStateOf, differingFrom, isAlarm } from '../../base/check-state.ts';
+import { checkStateOf, differencesIn, differingFrom, isAlarm } from '../../base/check-state.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+import { damageStatusOf } from '../status/damage-status.ts';
 import { flag, type Sample } from './measures.ts';
 
 /** What the background check has found. Metrics need no token, so they name no table. */
@@ -18,9 +19,13 @@ export function checkSamples({ check, view }: NodeStatus): readonly Sample[] {
           { name: 'phxsql_check_pass_nodes_left_out', value: last.leftOut.length },
         ];
   return [
-    { name: 'phxsql_check_differences', value: findings.filter(isAlarm).length },
+    { name: 'phxsql_check_differences', value: differencesIn(findings).filter(isAlarm).length },
     { name: 'phxsql_check_fulltext_warnings', value: findings.filter((each) => !isAlarm(each)).length },
     { name: 'phxsql_check_node_differs', value: flag(differingFrom(findings, view.master).includes(view.node)) },
+    {
+      name: 'phxsql_unreadable_tables',
+      value: damageStatusOf([view], findings).filter(({ node }) => node === view.node).length,
+    },
     { name: 'phxsql_check_stalled', value: flag(stalled !== '') },
     ...ofPass,
   ];

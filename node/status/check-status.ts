@@ -3,6 +3,7 @@
 import {
   type Aspect,
   checkStateOf,
+  differencesIn,
   differingFrom,
   type Groups,
   groupOf,
@@ -65,7 +66,7 @@ export function checkStatusOf(reply: NodeStatus | undefined): CheckStatus | null
     survivesFailover: logVersion >= 3,
     pass: pass && { beganAt: iso(pass.beganAt), tables: pass.tables, total: pass.total, rows: pass.rows },
     lastPass: last && { ...last, beganAt: iso(last.beganAt), endedAt: iso(last.endedAt) },
-    differences: findings.map(({ aspect, groups, what, at, ...rest }) => ({
+    differences: differencesIn(findings).map(({ aspect, groups, what, at, ...rest }) => ({
       table: subjectText(rest),
       aspect,
       groups,

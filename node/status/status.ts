@@ -1,4 +1,5 @@
 import type { NodeId } from '../../base/brands.ts';
+import { checkStateOf } from '../../base/check-state.ts';
 import type { NodePids } from '../../base/ipc.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import { ownSuspicion } from '../../base/trust.ts';
@@ -17,6 +18,7 @@ import { applierWarnings, describeDdl } from './applier-status.ts';
 import { type BackupStatus, backupStatusOf } from './backup-status.ts';
 import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
+import { type DamageStatus, damageStatusOf } from './damage-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import { isLeftBehind, leftBehindWarnings } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
@@ -63,6 +65,8 @@ export type ClusterStatus = Readonly<{
   backup?: BackupStatus;
   /** Absent unless a node's MySQL cannot read some objects after an upgrade. */
   unreadable?: readonly UnreadableObjects[];
+  /** The tables that a node cannot read. It is absent if there are none. */
+  damage?: readonly DamageStatus[];
   /** What the background check has found. Absent if no node answers, or if the master's release has no such check. */
   check?: CheckStatus;
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
@@ -180,7 +184,9 @@ export function mergeStatus(
   const backup = backupStatusOf(replies);
   const unreadable = unreadableIn(replies);
   const ofCheck = [newest?.master, newest?.node].map((id) => replies.get(id as NodeId));
-  const check = checkStatusOf(ofCheck.find((reply) => reply !== undefined && 'status' in reply)?.status);
+  const withCheck = ofCheck.find((reply) => reply !== undefined && 'status' in reply)?.status;
+  const check = checkStatusOf(withCheck);
+  const damage = damageStatusOf([...views.values()], checkStateOf(withCheck?.check?.json ?? '').findings);
   const unknown = master !== null && 'id' in master ? null : whyUnknown(replies);
   const activity = views.get(newest?.master as NodeId)?.agent?.activity ?? [];
   const pause = pauseStatusOf(newest?.pause);
@@ -203,6 +209,7 @@ export function mergeStatus(
     ...(standby === null ? {} : { standby }),
     ...(backup === null ? {} : { backup }),
     ...(unreadable.length === 0 ? {} : { unreadable }),
+    ...(damage.length === 0 ? {} : { damage }),
     ...(check === null ? {} : { check }),
     warnings: [
       ...(backup?.warnings ?? []),
@@ -410,7 +417,7 @@ function nodeState(
     elected,
     notes: notesOf(reply.status, state, kind),
     ...(suspect === '' ? {} : { suspect }),
-    ...(view.agent?.reclone?.waitsFor === 'operator' ? { keepsData: { stoppedAt } } : {}),
+    ...(view.agent?.reclone?.waitsFor === 'operator' && !view.agent.servingReads ? { keepsData: { stoppedAt } } : {}),
     version: reply.status.version || null,
     mysqlVersion: view.agent?.mysqlVersion || null,
     ...places,

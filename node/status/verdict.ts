@@ -5,6 +5,7 @@ import { isLoopback } from '../../base/topology.ts';
 import { ADDRESS_ADVICE } from './address-status.ts';
 import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
+import { damageAdvice } from './damage-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
 import { pauseText } from './pause-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
@@ -54,6 +55,11 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   if (status.master === null) return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
   const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
+  const damage = problems.find(({ check }) => check === 'damage');
+  if (out.length === 0 && damage !== undefined) {
+    const text = `${status.standby ? 'Reads' : 'Writes'} work, but node ${damage.node} ${damage.what}.`;
+    return { severity: 'warning', text, next: damage.next };
+  }
   const differences = status.check?.differences.filter(isAlarm) ?? [];
   if (out.length === 0 && differences.length > 0) {
     const tables = [...new Set(differences.map(({ table }) => table))];
@@ -94,6 +100,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...sizeWarnings(status).map((each): Problem => ({ level: 'warning', check: 'size', node: 0, ...each })),
     ...pauseProblems(status, where),
     ...failoverProblems(status, where),
+    ...damageProblems(status, where),
     ...checkProblems(status, where),
     ...upgradeProblems(status, where),
     ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
@@ -252,6 +259,19 @@ function failoverProblems({ master, flow, voters }: ClusterStatus, where: string
   if (flow.delayMs === 0) return [];
   const what = `commits are delayed by up to ${durationText(flow.delayMs)}, so that a replica can catch up`;
   return problem(what, 'Reduce the write load, or change the limits under [flow].');
+}
+
+function damageProblems({ damage = [], nodes, master, pause }: ClusterStatus, where: string): readonly Problem[] {
+  const others = nodes
+    .filter(({ id, kind }) => kind !== 'witness' && !damage.some(({ node }) => node === id))
+    .map(({ id, serving, suspect }) => ({ id, isDonor: serving && suspect === undefined }));
+  return damage.map((each) => ({
+    level: 'error',
+    check: 'damage',
+    node: each.node,
+    what: `cannot read ${each.table} (${each.why})`,
+    next: damageAdvice(each, { master, isPaused: pause !== undefined, others }, where),
+  }));
 }
 
 function checkProblems({ check, master }: ClusterStatus, where: string): readonly Problem[] {

@@ -16,6 +16,7 @@ import { snapshotFlags } from '../../node/entry.ts';
 import { readJournal } from '../../node/journal/journal-file.ts';
 import { allPids } from '../../node/process/pids-file.ts';
 import type { CheckStatus } from '../../node/status/check-status.ts';
+import type { DamageStatus } from '../../node/status/damage-status.ts';
 import type { NodeState } from '../../node/status/status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
@@ -47,6 +48,7 @@ export type Status = Readonly<{
     predictedFailoverMs: number | null;
   }> | null;
   check?: CheckStatus;
+  damage?: readonly DamageStatus[];
   warnings: readonly string[];
   nodes: readonly NodeStatus[];
 }>;

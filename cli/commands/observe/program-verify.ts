@@ -24,6 +24,7 @@ The cluster keeps serving. Every ten seconds, commits wait a few milliseconds fo
 The majority's data counts as right, or the master's if there is no majority. A replica that differs goes into
 maintenance: it keeps its vote, but serves no reads and cannot become master. If the master differs, no node is taken
 out, because all replicas may have gone wrong in the same way. An interrupted run resumes when you start it again.
+A table that only some nodes can read counts like a difference. A node that knows of its damage does not read it again.
 With --table, only tables are compared.
 Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node, a table or a kind of
 stored object could not be compared in full, as during an upgrade of MySQL. FULLTEXT searches only give warnings.

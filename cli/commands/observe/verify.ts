@@ -39,7 +39,7 @@ const say = (line: string): void => sayLines(oneLine(line));
 const ISOLATE_MS_MAX = 120_000;
 const EXIT_INCOMPLETE = 3;
 
-/** Exits with 1 on a difference, and with 3 if nothing differs but something could not be compared. */
+/** Exits with 1 on a difference or a table that only some nodes can read, or else with 3 if something could not be compared. */
 export async function verify(flags: VerifyFlags): Promise<void> {
   if (flags.load < 1 || flags.load > 100) {
     throw new PhxError('CONFIG_INVALID', `verify: --load ${flags.load} is not between 1 and 100`);
@@ -90,7 +90,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   const [leftOut, skipped] = [Object.fromEntries(result.leftOut), Object.fromEntries(result.skipped)];
   if (flags.json) await printJson({ ...result, leftOut, skipped, heldMsMax, tookMs });
   else await print(resultText(result, tookMs));
-  process.exit(result.differences.length > 0 ? 1 : isComplete(result) ? 0 : EXIT_INCOMPLETE);
+  process.exit(result.differences.length + result.unreadable.length > 0 ? 1 : isComplete(result) ? 0 : EXIT_INCOMPLETE);
 }
 
 export function resultText(result: VerifyResult, tookMs: number): string {
@@ -106,6 +106,8 @@ export function resultText(result: VerifyResult, tookMs: number): string {
   lines.push(...result.warnings.map(warningText));
   lines.push(...differences.map(differenceText));
   lines.push(...remedies(differences));
+  for (const { node, table, why } of result.unreadable)
+    lines.push(`node ${node} cannot read ${table} (${why}): run phxsql status to see whether it repairs itself`);
   if (differences.length === 0)
     lines.push(isComplete(result) ? 'no difference' : 'the comparison is incomplete; what was compared is equal');
   return lines.map(oneLine).join('\n');

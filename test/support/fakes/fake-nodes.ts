@@ -2,6 +2,7 @@
 
 import { delay } from '../../../base/async.ts';
 import { type Subject, subjectText } from '../../../base/check-state.ts';
+import type { Damage } from '../../../base/damage.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { NodeReader } from '../../../node/check/node-reader.ts';
@@ -25,6 +26,10 @@ export class FakeNodes {
   readonly absent = new Set<number>();
   readonly clones = new Map<number, Readonly<{ cloneId: number; donor: number }>>();
   readonly series = new Map<number, string>();
+  /** What each node reports about itself. */
+  readonly damage = new Map<number, readonly Damage[]>();
+  /** Is called before a node reads a chunk, and may throw. */
+  onRead: (node: number, table: string) => void = () => {};
   master = 1;
   /** The state of the check in the log. */
   json = '';
@@ -77,6 +82,7 @@ export class FakeNodes {
     return {
       epoch: 1,
       readers: [this.#reader(this.master), ...replicas.map((node) => this.#reader(node))],
+      damage: this.damage,
       leftOut: new Map([...this.absent].map((node) => [node, 'is down'])),
     };
   }
@@ -110,6 +116,7 @@ export class FakeNodes {
       },
       checksum: async ({ name }, { after }) => {
         const chunk = Number(after?.[0] ?? 0);
+        this.onRead(node, name);
         await delay(this.#clock, CHUNK_MS);
         if (node === this.master) {
           this.read.push(`${name} ${chunk}`);

@@ -192,6 +192,13 @@ groups:
         annotations:
           summary: "the nodes of cluster {{ $labels.cluster }} have different data"
           description: "Run phxsql status, which names the tables, the nodes and the command that repairs them."
+      - alert: PhxsqlTableUnreadable
+        expr: phxsql_unreadable_tables > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot read some of its tables"
+          description: "Run phxsql status, which names the tables and says whether the node repairs itself. Check its disk."
       - alert: PhxsqlCheckStalled
         expr: max by (cluster) (phxsql_check_stalled) == 1
         for: 1h

@@ -2,9 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { delay } from '../../../../base/async.ts';
 import { nodeId } from '../../../../base/brands.ts';
 import { type CheckState, checkStateOf } from '../../../../base/check-state.ts';
+import { PhxError } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { judgeCheck } from '../../../../binlogsvr/state/check-rule.ts';
 import { Checker } from '../../../../node/check/checker.ts';
+import { Obstacle } from '../../../../node/check/node-reader.ts';
 import { checkConfigOf, checkSchema } from '../../../../node/config/check-schema.ts';
 import { FakeNodes } from '../../../support/fakes/fake-nodes.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
@@ -166,4 +168,72 @@ describe('the background check', () => {
     await scene.until(({ off }) => off);
     expect(scene.state).toMatchObject({ off: 'only one node has data', stalled: '' });
   });
+});
+
+describe('a table that a node cannot read', () => {
+  /** Reading s.a fails on these nodes, at most `times` times in all. */
+  function failingOn(nodes: readonly number[], error: (node: number) => Error, times = 1_000): Scene {
+    const scene = new Scene({ a: 3, b: 1 });
+    let left = times;
+    scene.nodes.onRead = (node, table) => {
+      if (table === 'a' && nodes.includes(node) && left-- > 0) throw error(node);
+    };
+    return scene;
+  }
+
+  it.each([
+    [[2], 1812, [2]],
+    [[1], 1814, [1]],
+    [[2, 3], 1712, [2, 3]],
+    [[3], 1030, []],
+  ])('accuses the nodes %j for error %i, until they can read it', async (unreadable, errno, damaged) => {
+    const scene = failingOn(unreadable, (node) => new Obstacle(node, errno));
+    await scene.until(({ last }) => last);
+    expect(scene.state).toMatchObject({
+      findings: [{ name: 'a', unreadable, damaged }],
+      last: { tables: 1, skippedCount: 1, differences: 0 },
+      wereEqual: [],
+    });
+    scene.nodes.onRead = () => {};
+    await scene.until(({ findings }) => findings.length === 0);
+  });
+
+  it.each([
+    ['an error on all nodes', () => failingOn([1, 2, 3], (node) => new Obstacle(node, 1814)), 1],
+    ['a lock', () => failingOn([2], (node) => new Obstacle(node, 1205)), 1],
+    ['a timeout', () => failingOn([2], (node) => new Obstacle(node, 3024)), 1],
+    ['a single error', () => failingOn([2], (node) => new Obstacle(node, 1812), 1), 0],
+    ['lost sessions', () => failingOn([2], () => new PhxError('UNAVAILABLE', 'the connection was lost'), 9), 0],
+  ])('accuses nobody for %s', async (_, sceneOf, skippedCount) => {
+    const scene = sceneOf();
+    await scene.until(({ last }) => last);
+    expect(scene.events).toEqual([]);
+    expect(scene.state).toMatchObject({ last: { skippedCount }, wereEqual: skippedCount === 0 ? [1, 2, 3] : [] });
+  });
+
+  it('is read soon on the other nodes, and on a node that reports it only after a clone', async () => {
+    const scene = new Scene({ a: 3 });
+    await scene.until(({ last }) => last);
+    const readOn = new Set<number>();
+    scene.nodes.onRead = (node) => readOn.add(node);
+    scene.nodes.damage.set(1, [{ schema: 's', name: 'a', why: 'page 9 is corrupt' }]);
+    await scene.until(({ findings }) => findings.length > 0, MINUTE);
+    scene.elect(2);
+    await scene.clock.pass(5 * MINUTE);
+    expect([...readOn]).toEqual([2, 3]);
+    expect(scene.events).toEqual(['node 1 cannot read s.a (page 9 is corrupt)']);
+    scene.nodes.damage.clear();
+    scene.nodes.clones.set(1, { cloneId: 7, donor: 3 });
+    await scene.until(({ findings }) => findings.length === 0, 5_000);
+    await scene.until(() => readOn.has(1));
+  });
+});
+
+it('does not count a node as equal that joined or was cloned during the pass', async () => {
+  const scene = new Scene({ a: 1, b: MB_100 });
+  await scene.until(() => scene.nodes.read.includes('b 5'));
+  scene.nodes.data.set(4, new Map(scene.nodes.data.get(1)));
+  scene.nodes.clones.set(3, { cloneId: 7, donor: 2 });
+  await scene.until(({ last }) => last);
+  expect(scene.state).toMatchObject({ last: { leftOut: [3, 4] }, wereEqual: [1, 2] });
 });

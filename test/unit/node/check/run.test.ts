@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { resultText } from '../../../../cli/commands/observe/verify.ts';
+import { Obstacle } from '../../../../node/check/node-reader.ts';
 import { newProgress, ProgressFile } from '../../../../node/check/progress.ts';
 import { remedies } from '../../../../node/check/remedy.ts';
 import { isComplete, Verification, type VerifyResult } from '../../../../node/check/run.ts';
@@ -90,4 +91,16 @@ it.each([
   expect((await verified(100, remove, progress)).result.rows).toBe(CHUNKS);
   file.write(progress);
   expect([...(await verified(100, () => {}, file.read('c', '')!)).result.leftOut]).toEqual([[3, why]]);
+});
+
+it('names the nodes that cannot read a table, and takes out of service one that does not know it', async () => {
+  const { result, isolated } = await verified(100, (nodes) => {
+    nodes.damage.set(2, [{ schema: 's', name: 't', why: 'page 9 is corrupt' }]);
+    nodes.onRead = (node) => {
+      expect(node).not.toBe(2);
+      if (node === 3) throw new Obstacle(node, 1814);
+    };
+  });
+  expect(result).toMatchObject({ tables: 0, differences: [], unreadable: [{ node: 2 }, { node: 3 }] });
+  expect(isolated).toEqual([3]);
 });

@@ -324,7 +324,14 @@ describe('the text of status', () => {
       skipped: new Map([[name, name]]),
     };
     const verified = resultText(
-      { warnings: [], unsearched: {}, ...amounts, leftOut: new Map([[3, name]]), differences: [difference] },
+      {
+        warnings: [],
+        unreadable: [],
+        unsearched: {},
+        ...amounts,
+        leftOut: new Map([[3, name]]),
+        differences: [difference],
+      },
       1,
     );
     expect(verified.split('\n')).toHaveLength(5);
