@@ -1,5 +1,5 @@
 /** Reads one node's data for a comparison, and keeps out of the way of DDL while it does. */
-import type { Connection, ConnectionOptions } from 'mysql2/promise';
+import { type Connection, type ConnectionOptions, format } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { delay, unlessAborted } from '../../base/async.ts';
 import type { Subject } from '../../base/check-state.ts';
@@ -23,6 +23,7 @@ import { sessionSql } from './session.ts';
 import {
   boundSql,
   checksumSql,
+  firstRowsSql,
   fullName,
   type KeyRange,
   type KeyValue,
@@ -36,6 +37,8 @@ const CONNECT_MS_MAX = 5_000;
 const STATEMENT_MS_MAX = 60_000;
 /** A statement that has held a table for this long is watched, at the same interval, for DDL that waits behind it. */
 const WATCH_MS = 100;
+/** A table that is read ahead is not watched, so DDL may wait for this long. */
+const AHEAD_MS_MAX = 200;
 const PROBE_MS_MAX = 50;
 const ER_ACCESS_DENIED = 1045;
 export const ER_PACKET_OVERFLOWED = 1301;
@@ -46,6 +49,7 @@ const USER_TABLES = `information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
   AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 const THIS_TABLE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?';
 const EXECUTED_SQL = 'SELECT @@GLOBAL.gtid_executed AS gtids';
+const UNLOCK_SQL = 'ROLLBACK TO SAVEPOINT chunk';
 const CLOCK_SQL = 'SELECT UNIX_TIMESTAMP(NOW(6)) * 1000 AS ms';
 /** Tables that changed longer ago than this are compared in their turn. */
 const RECENT_S = 3600;
@@ -59,6 +63,7 @@ export const READER_CONNECTION: ConnectionOptions = {
 };
 
 type Row = Readonly<Record<string, string | number | null>>;
+type Results = readonly (readonly Row[])[];
 type SqlError = Partial<Readonly<{ errno: number; sqlState: string }>>;
 
 /**
@@ -122,6 +127,8 @@ export class NodeReader {
   #watcher: Promise<Connection> | null = null;
   #watch: AbortController | null = null;
   #gaveWay = false;
+  /** What `readAhead` has fetched in this snapshot, by the statements that would otherwise fetch it. */
+  readonly #ahead = new Map<string, Results>();
   readonly #closed = new AbortController();
   #running = 0;
   #series = '';
@@ -221,6 +228,7 @@ export class NodeReader {
    * or a dropped partition. So `pinned` is locked against DDL at once, until the first statement that reads a table.
    */
   async snapshot(pinned: Subject | null = null): Promise<string> {
+    this.#ahead.clear();
     const begin = ['START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY', 'SAVEPOINT chunk'];
     if (pinned === null) return gtidsIn(await this.#run([...begin, EXECUTED_SQL]));
     this.#beginWatch(pinned);
@@ -264,19 +272,29 @@ export class NodeReader {
     return { gtids: gtidsIn(results), unchangedMs, bytes: Number(bytes) };
   }
 
+  /** Fetches the definitions of the tables, and the checksums of those with fewer than `rows` rows, in two round trips. */
+  async readAhead(subjects: readonly Subject[], rows: number): Promise<void> {
+    this.#ahead.clear();
+    const requests = subjects.flatMap((subject) => [shapeSql(subject), definitionSql(subject)]);
+    const results = [...(await this.#run(requests.flat()))];
+    for (const statements of requests) this.#ahead.set(statements.join(), results.splice(0, statements.length));
+    const tables = (await Promise.all(subjects.map((subject) => this.table(subject)))).filter((each) => each !== null);
+    const sums = await this.#run(
+      tables.flatMap((table) => [limited(table, firstRowsSql(table, rows), AHEAD_MS_MAX), UNLOCK_SQL]),
+    );
+    for (const [i, table] of tables.entries()) {
+      const sum = sums[2 * i] ?? [];
+      if (Number(sum[0]?.['n']) < rows) this.#ahead.set(wholeSql(table), [sum]);
+    }
+  }
+
+  async #describe(statements: readonly string[]): Promise<Results> {
+    return this.#ahead.get(statements.join()) ?? this.#run(statements);
+  }
+
   /** Returns null if there is no such table. */
   async table({ schema, name }: Subject): Promise<Table | null> {
-    const [columns = [], primary = [], [counted] = []] = await this.#run(
-      [
-        `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
-           FROM information_schema.COLUMNS JOIN (SELECT 1 FROM ${USER_TABLES} AND ${THIS_TABLE} LIMIT 1) AS base
-          WHERE ${THIS_TABLE} ORDER BY ORDINAL_POSITION`,
-        `SELECT COLUMN_NAME AS name, SUB_PART AS part, COLLATION AS direction FROM information_schema.STATISTICS
-          WHERE ${THIS_TABLE} AND INDEX_NAME = 'PRIMARY' AND INDEX_TYPE = 'BTREE' ORDER BY SEQ_IN_INDEX`,
-        `SELECT COUNT(*) AS n FROM information_schema.PARTITIONS WHERE ${THIS_TABLE}`,
-      ],
-      [schema, name, schema, name, schema, name, schema, name],
-    );
+    const [columns = [], primary = [], [counted] = []] = await this.#describe(shapeSql({ schema, name }));
     if (columns.length === 0) return null;
     const table = tableOf(
       schema,
@@ -300,14 +318,14 @@ export class NodeReader {
     schema,
     name,
   }: Subject): Promise<Readonly<{ parts: Definition; fulltext: readonly FulltextIndex[] }>> {
-    const [rows = [], warnings] = await this.#run([DEFINITION_SQL, 'SHOW WARNINGS'], definitionValues(schema, name));
+    const [rows = [], warnings] = await this.#describe(definitionSql({ schema, name }));
     this.#requireWholeValues(warnings);
     return { parts: definitionOf(rows), fulltext: fulltextIndexes(rows) };
   }
 
   /** The objects of one of OBJECT_KINDS. */
   async objects(kind: string): Promise<Definition> {
-    const statements = [`CALL mysql.${DESCRIBE_PROCEDURE}(?)`, 'SHOW WARNINGS', 'ROLLBACK TO SAVEPOINT chunk'];
+    const statements = [`CALL mysql.${DESCRIBE_PROCEDURE}(?)`, 'SHOW WARNINGS', UNLOCK_SQL];
     const [rows = [], , warnings] = await this.#run(statements, [kind]);
     this.#requireWholeValues(warnings);
     return objectsOf(rows);
@@ -321,12 +339,14 @@ export class NodeReader {
 
   /** The key of the last of the `rows` rows that follow `after`, or null if fewer are left. */
   async bound(table: Table, after: KeyValue | null, rows: number): Promise<KeyValue | null> {
+    if (Number(this.#ahead.get(wholeSql(table))?.[0]?.[0]?.['n']) < rows) return null;
     const [[row] = []] = await this.read(table, [boundSql(table, after, rows)]);
     return row === undefined ? null : keyOf(table, row);
   }
 
   async checksum(table: Table, range: KeyRange): Promise<Readonly<{ rows: number; text: string }>> {
-    const [[row] = []] = await this.read(table, [checksumSql(table, range)]);
+    const sql = checksumSql(table, range);
+    const [[row] = []] = this.#ahead.get(sql) ?? (await this.read(table, [sql]));
     if (Number(row?.['sum']) < 0) throw new Obstacle(this.node, ER_PACKET_OVERFLOWED);
     return { rows: Number(row?.['n']), text: `${row?.['n']}:${row?.['sum']}` };
   }
@@ -337,13 +357,12 @@ export class NodeReader {
   }
 
   /** Runs statements that read `table`. Rolling back to the savepoint releases the lock that would block an ALTER. */
-  async read(table: Subject, statements: readonly string[]): Promise<readonly (readonly Row[])[]> {
+  async read(table: Subject, statements: readonly string[]): Promise<Results> {
     const { chunkMs } = this.#options;
-    const limited = statements.map((sql) => sql.replace(/^SELECT /, `SELECT /*+ MAX_EXECUTION_TIME(${chunkMs}) */ `));
     this.#beginWatch(table);
     try {
       const results = await this.#run(
-        [...limited.map((sql) => marked(table, sql)), 'ROLLBACK TO SAVEPOINT chunk'],
+        [...statements.map((sql) => limited(table, sql, chunkMs)), UNLOCK_SQL],
         [],
         chunkMs + STATEMENT_MS_MAX,
       );
@@ -423,7 +442,7 @@ export class NodeReader {
     statements: readonly string[],
     values: readonly string[] = [],
     timeout = STATEMENT_MS_MAX,
-  ): Promise<readonly (readonly Row[])[]> {
+  ): Promise<Results> {
     const { clock } = this.#options;
     const began = clock.now();
     let serverMs = Number.NaN;
@@ -454,6 +473,26 @@ export class NodeReader {
     this.#busyMs += isMeasured ? serverMs : Math.max(0, tookMs - this.#roundTripMs);
   }
 }
+
+const shapeSql = ({ schema, name }: Subject): readonly string[] =>
+  [
+    `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
+     FROM information_schema.COLUMNS JOIN (SELECT 1 FROM ${USER_TABLES} AND ${THIS_TABLE} LIMIT 1) AS base
+    WHERE ${THIS_TABLE} ORDER BY ORDINAL_POSITION`,
+    `SELECT COLUMN_NAME AS name, SUB_PART AS part, COLLATION AS direction FROM information_schema.STATISTICS
+    WHERE ${THIS_TABLE} AND INDEX_NAME = 'PRIMARY' AND INDEX_TYPE = 'BTREE' ORDER BY SEQ_IN_INDEX`,
+    `SELECT COUNT(*) AS n FROM information_schema.PARTITIONS WHERE ${THIS_TABLE}`,
+  ].map((sql) => format(sql, [schema, name, schema, name]));
+
+const definitionSql = ({ schema, name }: Subject): readonly string[] => [
+  format(DEFINITION_SQL, [...definitionValues(schema, name)]),
+  'SHOW WARNINGS',
+];
+
+const wholeSql = (table: Table): string => checksumSql(table, { after: null, upTo: null });
+
+const limited = (table: Subject, sql: string, ms: number): string =>
+  marked(table, sql.replace(/^SELECT /, `SELECT /*+ MAX_EXECUTION_TIME(${ms}) */ `));
 
 /** Returns a function that tells how long the busiest of the servers has worked since this call. */
 export function workMeter(readers: readonly NodeReader[]): () => number {
@@ -487,5 +526,4 @@ function loginOf({ clusterSecret }: Security): ConnectionOptions {
   };
 }
 
-const gtidsIn = (results: readonly (readonly Row[])[]): string =>
-  String(results.at(-1)?.[0]?.['gtids'] ?? '').replaceAll('\n', '');
+const gtidsIn = (results: Results): string => String(results.at(-1)?.[0]?.['gtids'] ?? '').replaceAll('\n', '');

@@ -9,6 +9,7 @@ import { isDisputed, judge } from './compare.ts';
 import { Comparison, type Mismatch } from './comparison.ts';
 import { Obstacle, workMeter } from './node-reader.ts';
 import type { Difference, Progress, ProgressFile } from './progress.ts';
+import { ReadAhead } from './read-ahead.ts';
 import type { Opened, Readers, Snapshot } from './readers.ts';
 import { fullName } from './table.ts';
 
@@ -76,6 +77,7 @@ export class Verification {
   readonly #skipped = new Map<string, string>();
   readonly #unreadable: UnreadableTable[] = [];
   readonly #isolated = new Set<number>();
+  readonly #ahead = new ReadAhead();
   #current: Comparison | null = null;
   #snapshots = 0;
   #heldMsMax = 0;
@@ -158,19 +160,20 @@ export class Verification {
     this.#snapshots += 1;
     this.#heldMsMax = Math.max(this.#heldMsMax, snapshot.masterHeldMs);
     const until = clock.now() + SNAPSHOT_MS_MAX;
-    for (const subject of subjects) {
+    const [began, workMs] = [clock.now(), workMeter(snapshot.readers)];
+    for (const [at, subject] of subjects.entries()) {
+      if (this.#current === null && !(await this.#ahead.prepare(snapshot, subjects, at))) return;
       const table = nameOf(subject);
       const after = this.#progress.current?.table === table ? this.#progress.current.after : null;
       this.#current ??= new Comparison(subject, { clock, after, everyChunk: true, obstaclesMax: OBSTACLES_MAX });
       const comparison = this.#current;
       while (!comparison.isDone) {
-        const [began, workMs] = [clock.now(), workMeter(snapshot.readers)];
         const { rows, mismatch, needsSnapshot } = await comparison.step(snapshot);
-        // The servers also rest while we wait for the network.
-        const restMs = (workMs() * 100) / load - (clock.now() - began);
         if (mismatch !== undefined) await this.#found(table, mismatch, snapshot.readers[0].node);
         if (rows !== undefined) this.#advance(table, rows, comparison);
         if (needsSnapshot) return;
+        // The servers also rest while we wait for the network.
+        const restMs = (workMs() * 100) / load - (clock.now() - began);
         if (restMs > 0) await delay(clock, restMs);
         if (!comparison.isDone && clock.now() > until) return;
       }

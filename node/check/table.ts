@@ -92,8 +92,13 @@ export function boundSql(table: Table, after: KeyValue | null, rows: number): st
 
 /** Selects the number of rows as `n`, and the sum of their hashes as `sum`, which is negative if a row has no hash. */
 export function checksumSql(table: Table, range: KeyRange): string {
-  const hash = `CAST(CONV(LEFT(${hashOf(table)}, 15), 16, 10) AS UNSIGNED)`;
-  return `SELECT COUNT(*) AS n, COALESCE(SUM(IFNULL(${hash}, ${NO_HASH})), 0) AS sum FROM ${fullName(table)}${hint(table)}${whereOf(table, range)}`;
+  return `SELECT ${totalsOf(shortHashOf(table))} FROM ${fullName(table)}${hint(table)}${whereOf(table, range)}`;
+}
+
+/** Does the same for at most `rows` rows. If it finds fewer, they are the whole table. */
+export function firstRowsSql(table: Table, rows: number): string {
+  const hashes = `SELECT ${shortHashOf(table)} AS hash FROM ${fullName(table)}${hint(table)} LIMIT ${rows}`;
+  return `SELECT ${totalsOf('hash')} FROM (${hashes}) AS hashes`;
 }
 
 /** Selects each row's key as k0, k1, …, and its hash. */
@@ -113,6 +118,9 @@ export function keyText({ key }: Pick<Table, 'key'>, value: KeyValue): string {
 
 const hashOf = ({ columns }: Table): string =>
   rowHash(columns.filter(({ virtual }) => !virtual).map(({ name, type, sql = quoteName(name) }) => ({ sql, type })));
+
+const shortHashOf = (table: Table): string => `CAST(CONV(LEFT(${hashOf(table)}, 15), 16, 10) AS UNSIGNED)`;
+const totalsOf = (hash: string): string => `COUNT(*) AS n, COALESCE(SUM(IFNULL(${hash}, ${NO_HASH})), 0) AS sum`;
 
 /** In any other order than that of the index, MySQL would sort the rest of the table for each chunk. */
 const orderOf = (table: Table): string =>

@@ -51,8 +51,8 @@ export class ReadServer implements AsyncDisposable {
   }
 
   /** `port` may be that of a relay. */
-  async open(chunkMs = 60_000, port = this.port): Promise<NodeReader> {
-    const address = { id: nodeId(this.#node), host: '127.0.0.1', rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: port };
+  async open(chunkMs = 60_000, port = this.port, node = this.#node): Promise<NodeReader> {
+    const address = { id: nodeId(node), host: '127.0.0.1', rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: port };
     const reader = await NodeReader.open(address, { security: SECURITY, clock: systemClock, chunkMs });
     this.#readers.push(reader);
     return reader;

@@ -1,10 +1,16 @@
 // Counts what a comparison costs on a real server.
 
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import type { RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import type { NodeReader } from '../../../node/check/node-reader.ts';
+import { newProgress } from '../../../node/check/progress.ts';
+import type { Readers } from '../../../node/check/readers.ts';
+import { Verification } from '../../../node/check/run.ts';
 import type { KeyValue, Table } from '../../../node/check/table.ts';
-import { compared, ReadServer } from '../../support/read-server.ts';
+import { compared, ReadServer, snapshotOf } from '../../support/read-server.ts';
 import { count } from '../../support/tier.ts';
 
 const SMALL = count(3_000, 500);
@@ -127,4 +133,77 @@ test.each(FORMS)('each row is compared once, and read at most three times, in %s
     expect((await compared([server], SUBJECT)).comparison).toMatchObject({ rows, skipped: null });
     await expectLinear();
   }
+});
+
+/** A relay that holds back whatever a client sends to the server, and counts the requests of a reader. */
+class Link implements Disposable {
+  delayMs = 20;
+  requests = 0;
+  readonly #relay = createServer((client) => {
+    const upstream = connect(server.port, '127.0.0.1');
+    for (const socket of [client, upstream]) socket.setNoDelay().on('error', () => {});
+    upstream.pipe(client);
+    client.on('close', () => upstream.destroy());
+    client.on('data', (bytes) => {
+      this.requests += Number(bytes.includes('AS ms;'));
+      setTimeout(() => upstream.write(bytes), this.delayMs);
+    });
+  });
+
+  async listen(): Promise<number> {
+    await once(this.#relay.listen(0, '127.0.0.1'), 'listening');
+    return (this.#relay.address() as AddressInfo).port;
+  }
+
+  [Symbol.dispose](): void {
+    this.#relay.close();
+  }
+}
+
+test('time on the network does not count as work of the server, even if the link gets slower', async () => {
+  using link = new Link();
+  const far = await server.open(60_000, await link.listen());
+  await far.snapshot();
+  link.delayMs = 200;
+  const [began, before] = [systemClock.now(), far.busyMs];
+  await far.read(SUBJECT, ['SELECT SLEEP(0.02)']);
+  expect(far.busyMs - before).toBeGreaterThan(15);
+  expect(far.busyMs - before).toBeLessThan(systemClock.now() - began - 150);
+});
+
+test('verify asks a distant node about many small tables at once, and finds the one that differs', async () => {
+  const TABLES = 40;
+  await server.admin.query('CREATE DATABASE m; SET GLOBAL innodb_file_per_table = OFF');
+  for (let i = 0; i < TABLES; i += 1) {
+    await server.admin.query(
+      `CREATE TABLE m.\`t?${i}\` (n INT PRIMARY KEY); INSERT INTO m.\`t?${i}\` SELECT n FROM numbers LIMIT ${i === 7 ? 3_000 : i}`,
+    );
+  }
+  using link = new Link();
+  const far = await server.open(60_000, await link.listen(), 2);
+  const opened = { epoch: 1, readers: [reader, far], leftOut: new Map() } as const;
+  const readers: Partial<Readers> = {
+    look: async () => ({ nodes: [], replies: new Map() }),
+    open: async () => opened,
+    note: async () => {},
+    inSnapshot: async (_, __, work) => {
+      const snapshot = await snapshotOf(opened.readers);
+      // Both read the same server, so they differ only if their snapshots do.
+      await server.admin.query('UPDATE m.`t?1` SET n = n + 1');
+      await reader.snapshot();
+      return work(snapshot);
+    },
+  };
+  const result = await new Verification({
+    only: 'm',
+    load: 100,
+    clock: systemClock,
+    readers: readers as Readers,
+    file: { write: () => {} },
+    progress: newProgress('c', 'm'),
+    isolate: async () => {},
+    say: () => {},
+  }).run();
+  expect(result).toMatchObject({ tables: TABLES, rows: 3_773, differences: [{ node: 2, table: 'm.t?1' }] });
+  expect(link.requests).toBeLessThan(TABLES);
 });
