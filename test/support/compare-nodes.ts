@@ -8,14 +8,14 @@ import { Verification, type VerifyResult } from '../../node/check/run.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 
 /** `only` is a schema, SCHEMA.TABLE, or '' for everything. No node is taken out of service. */
-export async function compareNodes({ dir }: Readonly<{ dir: string }>, only = ''): Promise<VerifyResult> {
+export async function compareNodes({ dir }: Readonly<{ dir: string }>, only = '', load = 100): Promise<VerifyResult> {
   const source = statusSourceOf(dir, existingCluster(dir));
   const collector = new StatusCollector(source, systemClock);
   await using readers = new Readers(source, collector, systemClock);
   try {
     return await new Verification({
       only,
-      load: 100,
+      load,
       clock: systemClock,
       readers,
       file: { write: () => {} },
