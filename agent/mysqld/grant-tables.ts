@@ -41,7 +41,7 @@ const REPAIR_DONE = 'BINLOG_ENCRYPTION_ADMIN';
 export const FINISH_REPAIR = `GRANT ALL PRIVILEGES ON *.* TO ${accountName(AGENT_ACCOUNT)} WITH GRANT OPTION`;
 
 /** What MySQL stores for its locked accounts. No password has this hash. */
-const NO_PASSWORD = '$A$005$THISISACOMBINATIONOFINVALIDSALTANDPASSWORDTHATMUSTNEVERBRBEUSED';
+export const NO_PASSWORD = '$A$005$THISISACOMBINATIONOFINVALIDSALTANDPASSWORDTHATMUSTNEVERBRBEUSED';
 
 /** They fail with error 1146 if a grant table is missing, and with error 1205 while a restore keeps one locked. */
 export const GRANT_ROWS_SQL: readonly string[] = [

@@ -20,6 +20,7 @@ import {
   type SourceChannel,
   STOP_FOLLOWING,
 } from '../mysqld/source-channel.ts';
+import { ER_PLUGIN_IS_NOT_LOADED, PLUGINS_SQL, withLoadedPlugins } from './missing-plugins.ts';
 
 const ER_PARSE_ERROR = 1064;
 
@@ -47,13 +48,24 @@ export class SourceRepair {
     if (repairs === null) return false;
     await query(STOP_FOLLOWING);
     const input = new ApplierInput(repairs);
-    const file = await host.copyRelayLog(received.subtract(await executedBy(query)), (events) => input.push(events));
+    const plugins = (await query(PLUGINS_SQL)).map((row) => row['name']);
+    const lockedOut = new Set<string>();
+    const file = await host.copyRelayLog(received.subtract(await executedBy(query)), (events) =>
+      input.push(events).map((event) => withLoadedPlugins(event, plugins, lockedOut)),
+    );
     if (!file.gtids.contains(error.gtid)) return false;
     await query(REMOVE_SOURCE_CHANNEL);
     for (const statement of applyFileStatements(await file.install(), source)) await query(statement);
     this.#applying = file.gtids;
     const { gtid, table } = error;
     this.#log.event('applier', 'the applier rejected a transaction of the source, so it is repaired', { gtid, table });
+    for (const account of lockedOut) {
+      this.#log.event(
+        'applier',
+        'an account needs a new password, because this MySQL lacks its authentication plugin',
+        { account },
+      );
+    }
     return true;
   }
 
@@ -72,8 +84,8 @@ export class SourceRepair {
     const repairs = await this.#search.next(error, error.gtid, query);
     if (repairs !== null) return repairs;
     this.#exhausted = error.gtid;
-    // ApplierInput corrects an account statement without being told a table.
-    return error.errno === ER_PARSE_ERROR ? [] : null;
+    // An account statement is corrected without a list of tables.
+    return error.errno === ER_PARSE_ERROR || error.errno === ER_PLUGIN_IS_NOT_LOADED ? [] : null;
   }
 }
 

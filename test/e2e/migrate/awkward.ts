@@ -117,6 +117,11 @@ export const LATER_WORK: readonly string[] = [
   'REVOKE EXECUTE ON FUNCTION mysql.rds_version FROM ops',
   'REVOKE PROXY ON app FROM ops',
   'REVOKE SELECT ON shop.gone FROM ops',
+  'ALTER USER ops DISCARD OLD PASSWORD',
+  'ALTER DATABASE frozen READ ONLY = 0',
+  'ANALYZE TABLE odd.orders DROP HISTOGRAM ON phone',
+  'DROP PROCEDURE mysql.rds_kill',
+  'DROP USER app',
   'CREATE TABLE shop.places (p POINT SRID 1000000)',
   "ALTER EVENT shop.missed COMMENT 'still here'",
 ];

@@ -92,9 +92,12 @@ async function sessionOn(server: PlainServer): Promise<Query> {
   return async (sql) => (await connection.query(sql))[0] as Record<string, unknown>[];
 }
 
-/** A column that was created with its collation shows its character set too, which changes nothing. */
+/**
+ * A column that was created with its collation shows its character set too, and the series of MySQL differ in the
+ * introducers that they show before ASCII text. Neither changes anything.
+ */
 const comparable = <T>(value: T): T =>
-  JSON.parse(JSON.stringify(value).replaceAll(/CHARACTER SET \w+ (?=COLLATE)/g, ''));
+  JSON.parse(JSON.stringify(value).replaceAll(/CHARACTER SET \w+ (?=COLLATE)|_(latin1|utf8mb4)(?='[ -&(-~]*')/g, ''));
 
 async function expectSame(queries: readonly string[]): Promise<void> {
   const [original, copied] = [await sessionOn(source.server), await sessionOn(copy)];

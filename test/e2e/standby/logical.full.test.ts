@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { TestCluster } from '../../support/cluster.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
@@ -21,6 +22,8 @@ const COMPARED = [
   "SELECT ROUTINE_DEFINITION FROM information_schema.ROUTINES WHERE ROUTINE_NAME = 'counts'",
   'SELECT EVENT_NAME, TIME_ZONE FROM information_schema.EVENTS',
   'SHOW GRANTS FOR app',
+  'SHOW GRANTS FOR legacy',
+  "SELECT id, @@lc_time_names FROM shop.texts WHERE MATCH (body) AGAINST ('java') ORDER BY id",
   'TABLE mysql.time_zone_name',
 ];
 
@@ -41,6 +44,9 @@ describe.runIf(FULL && noOtherMysql() === '').each([
     await source.start([
       ...GTIDS,
       '--default-time-zone=+02:00',
+      '--loose-mysql-native-password=ON',
+      '--innodb-ft-enable-stopword=OFF',
+      '--lc-time-names=de_DE',
       '--loose-binlog-transaction-dependency-tracking=WRITESET',
     ]);
     await source.populate();
@@ -56,6 +62,9 @@ describe.runIf(FULL && noOtherMysql() === '').each([
       "INSERT INTO mysql.time_zone_name VALUES ('Somewhere', 1)",
       "SET time_zone = 'Somewhere'",
       'CREATE EVENT shop.daily ON SCHEDULE EVERY 1 DAY DO DO 1',
+      'CREATE TABLE shop.texts (id INT PRIMARY KEY, body TEXT, FULLTEXT (body) WITH PARSER ngram)',
+      "INSERT INTO shop.texts VALUES (1, 'java')",
+      'CREATE PROCEDURE mysql.rds_kill (id INT) KILL id',
       'CREATE TABLE mysql.rds_heartbeat2 (id INT PRIMARY KEY, value BIGINT)',
     );
     const beat = 'INSERT INTO mysql.rds_heartbeat2 VALUES (1, 1) ON DUPLICATE KEY UPDATE value = value + 1';
@@ -103,7 +112,24 @@ describe.runIf(FULL && noOtherMysql() === '').each([
     await source.server.query(
       "ALTER USER root@localhost COMMENT 'changed'",
       'CREATE TABLE shop.later (id INT PRIMARY KEY)',
+      "CREATE USER legacy IDENTIFIED WITH mysql_native_password BY 'first', modern IDENTIFIED BY 'other'",
+      "ALTER USER legacy IDENTIFIED BY 'second' RETAIN CURRENT PASSWORD",
+      'GRANT EXECUTE ON PROCEDURE mysql.rds_kill TO legacy',
     );
+    await untilItHas(standby, await source.executed());
+    const { host, port } = (await standby.master()).rw;
+    const logsIn = (user: string, password: string): Promise<boolean> =>
+      createConnection({ host, port, user, password }).then(
+        (session) => session.end().then(() => true),
+        () => false,
+      );
+    const hasPlugin = to.startsWith('8.');
+    expect([await logsIn('modern', 'other'), await logsIn('legacy', 'second'), await logsIn('legacy', '')]).toEqual([
+      true,
+      hasPlugin,
+      false,
+    ]);
+    if (!hasPlugin) expect(await standby.cli(['events', '--json'])).toMatch(/needs a new password.*legacy/s);
     await standby.cli(['member', 'add', '--timeout', '150']);
     await untilItHas(standby, await source.executed());
     await standby.cli(['switchover', '--timeout', '60']);
