@@ -23,7 +23,7 @@ const FIRST_SEED = Number(process.env['PHXSQL_SCHEMA_SEED'] ?? 4);
 const SCHEMAS = Number(process.env['PHXSQL_SCHEMAS'] ?? count(20, 2));
 const RANDOM = Array.from({ length: SCHEMAS }, (_, i) => randomCase(FIRST_SEED + i));
 const FIXED = [...PARTIAL, ...WHOLE.map(([each]) => each)];
-/** A transaction on this table is open during the backup. In the full tier, its rollback outlasts the backup. */
+/** A transaction on this table is open during the backup. In the full tier, its rollback can outlast the backup. */
 const UNCOMMITTED = { schema: 'uncommitted', table: 't' };
 const UNCOMMITTED_ROWS = count(500_000, 1000);
 
