@@ -18,7 +18,7 @@ export function keptDataAdvice({ id, keepsData }: NodeState, status: ClusterStat
   const left = voters.reachable - ahead.filter(({ kind }) => kind !== 'learner').length;
   const keep =
     left * 2 > voters.total
-      ? `To keep the data of node ${id} instead, stop ${nodeList(ahead.map((node) => node.id))}, and give up the transaction that does not fit with \`phxsql skip-transaction ${stoppedAt}${where}\``
+      ? `To keep the data of node ${id} instead, stop ${nodeList(ahead.map((node) => node.id))} with \`phxsql node stop --force\`, and give up the transaction that does not fit with \`phxsql skip-transaction ${stoppedAt}${where}\``
       : `If node ${id} has the right rows, first read them with \`phxsql sql --direct --node ${id}${where}\`, and correct them on the master`;
   return `Decide which data is right. ${replace}. ${keep}.`;
 }

@@ -184,7 +184,7 @@ async function restart(
       hint: 'This node may have the last readable copy. If it keeps its MySQL, or you accept the loss, add --force.',
     });
   }
-  await makeWay(source, collector, looked, node, 'restart');
+  await makeWay(source, collector, looked, node, 'restart', flags.force === true);
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
   const lastGood = flags.restoresFile && wasGood ? readStartedFile(dataDir) : null;

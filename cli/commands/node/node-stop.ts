@@ -49,7 +49,7 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
       hint: 'Add --force to stop it anyway. Writes then stop too.',
     });
   }
-  if (refusal === null) await makeWay(source, collector, looked, node, 'stop');
+  if (refusal === null) await makeWay(source, collector, looked, node, 'stop', flags.force === true);
   if (flags.config === undefined) await mark(flags, node, true);
   else askNodeToStop(dir);
   if (flags.timeout * 1000 < NODE_STOP_MS)

@@ -47,7 +47,7 @@ export function addRestartCommand(node: Command): void {
     .argument('[node]', 'the node (default: that of --config)', nodeNumber)
     .option('--all', 'restart all nodes, the master last')
     .option('--new-data', "clone another node's data; the old data directory is set aside, as after a divergence")
-    .option('--force', 'restart even if a node with a newer MySQL cannot read some objects')
+    .option('--force', 'restart even if no node can take over, or a newer MySQL cannot read some objects')
     .option('--timeout <seconds>', 'how long to wait for each node to be healthy again', integer, 120)
     .option('--json', 'print the restarted nodes as JSON')
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
@@ -82,7 +82,7 @@ export function addStartStopCommands(node: Command): void {
       .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
       .option('--config <file>', "a node's configuration file, instead of --dir");
   where(node.command('stop').description('stop a node on this machine; a master switches over first'))
-    .option('--force', 'stop it even if the other nodes are not a majority')
+    .option('--force', 'stop it even if the other nodes are not a majority, or none can take over')
     .addHelpText(
       'after',
       `

@@ -38,6 +38,7 @@ export async function makeWay(
   { status, replies }: Awaited<ReturnType<StatusCollector['look']>>,
   node: number,
   what: string,
+  force: boolean,
 ): Promise<void> {
   if (status.master !== node) return;
   const series = lastOlderSeries(node, replies);
@@ -46,8 +47,12 @@ export async function makeWay(
     return await untilReplicaIsClose(collector);
   }
   const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say);
-  if (result !== 'done')
-    throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master: ${reason}`);
+  if (result === 'refused' && force) return say(`Writes stop until a master is elected, because ${reason}.`);
+  if (result !== 'done') {
+    throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master: ${reason}`, {
+      hint: `\`phxsql node ${what} ${node} --force\` goes on without a switchover. Writes then stop until a master is elected.`,
+    });
+  }
   say(`Node ${to} is the master now.`);
   if (warning !== undefined) say(`warning: ${warning}`);
 }

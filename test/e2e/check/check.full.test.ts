@@ -159,7 +159,8 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
     await eventually('the next epoch', 60_000, async () => (await cluster.status()).epoch > epoch);
     expect((await roles())[0]).toBe(master);
 
-    await cluster.cli(['node', 'stop', String(master)]);
+    expect(await cluster.refused('node', 'stop', String(master))).toContain('takes over only with phxsql switchover');
+    await cluster.cli(['node', 'stop', String(master), '--force']);
     expect(replicas).toContain((await cluster.master(60_000)).id);
     await cluster.cli(['node', 'start', String(master)]);
     await roles();

@@ -43,6 +43,9 @@ describe.runIf(FULL)('right data is never replaced with wrong data', { timeout: 
     ];
     const { epoch } = await cluster.status();
     process.kill(stalled as number, 'SIGSTOP');
+    await eventually('the stall shows', 30_000, async () =>
+      (await cluster.node(right)).reason.includes('does not answer'),
+    );
     process.kill(supervisor as number, 'SIGTERM');
     await eventually('the suspect waits', 60_000, async () =>
       (await cluster.node(wrong)).notes.some(({ text }) => text.includes('goes first')),
@@ -51,7 +54,6 @@ describe.runIf(FULL)('right data is never replaced with wrong data', { timeout: 
     expect((await cluster.master(90_000)).id).not.toBe(wrong);
     expect((await cluster.status()).epoch).toBe(epoch + 1);
     await eventually('the node has ended', 60_000, () => !cluster.owns(supervisor as number));
-    await cluster.cli(['node', 'start', String(first)]);
     await cluster.converged(120_000);
   });
 
@@ -66,10 +68,10 @@ describe.runIf(FULL)('right data is never replaced with wrong data', { timeout: 
     expect(status).toContain(`phxsql skip-transaction ${stoppedAt}`);
     await eventually('its rows', 30_000, async () => (await rowsThrough(first, '--direct').catch(String)) === '1,2');
 
-    await cluster.cli(['node', 'stop', String(wrong)]);
+    await cluster.cli(['node', 'stop', String(wrong), '--force']);
     await cluster.cli(['skip-transaction', String(stoppedAt), '--discard-its-changes']);
     await cluster.master(90_000);
-    await cluster.cli(['node', 'start', String(wrong)]);
+    expect(await cluster.refused('node', 'start', String(wrong), '--timeout', '1')).toContain('not healthy yet');
     await keepsData(wrong);
     expect([1, 2, 3].flatMap(setAside)).toEqual([]);
     await cluster.cli(['repair', '--from', String(right)], 300_000);
