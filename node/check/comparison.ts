@@ -172,10 +172,9 @@ export class Comparison {
     return {};
   }
 
-  #stopSearching(why: string): Step {
+  #stopSearching(why: string): void {
     this.unsearched = why;
     this.#stage = 'done';
-    return {};
   }
 
   /** MySQL series print definitions differently, so during an upgrade only the master's series is compared in those. */
@@ -305,8 +304,8 @@ export class Comparison {
     const readers = this.#ofSameSeries(snapshot.readers);
     for (const index of this.#indexes) {
       const mismatch = await search(readers, table, index);
-      if (mismatch === null) continue;
-      if (mismatch === 'too large') return this.#stopSearching('it has a parser, and too many rows to be searched');
+      if (mismatch === 'too large') this.unsearched = 'it has too many rows for a search of an index with a parser';
+      if (mismatch === null || mismatch === 'too large') continue;
       const present = await onAll(readers, (reader) => reader.present(table));
       const sinceMs = this.#options.clock.now() - snapshot.beganAt;
       const isQuiet = [...present.values()].every(
@@ -323,7 +322,7 @@ export class Comparison {
       return { mismatch };
     }
     this.#stage = 'done';
-    this.outcome.set('fulltext', [readers.map(({ node }) => node)]);
+    if (this.unsearched === null) this.outcome.set('fulltext', [readers.map(({ node }) => node)]);
     return {};
   }
 }

@@ -91,7 +91,7 @@ export function definitionOf(rows: readonly Row[]): Map<string, string> {
  * that of the session that last rebuilt the table, which for a replica's applier may be another.
  */
 const normalised = (facts: string): string =>
-  facts.replaceAll('utf8mb3', 'utf8').replaceAll(/\b_[a-z0-9]+(?=\\*')/g, '');
+  facts.replaceAll('utf8mb3', 'utf8').replaceAll(/(?<!')\b_[a-z0-9]+(?=\\*')/g, '');
 
 /** The FULLTEXT indexes that MATCH can use. */
 export function fulltextIndexes(rows: readonly Row[]): readonly FulltextIndex[] {

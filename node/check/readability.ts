@@ -4,7 +4,7 @@ import { Obstacle } from './node-reader.ts';
 import type { Snapshot } from './readers.ts';
 
 /** These errors come from our account, a limit on our session or concurrent DDL, and say nothing about the table. */
-const NOT_OF_THE_TABLE: ReadonlySet<number> = new Set([1028, 1038, 1044, 1142, 1143, 1301, 1305, 1684]);
+const NOT_OF_THE_TABLE: ReadonlySet<number> = new Set([1028, 1038, 1044, 1142, 1143, 1153, 1301, 1305, 1684]);
 /** A clone mends these errors. It would not mend one such as a lack of memory. */
 const OF_DAMAGE: Readonly<Record<number, string>> = {
   ...Object.fromEntries([126, 144, 145, 1034, 1194, 1195, 1712, 1817, 1877].map((errno) => [errno, 'it is corrupt'])),

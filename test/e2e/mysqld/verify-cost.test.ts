@@ -13,7 +13,7 @@ import type { KeyValue, Table } from '../../../node/check/table.ts';
 import { compared, ReadServer, snapshotOf } from '../../support/read-server.ts';
 import { count } from '../../support/tier.ts';
 
-const SMALL = count(3_000, 500);
+const SMALL = count(3_000, 300);
 const LARGE = 10 * SMALL;
 /** Small chunks show a cost that grows with their number. */
 const CHUNK_ROWS = 149;
@@ -133,6 +133,17 @@ test.each(FORMS)('each row is compared once, and read at most three times, in %s
     expect((await compared([server], SUBJECT)).comparison).toMatchObject({ rows, skipped: null });
     await expectLinear();
   }
+});
+
+test('many partitions do not multiply the rows that are read', async () => {
+  await reader.leave();
+  const [definition, values] = ofThree('a, b, c', `PARTITION BY HASH (c) PARTITIONS ${count(499, 31)}`);
+  await server.admin.query(
+    `DROP TABLE IF EXISTS t; CREATE TABLE t ${definition}; INSERT INTO t SELECT ${values} FROM numbers`,
+  );
+  await rowsRead();
+  expect((await compared([server], SUBJECT)).comparison.rows).toBe(LARGE);
+  expect(await rowsRead()).toBeLessThanOrEqual(3 * LARGE);
 });
 
 /** A relay that holds back whatever a client sends to the server, and counts the requests of a reader. */

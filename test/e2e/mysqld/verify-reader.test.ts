@@ -89,6 +89,8 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     for (const [sql, named] of [
       ['SET NAMES latin1; ALTER TABLE w.t AUTO_INCREMENT = 50, FORCE; SET NAMES utf8mb4', ''],
       ['ALTER TABLE w.t MODIFY v VARCHAR(30)', 'column `v`'],
+      ["ALTER TABLE w.t ADD e ENUM('_a')", 'column `e` (extra)'],
+      ["ALTER TABLE w.t MODIFY e ENUM('_b')", 'column `e`'],
       ['ALTER TABLE w.t ALTER p SET DEFAULT 1', 'column `p`'],
       ['ALTER TABLE w.t CHARSET latin1', 'options'],
       ['ALTER TABLE w.t ALTER CHECK c NOT ENFORCED', 'check `c`'],
