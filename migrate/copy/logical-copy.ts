@@ -16,6 +16,8 @@ import { sqlText } from '../../mysqld/sql-text.ts';
 import { ByteSession, Refusal } from '../import/byte-session.ts';
 import { Report } from '../import/report.ts';
 import { quoted, shown } from '../import/tokens.ts';
+import { LogicalProof } from '../proof/logical-proof.ts';
+import type { Proof } from '../proof/proof.ts';
 import {
   ANY_FOREIGN_KEY,
   createDefinitions,
@@ -66,8 +68,8 @@ export type LogicalCopy = Pick<InitialiseOptions, 'install' | 'datadir' | 'agent
 type Part<Table extends TableName> = Omit<RowCopy, 'onInsert'> & Readonly<{ from: Table; bytes: number }>;
 type Pair = Readonly<{ reader: ByteSession; writer: ByteSession }>;
 
-/** The data has the snapshot's GTIDs afterwards, and its server is stopped. Returns what did not arrive whole. */
-export async function copyLogically(options: LogicalCopy): Promise<Report> {
+/** The data has the snapshot's GTIDs afterwards, and its server is stopped. `report` says what did not arrive whole. */
+export async function copyLogically(options: LogicalCopy): Promise<Readonly<{ report: Report; comparison: Proof }>> {
   const { install, datadir, say } = options;
   await initialiseDatadir({ ...options, templateDir: null, log: silentLogger });
   const server = await startServer(options);
@@ -84,7 +86,14 @@ export async function copyLogically(options: LogicalCopy): Promise<Report> {
     const pairs: Pair[] = [];
     for (let i = 0; i < SESSIONS; i += 1)
       pairs.push(await prepared({ reader: await toSource(), writer: await toCopy() }, defaults));
-    const snapshot = await takeSnapshot(control, pairs.map(({ reader }) => reader) as [ByteSession], say);
+    const proof = sessions.use(new LogicalProof());
+    await proof.connect(options.source, SESSIONS);
+    const snapshot = await takeSnapshot(
+      control,
+      pairs.map(({ reader }) => reader) as [ByteSession],
+      () => proof.joinSnapshot(),
+      say,
+    );
     await prepareToRead(control, defaults);
     const report = new Report();
     const check = (table: Definition): Promise<void> => requireUnchanged(control, table, snapshot);
@@ -118,11 +127,13 @@ export async function copyLogically(options: LogicalCopy): Promise<Report> {
     await copyAccountsExactly(control, admin, snapshot.accounts, report);
     for (const { name } of snapshot.definitions.filter(isReadOnly))
       await admin.run(`ALTER DATABASE ${quoted(name)} READ ONLY = 1`);
+    say('comparing the copy with the source');
+    const comparison = await proof.prove(server.login, tables, (table) => check(table).then(() => false, isOfDdl));
     await admin.run(`SET GLOBAL gtid_purged = ${sqlText(snapshot.gtidSet.toString())}`);
     await admin.run('ALTER INSTANCE ENABLE INNODB REDO_LOG');
     sessions.dispose();
     await server.stop();
-    return report;
+    return { report, comparison };
   } finally {
     await server.kill();
   }
@@ -275,6 +286,12 @@ async function requireUnchanged(control: ByteSession, definition: Definition, { 
   )
     throw changed(definition);
 }
+
+/** Takes an error of requireUnchanged. */
+const isOfDdl = (error: unknown): boolean =>
+  error instanceof Refusal
+    ? TABLE_HAS_CHANGED.has(error.errno)
+    : error instanceof PhxError && error.code === 'MYSQL_UNSUITABLE';
 
 const changed = (table: TableName): PhxError =>
   new PhxError('MYSQL_UNSUITABLE', `DDL has changed ${shown(qualified(table))} on the source before it was copied.`, {

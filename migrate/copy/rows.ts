@@ -21,7 +21,7 @@ const READING = `SET NAMES utf8mb4, character_set_results = binary, time_zone = 
  * MySQL parses a table's expressions again in the session that opens it. So this one must read text as a client usually
  * does: with NO_BACKSLASH_ESCAPES or a binary character set, generated columns would get other values.
  */
-const WRITING = "SET NAMES utf8mb4, time_zone = '+00:00', foreign_key_checks = 0";
+const WRITING = `SET NAMES utf8mb4, time_zone = '+00:00', foreign_key_checks = 0, wait_timeout = ${ONE_DAY_S}`;
 /** Values are not checked against stricter rules than they may have been stored under. */
 const LENIENT_MODES = ['NO_AUTO_VALUE_ON_ZERO', 'ALLOW_INVALID_DATES'];
 /** These modes change the result of an expression, and leave a stored value as it is. */

@@ -30,18 +30,24 @@ type Contents = Readonly<{
 
 export type Snapshot = Contents & Readonly<{ gtidSet: GtidSet }>;
 
-/** Afterwards each of `readers` is in a transaction that sees the snapshot. @throws PhxError TIMEOUT */
+/**
+ * Afterwards each of `readers` is in a transaction that sees the snapshot, and so is any that `join` has begun.
+ * @throws PhxError TIMEOUT
+ */
 export async function takeSnapshot(
   control: ByteSession,
   readers: readonly [ByteSession, ...ByteSession[]],
+  join: () => Promise<void>,
   say: (line: string) => void,
 ): Promise<Snapshot> {
   for (let attempt = 1; ; attempt += 1) {
     // A READ lock lets queries go on, but waits for as long as any writer does. A WRITE lock has priority over them.
-    const result = await tryOnce(control, readers, attempt % 2 === 1 ? 'READ' : 'WRITE').catch((error: unknown) => {
-      if (!DROPPED_MEANWHILE.has(refusalIn(error).errno)) throw error;
-      return 'DDL ran meanwhile';
-    });
+    const result = await tryOnce(control, readers, join, attempt % 2 === 1 ? 'READ' : 'WRITE').catch(
+      (error: unknown) => {
+        if (!DROPPED_MEANWHILE.has(refusalIn(error).errno)) throw error;
+        return 'DDL ran meanwhile';
+      },
+    );
     if (typeof result !== 'string') return result;
     if (attempt === ATTEMPTS) {
       throw new PhxError('TIMEOUT', `Cannot take a snapshot of the source: ${result}.`, {
@@ -57,6 +63,7 @@ export async function takeSnapshot(
 async function tryOnce(
   control: ByteSession,
   readers: readonly [ByteSession, ...ByteSession[]],
+  join: () => Promise<void>,
   lock: 'READ' | 'WRITE',
 ): Promise<Snapshot | string> {
   const before = await contentsOf(control);
@@ -69,7 +76,8 @@ async function tryOnce(
   try {
     if (tables.length > 0 && !(await lockInTime(control, readers[0], tables)))
       return 'its tables could not be locked in time';
-    await Promise.all(readers.map((reader) => reader.run('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY')));
+    const begin = 'START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY';
+    await Promise.all([join(), ...readers.map((reader) => reader.run(begin))]);
     const [[gtids = ''] = []] = await control.rows('SELECT @@GLOBAL.gtid_executed');
     gtidSet = GtidSet.parse(gtids.replaceAll(/\s/g, ''));
   } finally {

@@ -7,6 +7,8 @@ import { type ByteSession, refusalIn } from '../import/byte-session.ts';
 import { readExisting } from '../import/existing.ts';
 import { Report } from '../import/report.ts';
 import { quoted, shown } from '../import/tokens.ts';
+import { failedProof, hasPassed, type Proof, THE_BACKUP } from '../proof/proof.ts';
+import { proveRestored } from '../proof/restored-tables.ts';
 import {
   ANY_FOREIGN_KEY,
   type Definition,
@@ -27,7 +29,6 @@ import {
   type RowCopy,
   requireLabels,
   sessionDefaultsOf,
-  type TableName,
 } from './rows.ts';
 import { dotted, type Move, movesOf, type TableChoice } from './table-choice.ts';
 import { offsetOfRows } from './time-zones.ts';
@@ -42,6 +43,7 @@ type Copied = Readonly<{
   leftOut: readonly string[];
   renamedConstraints: RenamedTable['renamed'];
   warnings: readonly string[];
+  comparison: Proof;
 }>;
 
 export async function requireFree(cluster: ByteSession, moves: readonly Move[]): Promise<void> {
@@ -53,12 +55,13 @@ export async function requireFree(cluster: ByteSession, moves: readonly Move[]):
   });
 }
 
-/** The tables are filled under temporary names, so that nobody takes an incomplete one for the result. */
+/** The tables are filled and compared under temporary names, so that nobody takes a wrong one for the result. */
 export async function copyTables(
   past: ByteSession,
   openCluster: OpenSession,
   choice: TableChoice,
   watched: Watched,
+  acceptsDifferences = false,
 ): Promise<Copied> {
   const definitions = await readDefinitions(
     past,
@@ -99,6 +102,9 @@ export async function copyTables(
   }));
   const defaults = await sessionDefaultsOf(cluster);
   const copied: Copied['tables'][number][] = [];
+  const rename = `RENAME TABLE ${jobs.map(({ temporary, to }) => `${qualified(temporary)} TO ${qualified(to)}`).join(', ')}`;
+  const drop = `DROP TABLE IF EXISTS ${jobs.map(({ temporary }) => qualified(temporary)).join(', ')}`;
+  let comparison: Proof;
   try {
     for (const { sql } of jobs) await cluster.run(sql);
     await Promise.all([prepareToRead(past, defaults), prepareToWrite(cluster, defaults)]);
@@ -107,16 +113,15 @@ export async function copyTables(
       copied.push({ from: dotted(from), to: dotted(to), rows: await fill(past, cluster, copy, warned, watched) });
       await copyHistograms(past, cluster, from, temporary);
     }
-    await cluster.run(
-      `RENAME TABLE ${jobs.map(({ temporary, to }) => `${qualified(temporary)} TO ${qualified(to)}`).join(', ')}`,
-    );
+    comparison = await proveRestored(past.login, cluster.login, jobs, watched);
+    if (acceptsDifferences || hasPassed(comparison)) await cluster.run(rename);
   } catch (error) {
-    await dropAll(
-      openCluster,
-      jobs.map(({ temporary }) => temporary),
-      watched,
-    );
+    await dropAll(openCluster, drop, watched);
     throw error;
+  }
+  if (!acceptsDifferences && !hasPassed(comparison)) {
+    const hint = `The tables are kept under temporary names. Accept them with the first statement, as --accept-differences would have done, or remove them with the second:\n  ${shown(rename)};\n  ${shown(drop)};`;
+    throw failedProof(comparison, THE_BACKUP, hint);
   }
   const leftOut = (await listObjects(past, [choice.schema]))
     .filter(({ kind }) => choice.tables === null && kind !== 'TABLE')
@@ -127,6 +132,7 @@ export async function copyTables(
     leftOut: [...leftOut, ...(choice.tables === null ? [] : await triggersOf(past, choice))],
     renamedConstraints: jobs.flatMap(({ renamed }) => renamed),
     warnings: warned.warnings,
+    comparison,
   };
 }
 
@@ -168,8 +174,7 @@ async function triggersOf(past: ByteSession, { schema, tables }: TableChoice): P
 }
 
 /** It opens a new session, because the old one may have ended with its master. */
-async function dropAll(openCluster: OpenSession, tables: readonly TableName[], watched: Watched): Promise<void> {
-  const sql = `DROP TABLE IF EXISTS ${tables.map(qualified).join(', ')}`;
+async function dropAll(openCluster: OpenSession, sql: string, watched: Watched): Promise<void> {
   try {
     using cluster = await openCluster();
     await cluster.run(sql);

@@ -47,10 +47,13 @@ const isRefusal = (error: unknown): boolean => {
 
 /** Every method throws a Refusal, or PhxError UNAVAILABLE if the connection is lost. */
 export class ByteSession implements Disposable {
+  /** With this, other sessions on the same server can be opened. */
+  readonly login: ConnectionOptions;
   readonly #connection: Connection;
   readonly #server: string;
 
-  private constructor(connection: Connection, server: string) {
+  private constructor(connection: Connection, server: string, login: ConnectionOptions) {
+    this.login = login;
     this.#connection = connection;
     this.#server = server;
   }
@@ -64,7 +67,7 @@ export class ByteSession implements Disposable {
       // A dump's own settings are read with the same assumption.
       await connection.query("SET sql_mode = 'NO_ENGINE_SUBSTITUTION', autocommit = 1");
       await connection.query(WITHOUT_LIMITS);
-      return new ByteSession(connection, server);
+      return new ByteSession(connection, server, { ...login });
     } catch (error) {
       if (others.length > 0 && isRefusal(error)) return ByteSession.open(server, ...others);
       const place = login?.socketPath ?? `${login?.host}:${login?.port}`;

@@ -60,6 +60,8 @@ export type ComparisonOptions = Readonly<{
   obstaclesMax: number;
   /** A table without a usable key is skipped if it is larger. */
   keylessBytesMax?: number;
+  /** Whether virtual columns are compared too, which a copy may compute differently. */
+  withVirtual?: boolean;
 }>;
 
 const AGAIN: Step = { needsSnapshot: true };
@@ -231,7 +233,8 @@ export class Comparison {
       this.#shape = { snapshot, table };
     }
     const { table } = this.#shape;
-    if (this.#stage === 'rows') return this.#chunk(snapshot, this.#omitsJson ? withoutJson(table) : table);
+    const hashed = this.#options.withVirtual ? asStored(table) : table;
+    if (this.#stage === 'rows') return this.#chunk(snapshot, this.#omitsJson ? withoutJson(hashed) : hashed);
     if (this.#stage === 'fulltext') return this.#fulltext(snapshot, table);
     const definitions = await onAll(this.#ofSameSeries(readers), (reader) => reader.definition(table));
     this.#indexes = definitions.get(readers[0].node)?.fulltext ?? [];
@@ -326,6 +329,11 @@ export class Comparison {
     return {};
   }
 }
+
+const asStored = (table: Table): Table => ({
+  ...table,
+  columns: table.columns.map((column) => ({ ...column, virtual: false })),
+});
 
 const withoutJson = (table: Table): Table => ({
   ...table,

@@ -90,7 +90,7 @@ export function definitionOf(rows: readonly Row[]): Map<string, string> {
  * MySQL versions differ in calling a character set utf8 or utf8mb3. The introducer of a string in an expression is
  * that of the session that last rebuilt the table, which for a replica's applier may be another.
  */
-const normalised = (facts: string): string =>
+export const normalised = (facts: string): string =>
   facts.replaceAll('utf8mb3', 'utf8').replaceAll(/(?<!')\b_[a-z0-9]+(?=\\*')/g, '');
 
 /** The FULLTEXT indexes that MATCH can use. */

@@ -149,6 +149,7 @@ function addRestoreCommand(program: Command): void {
     .option('--port-offset <n>', 'with --dir: add this number to every port', portOffset)
     .option('--settings <file>', 'with --dir: settings for every node (TOML, or a my.cnf)')
     .option('--scratch <dir>', 'with --table: where to restore the tables first (default: TMPDIR, or /var/tmp)')
+    .option('--accept-differences', 'with --table: finish even if the new tables differ from those in the backup')
     .option('--password-file <file>', "with --table: read root's password from this file")
     .option('--json', 'print the result as JSON')
     .addHelpText(
@@ -161,6 +162,8 @@ stop point, scheduled events are paused until phxsql scheduler resume.
 
 With --table it restores into a scratch directory, and copies the tables from there into the running cluster. They must not
 exist there. Triggers, other stored code and foreign keys to live tables are left out.
+The new tables are compared with the backup's before they get their names. If one differs, the command fails, keeps them
+under temporary names, and prints the statements that accept or remove them.
 
 It fetches only MySQL's own files, the archive since the backup, and the tablespaces of the tables and of their ancestors by
 foreign keys. It restores the whole backup, and says why, if DDL between the backup and the stop point names one of those

@@ -11,6 +11,7 @@ import { movesOf, parseTableChoice } from '../../../migrate/copy/table-choice.ts
 import { copyTables, requireFree } from '../../../migrate/copy/table-copy.ts';
 import { ByteSession } from '../../../migrate/import/byte-session.ts';
 import { shown } from '../../../migrate/import/tokens.ts';
+import { proofLines, THE_BACKUP } from '../../../migrate/proof/proof.ts';
 import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { localConfig } from '../../local/local-config.ts';
@@ -24,7 +25,13 @@ import type { RestoreFlags } from './restore.ts';
 import { watching } from './watched.ts';
 
 export type RestoreTablesFlags = RestoreFlags &
-  Readonly<{ table: readonly string[]; into: string; scratch?: string; passwordFile?: string }>;
+  Readonly<{
+    table: readonly string[];
+    into: string;
+    scratch?: string;
+    passwordFile?: string;
+    acceptDifferences?: true;
+  }>;
 
 export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
   const flags = { ...given, dir: given.dir ?? DEFAULT_DIR };
@@ -56,7 +63,7 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
           backup: plan.backup.manifest.id,
           gtidSet,
           wholeBackupReason,
-          ...(await copyTables(past, () => openRootSession(flags), choice, watched)),
+          ...(await copyTables(past, () => openRootSession(flags), choice, watched, flags.acceptDifferences)),
         };
       },
     );
@@ -66,6 +73,7 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
     ...(done.leftOut.length === 0 ? [] : [`Left out: ${done.leftOut.join(', ')}.`]),
     ...done.renamedConstraints.map(({ from, to }) => `The constraint ${from} is named ${to} in the copy.`),
     ...done.warnings.map((warning) => `warning: ${warning}`),
+    ...proofLines(done.comparison, THE_BACKUP),
   ];
   await report(flags.json, done, lines.join('\n'));
 }

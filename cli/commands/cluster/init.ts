@@ -7,6 +7,7 @@ import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
+import { keptCopyOf } from '../../../migrate/proof/kept-copy.ts';
 import { type AdoptOptions, adoptDatadir } from '../../../mysqld/host/adopt-datadir.ts';
 import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
 import { copyDirOf } from '../../../mysqld/host/copy-source.ts';
@@ -76,7 +77,8 @@ export async function initFirstNode(flags: NodeFlags, data: FirstData): Promise<
 async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
   const isNew = !existsSync(flags.dir);
   const adoptedBefore = join(nodeDirOf(absoluteDir(flags.dir), 1), 'adopted.json');
-  const wasInterrupted = existsSync(adoptedBefore) || existsSync(copyDirOf(dirname(adoptedBefore)));
+  const keptCopy = keptCopyOf(dirname(adoptedBefore));
+  const wasInterrupted = [adoptedBefore, keptCopy, copyDirOf(dirname(adoptedBefore))].some(existsSync);
   const begun = wasInterrupted ? new Set([...BEGUN, 'node-1']) : BEGUN;
   if (readCluster(absoluteDir(flags.dir), begun) !== null) {
     throw new PhxError(
@@ -115,7 +117,7 @@ async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
     ]);
   } catch (error) {
     // A refused adoption leaves nothing behind. An interrupted one continues at the next attempt.
-    if (isNew && !existsSync(adoptedBefore)) rmSync(dir, { recursive: true, force: true });
+    if (isNew && ![adoptedBefore, keptCopy].some(existsSync)) rmSync(dir, { recursive: true, force: true });
     // An empty node directory would keep the next attempt from using DIR.
     else await rmdir(nodeDirOf(dir, 1)).catch(() => {});
     throw error;

@@ -15,6 +15,7 @@ type Flags = Omit<InitOptions, 'datadir'> &
     follow?: string;
     passwordFile?: string;
     logical?: true;
+    acceptDifferences?: true;
   }>;
 
 const collect = (name: string, names: readonly string[]): readonly string[] => [...names, ...parseHostList(name)];
@@ -47,6 +48,7 @@ export function addInitCommand(program: Command): void {
       '--logical',
       'with --follow: copy with SQL instead of CLONE, for a hosted server or one of the series before',
     )
+    .option('--accept-differences', 'with --logical: use the copy even if it differs from the source')
     .option('--password-file <file>', "with --follow: a file with the account's password, or a PhxSQL source's secret")
     .option('--dir <dir>', 'with --adopt or --follow: the cluster, on this machine', DEFAULT_DIR)
     .option('--port-offset <n>', 'with --adopt or --follow: added to every port of a cluster in DIR', portOffset)
@@ -69,6 +71,10 @@ writes to the schema mysql. Further nodes join with phxsql member add.
 --follow takes mysql://USER@HOST[:PORT], or phxsql://HOST1,HOST2,HOST3 with the read-write ports if they are not the usual
 ones. Both may end in ?ssl-mode=MODE&ssl-ca=FILE. The source keeps serving. The standby serves reads only, until
 phxsql promote. Further nodes join with phxsql member add.
+
+A logical copy is compared with the snapshot that it was made from, so the source is read twice. If a table differs or cannot
+be compared, the command fails and keeps the copy. The same command with --accept-differences then uses that copy, as long
+as the source still has the binlog since. Without that flag it copies again. It opens nine connections to the source.
 
 Examples:
   phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com

@@ -3,6 +3,8 @@
 import { PhxError } from '../../../base/errors.ts';
 import { copyLogically } from '../../../migrate/copy/logical-copy.ts';
 import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
+import { KeptCopy } from '../../../migrate/proof/kept-copy.ts';
+import { failedProof, hasPassed, type Proof, proofLines, THE_SOURCE } from '../../../migrate/proof/proof.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
 import { cannotFollow, copySource } from '../../../mysqld/host/copy-source.ts';
@@ -14,7 +16,8 @@ import { type FirstNode, initFirstNode, type NodeFlags } from '../cluster/init.t
 import { GivenSource } from './given-source.ts';
 import { copyFaults, gapFaults, logicalCopyFaults, positionFaults, providerTables } from './source-faults.ts';
 
-export type FollowOptions = NodeFlags & Readonly<{ follow: string; passwordFile: string; logical?: true }>;
+export type FollowOptions = NodeFlags &
+  Readonly<{ follow: string; passwordFile: string; logical?: true; acceptDifferences?: true }>;
 
 /** The settings that data cannot be opened without, with MySQL's defaults. */
 const PART_OF_THE_DATA: Readonly<Record<string, string>> = {
@@ -54,7 +57,7 @@ export async function initFollow(flags: FollowOptions): Promise<void> {
       ...(inherited.length === 0 ? {} : { mysqld: Object.fromEntries(inherited) }),
       ...(partialRevokes ? { server: { partial_revokes: true } } : {}),
     },
-    provide: (node) => copy(source, { ...node, partialRevokes }, settingFaults(needed, node.settings), isLogical),
+    provide: (node) => copy(source, { ...node, partialRevokes }, settingFaults(needed, node.settings), flags),
     summary: ({ gtidSet }) =>
       `copied ${source.name}; the cluster begins with ${gtidSet}, and follows the source until phxsql promote`,
   });
@@ -64,7 +67,7 @@ async function copy(
   source: GivenSource,
   node: FirstNode,
   ofSettings: readonly Fault[],
-  isLogical: boolean,
+  { logical: isLogical, acceptDifferences }: FollowOptions,
 ): Promise<Adopted> {
   const ofCopy = (isLogical ? logicalCopyFaults : copyFaults)(source.facts, node.install.version);
   const faults = [...ofCopy, ...source.binlogFaults, ...ofSettings];
@@ -82,7 +85,7 @@ async function copy(
     ...node,
     donor: source.donor,
     source: source.encode(node.clusterSecret, isLogical ? providerTables(source.facts) : undefined),
-    ...(isLogical ? { copyInto: (datadir) => copyWithSql(source, node, datadir) } : {}),
+    ...(isLogical ? { copyInto: (datadir) => provenCopy(source, node, datadir, acceptDifferences === true) } : {}),
     check: async (copied) => {
       const { executed, purged } = await source.position();
       return [...positionFaults(copied, executed, purged), ...gapFaults(copied, executed)];
@@ -90,10 +93,23 @@ async function copy(
   });
 }
 
-async function copyWithSql(source: GivenSource, node: FirstNode, datadir: string): Promise<void> {
+/** A copy that fails its comparison is kept, and the next run takes it if that one accepts differences. */
+async function provenCopy(source: GivenSource, node: FirstNode, datadir: string, accepts: boolean): Promise<void> {
+  const kept = new KeptCopy(node.nodeDir, `${source.name}, copied with MySQL ${node.install.version}`);
+  const earlier = accepts ? await kept.take(datadir) : null;
+  await kept.remove();
+  if (earlier !== null) say('using the copy that the last run has kept');
+  const proof = earlier ?? (await copyWithSql(source, node, datadir));
+  if (accepts || hasPassed(proof)) return say(proofLines(proof, THE_SOURCE).join('\n'));
+  await kept.keep(datadir, proof);
+  const hint = `The copy is kept in ${kept.folder}. To use it as it is, run the command again with --accept-differences. Without that flag, it copies again.`;
+  throw failedProof(proof, THE_SOURCE, hint);
+}
+
+async function copyWithSql(source: GivenSource, node: FirstNode, datadir: string): Promise<Proof> {
   const ignored = providerTables(source.facts);
   if (ignored.length > 0) say(`ignoring the source's own tables in schema mysql: ${ignored.join(', ')}`);
-  const report = await showingProgress((watched) =>
+  const { report, comparison } = await showingProgress((watched) =>
     copyLogically({
       ...node,
       ...watched,
@@ -104,6 +120,7 @@ async function copyWithSql(source: GivenSource, node: FirstNode, datadir: string
     }),
   );
   for (const line of report.lines()) say(line);
+  return comparison;
 }
 
 function settingFaults(needed: readonly [string, string][], settings: UserSettings): readonly Fault[] {

@@ -47,6 +47,7 @@ describe.runIf(FULL)('one target', () => {
       wholeBackupReason: expect.stringContaining('is DDL that may change größe.wérte'),
       tables: [{ from: 'größe.wérte', to: 'größe.früher', rows: 2 }],
       leftOut: ['foreign key to_parent'],
+      comparison: { tables: 1, differences: [] },
       warnings: [],
     });
     for (const { id } of (await cluster.converged()).nodes) {

@@ -154,7 +154,7 @@ beforeAll(async () => {
   }
   await server.query(...UNUSUAL_DEFAULTS, 'FLUSH TABLES');
   copy = PlainServer.at(join(home, 'copy'));
-  ({ warnings } = await copyLogically({
+  const { report, comparison } = await copyLogically({
     install: testMysqlInstall(),
     datadir: copy.datadir,
     agentAccount: { user: INTERNAL_ACCOUNTS.agent, password: 'agent' },
@@ -164,7 +164,9 @@ beforeAll(async () => {
     partialRevokes: false,
     say: () => {},
     refusal: (faults) => cannotFollow('the source', faults),
-  }));
+  });
+  ({ warnings } = report);
+  expect([comparison.differences, comparison.skipped]).toEqual([[], {}]);
   // Root has arrived without the privileges that could bypass a cluster's log.
   const initFile = secretFile(home, 'init.sql', 'GRANT ALL ON *.* TO root@localhost;');
   await copy.start([...ARGS, '--server-id=2', `--init-file=${initFile}`]);

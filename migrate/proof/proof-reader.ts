@@ -1,0 +1,140 @@
+/** Shows a copy and its origin to the engine of `phxsql verify` as if they were two nodes. */
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
+import type { Subject } from '../../base/check-state.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import type { Definition } from '../../node/check/definition.ts';
+import { NodeReader, READER_CONNECTION } from '../../node/check/node-reader.ts';
+import { fullName, quoteName, type Table } from '../../node/check/table.ts';
+import type { TableName } from '../copy/rows.ts';
+import { shown } from '../import/tokens.ts';
+import { type Context, comparableParts, type Renaming, shownParts } from './comparable-parts.ts';
+
+export const [ORIGIN, COPY] = [1, 2] as const;
+
+/** A session waits while the rows are copied, and a table without a key is read in one statement. */
+const ONE_WEEK_MS = 7 * 86_400_000;
+/** A firewall may drop a connection that is silent for some minutes. */
+const KEEP_ALIVE_MS = 60_000;
+
+export type Side = Readonly<{
+  node: typeof ORIGIN | typeof COPY;
+  /** Names the server in messages. */
+  server: string;
+  connect: () => Promise<Connection>;
+  /** The time limit of a statement and of an idle session. */
+  chunkMs?: number;
+  /** The session ends when DDL waits for it. That is only for callers that can take another snapshot. */
+  givesWay?: true;
+  /** Nobody writes to the compared tables on this server. */
+  isPrivate?: true;
+  renamings?: readonly Renaming[];
+}>;
+
+/** The copiers hold a name as bytes, and the engine holds it as text. */
+export const subjectOf = ({ schema, name }: TableName): Subject => ({ schema: shown(schema), name: shown(name) });
+
+export const connectWith =
+  (login: ConnectionOptions): Side['connect'] =>
+  () =>
+    connectToMysql({ ...login, ...READER_CONNECTION, keepAliveInitialDelay: KEEP_ALIVE_MS });
+
+/** Every method takes and returns the names that the origin has. */
+export class ProofReader extends NodeReader implements Disposable {
+  readonly server: string;
+  readonly #side: Side;
+
+  private constructor(side: Side, connection: Connection) {
+    const { node, connect, givesWay, chunkMs = ONE_WEEK_MS } = side;
+    super(node, { clock: systemClock, chunkMs }, connection, givesWay ? connect : null);
+    this.server = side.server;
+    this.#side = side;
+  }
+
+  /** @throws PhxError UNAVAILABLE */
+  static async of(side: Side): Promise<ProofReader> {
+    let reader: ProofReader | undefined;
+    try {
+      const connection = await side.connect();
+      reader = new ProofReader(side, connection);
+      await reader.prepare();
+      // The strings in an index's expression have this collation, and a lookup must not mix it with another.
+      await connection.query('SET collation_connection = @@default_collation_for_utf8mb4');
+      return reader;
+    } catch (error) {
+      reader?.close();
+      throw new PhxError('UNAVAILABLE', `Cannot read ${side.server}: ${reasonOf(error)}`);
+    }
+  }
+
+  /** The engine compares definitions only within a series. A copy's are compared in any case. */
+  override get series(): string {
+    return 'any';
+  }
+
+  /** A table that the account cannot see counts as missing, so it never passes for equal. */
+  override async requireAccess(): Promise<void> {}
+
+  override async table(subject: Subject): Promise<Table | null> {
+    const table = await super.table(this.#own(subject));
+    return table === null ? null : { ...table, schema: subject.schema, name: subject.name };
+  }
+
+  override async definition(subject: Subject): ReturnType<NodeReader['definition']> {
+    const definition = await super.definition(this.#own(subject));
+    const context = this.#contextOf(subject);
+    return { ...definition, parts: comparableParts(definition.parts, await this.createTable(subject), context) };
+  }
+
+  override async present(subject: Subject): ReturnType<NodeReader['present']> {
+    const present = await super.present(this.#own(subject));
+    return this.#side.isPrivate ? { ...present, unchangedMs: Number.POSITIVE_INFINITY } : present;
+  }
+
+  override read(subject: Subject, statements: readonly string[]): ReturnType<NodeReader['read']> {
+    const own = this.#own(subject);
+    if (own === subject) return super.read(subject, statements);
+    const from = `FROM ${fullName(own)} AS ${quoteName(subject.name)}`;
+    return super.read(
+      own,
+      statements.map((sql) => sql.replaceAll(`FROM ${fullName(subject)}`, () => from)),
+    );
+  }
+
+  /** Returns what SHOW CREATE TABLE says. */
+  async createTable(subject: Subject): Promise<string> {
+    const show = `SHOW CREATE TABLE ${fullName(this.#own(subject))}`;
+    const [[row] = []] = await this.read(subject, [show]);
+    return String(row?.['Create Table']);
+  }
+
+  async shownParts(subject: Subject): Promise<Definition> {
+    return shownParts(await this.createTable(subject), this.#contextOf(subject));
+  }
+
+  #contextOf(subject: Subject): Context {
+    return { isCopy: this.node === COPY, own: this.#renamingOf(subject), all: this.#side.renamings ?? [] };
+  }
+
+  #renamingOf({ schema, name }: Subject): Renaming | undefined {
+    return this.#side.renamings?.find(({ from }) => from.schema === schema && from.name === name);
+  }
+
+  #own(subject: Subject): Subject {
+    return this.node === COPY ? (this.#renamingOf(subject)?.to ?? subject) : subject;
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}
+
+export type Pair = readonly [origin: ProofReader, copy: ProofReader];
+
+/** Waits for both even if one fails, so that no statement is still running afterwards. */
+export async function onBoth<T>([origin, copy]: Pair, read: (reader: ProofReader) => Promise<T>): Promise<[T, T]> {
+  const results = [read(origin), read(copy)] as const;
+  await Promise.allSettled(results);
+  return await Promise.all(results);
+}
