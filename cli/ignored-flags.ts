@@ -32,6 +32,7 @@ export const IGNORED_FLAGS: Readonly<Record<string, readonly Rule[]>> = {
     { flags: ['--out', '--cluster', '--data-dir', '--service-name', '--root-password-file'], without: '--hosts' },
     { flags: ['--datadir', '--binlog-index'], without: '--adopt' },
     { flags: ['--password-file'], without: '--follow' },
+    { flags: ['--accept-differences'], without: '--logical' },
     { flags: ['--dir', '--config', '--port-offset'], with: ['--hosts'] },
     { flags: ['--settings', '--port-offset'], with: ['--config'] },
   ],
@@ -42,7 +43,8 @@ export const IGNORED_FLAGS: Readonly<Record<string, readonly Rule[]>> = {
     { flags: ['--key-file'], without: '--from' },
   ],
   'member remove': [{ flags: ['--delete-data'], with: ['--config'] }],
-  restore: [{ flags: ['--scratch', '--password-file', '--timeout'], without: '--table' }],
+  restore: [{ flags: ['--scratch', '--password-file', '--timeout', '--accept-differences'], without: '--table' }],
+  verify: [{ flags: ['--restart', '--report-only'], with: ['--source'] }],
 };
 
 /** The flags on the command line, with their values as they were typed. */

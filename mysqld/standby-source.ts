@@ -27,6 +27,9 @@ const SourceJson = z.object({
   ignoredTables: z.array(z.string()).readonly().optional(),
   /** The GTID set that an operator has given up. A master whose applier stops at one of them commits it as empty. */
   skipped: z.string().optional(),
+  /** When the last `verify --source` that passed for all tables began, and when one has found a difference since. */
+  verifiedAt: z.number().optional(),
+  differedAt: z.number().optional(),
 });
 
 export type Source = Readonly<z.infer<typeof SourceJson>>;
@@ -37,6 +40,10 @@ export const encodeSource = (source: Source): string => JSON.stringify(SourceJso
 export function sourceIn({ source = '' }: Pick<View, 'source'>): Source | null {
   return source === '' ? null : SourceJson.parse(JSON.parse(source));
 }
+
+/** A master connects anew when this text changes. The result of a comparison is no reason for that. */
+export const withoutResults = (source: Source): string =>
+  encodeSource({ ...source, verifiedAt: undefined, differedAt: undefined });
 
 export const skippedOf = ({ skipped = '' }: Source): GtidSet => GtidSet.parse(skipped);
 

@@ -17,7 +17,14 @@ import {
   statesToLog,
 } from '../../mysqld/objects/event-states.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import { encodeSource, type Source, skippedOf, sourceIn, sourceName } from '../../mysqld/standby-source.ts';
+import {
+  encodeSource,
+  type Source,
+  skippedOf,
+  sourceIn,
+  sourceName,
+  withoutResults,
+} from '../../mysqld/standby-source.ts';
 import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
 import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
 import {
@@ -163,7 +170,7 @@ export class SourceFollower {
       await this.#skip(stoppedAt, signal);
       return await this.#connect(source, 0, signal);
     }
-    if (channel === null || this.#connectedTo !== this.#seen) return await this.#connect(source, 0, signal);
+    if (channel === null || this.#connectedTo !== withoutResults(source)) return await this.#connect(source, 0, signal);
     this.#received = this.#received.union(channel.received);
     this.#heardAt = Math.max(this.#heardAt, channel.heardAt);
     const waitedMs = clock.now() - this.#workedAt;
@@ -237,7 +244,7 @@ export class SourceFollower {
     const address = source.addresses[this.#address] as Source['addresses'][number];
     this.#workedAt = clock.now();
     await this.#run(connectStatements(source, address, password, this.#channel !== null), STOP_MS_MAX, signal);
-    this.#connectedTo = this.#seen;
+    this.#connectedTo = withoutResults(source);
     log.info('connecting to the source', { address: addressText(address) });
   }
 

@@ -1,6 +1,7 @@
 /** Declares the `phxsql verify` command. */
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
+import type { SourceVerifyFlags } from './source-verify.ts';
 import type { VerifyFlags } from './verify.ts';
 
 export function addVerifyCommand(program: Command): void {
@@ -13,6 +14,11 @@ export function addVerifyCommand(program: Command): void {
     .option('--load <percent>', 'the share of the time that is spent reading', integer, 50)
     .option('--restart', 'start over, and do not resume an interrupted run')
     .option('--report-only', 'take no node out of service')
+    .option(
+      '--source [url]',
+      "compare a standby's tables with its source instead; a mysql:// URL names another account",
+    )
+    .option('--password-file <file>', "with --source URL: a file with that account's password")
     .option('--json', 'print the result as JSON')
     .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', 'or the configuration of one of its nodes')
@@ -29,11 +35,25 @@ With --table, only tables are compared.
 Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node, a table or a kind of
 stored object could not be compared in full, as during an upgrade of MySQL. FULLTEXT searches only give warnings.
 
+--source compares the rows and definitions of a standby's master with the source, while both keep running. It does not compare
+stored code or accounts, takes no node out of service, and does not resume. phxsql promote says when it last passed.
+The account needs SELECT and LOCK TABLES on *.*. If the source is a PhxSQL cluster, give the URL of such an account there.
+A table that is being written is locked on the source until the standby has reached the same point, for about one second at
+most, and about every ten seconds while it is read. So the standby must be less than 0.7 s behind. A lock can give a
+transaction a deadlock error. If the command is killed or hangs, the source releases the lock within about three seconds.
+
 Examples:
   phxsql verify
   phxsql verify --table shop.orders --load 20
   phxsql verify --json --report-only
+  phxsql verify --source
 `,
     )
-    .action(async (flags: VerifyFlags) => (await import('./verify.ts')).verify(flags));
+    .action(async (flags: VerifyFlags & Partial<SourceVerifyFlags>, command: Command) => {
+      const { source, passwordFile } = flags;
+      if ((typeof source === 'string') !== (passwordFile !== undefined))
+        command.error('error: a URL after --source and --password-file go together');
+      if (source === undefined) await (await import('./verify.ts')).verify(flags);
+      else await (await import('./source-verify.ts')).verifySource({ ...flags, source });
+    });
 }

@@ -37,13 +37,15 @@ export type VerifyFlags = Readonly<{
 const say = (line: string): void => sayLines(oneLine(line));
 
 const ISOLATE_MS_MAX = 120_000;
-const EXIT_INCOMPLETE = 3;
+export const EXIT_INCOMPLETE = 3;
+
+export function requireLoad(load: number): void {
+  if (load < 1 || load > 100) throw new PhxError('CONFIG_INVALID', `verify: --load ${load} is not between 1 and 100`);
+}
 
 /** Exits with 1 on a difference or a table that only some nodes can read, or else with 3 if something could not be compared. */
 export async function verify(flags: VerifyFlags): Promise<void> {
-  if (flags.load < 1 || flags.load > 100) {
-    throw new PhxError('CONFIG_INVALID', `verify: --load ${flags.load} is not between 1 and 100`);
-  }
+  requireLoad(flags.load);
   const source = sourceOf(flags);
   const only = flags.table ?? '';
   const where = flags.config === undefined ? absoluteDir(flags.dir) : readNodeConfig(flags.config).dataDir;

@@ -23,8 +23,9 @@ export async function follow(url: string, flags: FollowFlags): Promise<void> {
     ...positionFaults(state.logged, executed, purged),
   ];
   if (faults.length > 0) throw cannotFollow(given.name, faults);
-  const { ignoredTables, skipped } = state.source;
-  if (!(await cluster.change(state, given.encode(cluster.security.clusterSecret, ignoredTables, skipped)))) {
+  const { ignoredTables, skipped, verifiedAt, differedAt } = state.source;
+  const history = { skipped, verifiedAt, differedAt };
+  if (!(await cluster.change(state, given.encode(cluster.security.clusterSecret, ignoredTables, history)))) {
     throw new PhxError('UNAVAILABLE', 'The cluster did not confirm the change.', { hint: 'Run the command again.' });
   }
   await report(flags.json, { source: given.name }, `The standby follows ${given.name} from now on.`);

@@ -81,7 +81,11 @@ export class GivenSource {
   }
 
   /** Returns the source as the log of the cluster with this secret holds it. */
-  encode(clusterSecret: string, ignoredTables?: Source['ignoredTables'], skipped?: Source['skipped']): string {
+  encode(
+    clusterSecret: string,
+    ignoredTables?: Source['ignoredTables'],
+    history?: Pick<Source, 'skipped' | 'verifiedAt' | 'differedAt'>,
+  ): string {
     const { kind, addresses } = this.#url;
     const { user, password, sslMode, sslCa } = this.#login;
     const sealedPassword = sealPassword(password, clusterSecret);
@@ -94,7 +98,7 @@ export class GivenSource {
       sslCa,
       promoting: false,
       ignoredTables,
-      skipped,
+      ...history,
     });
   }
 }

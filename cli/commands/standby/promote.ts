@@ -11,6 +11,7 @@ import { warnIfGiven } from '../../ignored-flags.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { CatchUp } from './catch-up.ts';
+import { verifiedJson, verifiedText } from './last-verified.ts';
 import { type Position, SourceWatch } from './source-watch.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
 
@@ -31,6 +32,7 @@ export async function promote(flags: PromoteOptions): Promise<void> {
       hint: 'Stop the applications of the source cluster, and run the command without it.',
     });
   }
+  say(verifiedText(source));
   // An earlier run may have begun the promotion, which cannot be taken back.
   const needsSource = flags.force === undefined && !source.promoting;
   using watch = await SourceWatch.open(source, cluster.security).catch((error: unknown) => {
@@ -49,7 +51,7 @@ export async function promote(flags: PromoteOptions): Promise<void> {
   const end = await openForWrites(cluster);
   const position = (await watch?.position().catch(() => null)) ?? null;
   const outcome = outcomeOf(last.source ?? source, end, last.following, position);
-  if (flags.json) await printJson(outcome);
+  if (flags.json) await printJson({ ...outcome, ...verifiedJson(source) });
   else await print(outcomeText(outcome));
   process.exit(outcome.missing !== '' && flags.force === undefined ? 3 : 0);
 }

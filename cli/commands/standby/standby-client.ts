@@ -3,7 +3,7 @@
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import type { Security } from '../../../base/topology.ts';
+import type { NodeAddress, Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
@@ -56,6 +56,11 @@ export class StandbyClient implements AsyncDisposable {
       }
       await delay(systemClock, RETRY_MS);
     }
+  }
+
+  /** Returns the address of the master that `state` comes from. */
+  addressOf({ view }: StandbyState): NodeAddress {
+    return this.#clients.nodes.find(({ id }) => id === view.node) as NodeAddress;
   }
 
   /** Returns false if the change was refused or its outcome is unknown. The next look shows what the log holds. */

@@ -356,6 +356,7 @@ export const MOVING_IN: readonly Step[] = [
     phxsql init --follow mysql://mover@old --password-file mover.password
     phxsql cluster start --detach && phxsql member add && phxsql member add
     phxsql follow mysql://mover@old --password-file mover.password
+    phxsql verify --source
     phxsql promote --stop-source-writes`),
   // These are refused, because the cluster is no standby any more.
   { command: 'phxsql promote --when-read-only --timeout 600', codes: [1] },

@@ -40,6 +40,10 @@ test('a promoted standby has every row of its source, and runs only the events t
   const { rw } = await standby.master();
   await expect(standby.sql(rw, 'INSERT INTO shop.orders VALUES (-1, 0)')).rejects.toMatchObject({ errno: 1290 });
 
+  expect(await standby.refused('verify', '--source')).toContain('GRANT SELECT, LOCK TABLES ON *.* TO `mover`@`%`');
+  await source.server.query('GRANT SELECT, LOCK TABLES ON *.* TO mover');
+  expect(await standby.cli(['verify', '--source'])).toMatch(/Compared 2 tables .* and found no difference/);
+
   const gtid = await stopWith(standby, source, 'CREATE TABLE shop.old (id INT) ENGINE=MyISAM');
   expect(await standby.refused('skip-transaction', gtid)).toContain('again with --discard-its-changes');
   await standby.cli(['skip-transaction', gtid, '--discard-its-changes']);

@@ -1,0 +1,43 @@
+/** The main loop of `phxsql verify --source`. */
+import { delay } from '../../base/async.ts';
+import { type Subject, subjectText } from '../../base/check-state.ts';
+import { PhxError } from '../../base/errors.ts';
+import { systemClock as clock } from '../../base/system/system-clock.ts';
+import { countOf } from '../../base/text/wording.ts';
+import type { VerifyOptions } from '../../node/check/run.ts';
+import { fullName } from '../../node/check/table.ts';
+import { hasPassed, type Proof, sumOf } from './proof.ts';
+import { onBoth } from './proof-reader.ts';
+import type { StandbySnapshots } from './standby-snapshots.ts';
+import { type PairSnapshot, proveTable } from './table-proof.ts';
+
+/** Compares the tables that either side has, in the order of their names. */
+export async function proveStandby(
+  snapshots: StandbySnapshots,
+  { only, load, say }: Pick<VerifyOptions, 'only' | 'load' | 'say'>,
+): Promise<Proof> {
+  const listed = (await onBoth((await snapshots.take(null)).readers, (reader) => reader.tables())).flat();
+  const wanted = listed.filter((table) => only === '' || only === table.schema || only === subjectText(table));
+  if (wanted.length === 0 && only !== '') throw new PhxError('CONFIG_INVALID', `verify: there is no table ${only}`);
+  wanted.sort((a, b) => (subjectText(a) < subjectText(b) ? -1 : 1));
+  const proofs: Proof[] = [];
+  for (const table of new Map(wanted.map((each) => [fullName(each), each])).values()) {
+    let proof = await proveAtLoad(snapshots, table, load);
+    // A snapshot does not hide a later RENAME or a dropped partition, and a session may have been lost.
+    if (!hasPassed(proof)) proof = await proveAtLoad(snapshots, table, load);
+    say(`${subjectText(table)}: ${hasPassed(proof) ? countOf(proof.rows, 'row') : 'failed'}`);
+    proofs.push(proof);
+  }
+  return sumOf(proofs);
+}
+
+function proveAtLoad(snapshots: StandbySnapshots, table: Subject, load: number): Promise<Proof> {
+  let readingSince = clock.now();
+  const snapshot = async (isExact: boolean): Promise<PairSnapshot> => {
+    if (load < 100) await delay(clock, ((clock.now() - readingSince) * (100 - load)) / load);
+    const taken = await snapshots.take(isExact ? table : null);
+    readingSince = clock.now();
+    return taken;
+  };
+  return proveTable(table, { snapshot, isStandby: true });
+}

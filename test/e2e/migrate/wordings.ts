@@ -1,0 +1,91 @@
+/** Tables whose correct copy MySQL may describe in other words than the original. */
+
+const EXPRESSIONS = [
+  ...[
+    'NOT (a IN (1, 2))',
+    'NOT a',
+    '!a',
+    'a AND b',
+    'a XOR b',
+    'NOT (a > 1 AND b < 2)',
+    'a IS NOT TRUE',
+    '(a > 1) IS FALSE',
+  ],
+  ...[
+    'a NOT BETWEEN 1 AND 2',
+    '- - a',
+    '-1 * a',
+    'a + 1e3',
+    'a + .50',
+    'a DIV 2 MOD 3',
+    'a IN (1)',
+    'ISNULL(a)',
+    'a OR TRUE',
+  ],
+  ...["a & b'101'", 'a | 0x0F', 'IF(a, 1, 0)', 'CASE WHEN a THEN 1 ELSE -2 END', 'NULLIF(a, 1)', 'ROUND(a / 3)'],
+  ...[
+    "s NOT LIKE 'a|%' ESCAPE '|'",
+    "s NOT REGEXP '^a\\\\.'",
+    "s = 'men''s'",
+    "CONCAT(s, 'größe')",
+    "CONCAT(s, '订单')",
+  ],
+  ...[
+    "CONCAT(s, N'x')",
+    "s = ''",
+    "TRIM(LEADING 'a' FROM s)",
+    'CAST(a AS CHAR)',
+    'BINARY s',
+    'CONVERT(s USING latin1)',
+  ],
+  ...[
+    's COLLATE utf8mb4_bin',
+    'SHA2(s, 256)',
+    'MID(s, 1, 2)',
+    "POSITION('a' IN s)",
+    "s SOUNDS LIKE 'a'",
+    'BIN(a)',
+    'CHAR(a + 64)',
+  ],
+  ...[
+    "j->>'$.a'",
+    "JSON_VALUE(j, '$.a' RETURNING SIGNED)",
+    "JSON_VALUE(j, '$.a')",
+    "1 MEMBER OF (j->'$.b')",
+    'JSON_VALID(s)',
+  ],
+  ...[
+    'DATE(d)',
+    'd + INTERVAL 1 DAY',
+    "d > DATE '2020-01-01'",
+    "d > '2020-01-01'",
+    'DATEDIFF(d, d)',
+    'WEEK(d)',
+    'YEARWEEK(d)',
+  ],
+  ...["DATE_FORMAT(d, '%Y')", 'EXTRACT(YEAR FROM d)', 'TIMESTAMPDIFF(DAY, d, d)', '(a, b) = (1, 2)'],
+];
+
+/** The statements run in one session, and fill the current schema. */
+export const WORDINGS: readonly string[] = [
+  "SET time_zone = '+05:00'",
+  `CREATE TABLE defaults (at TIMESTAMP(3) DEFAULT '2020-01-01 00:00:00' ON UPDATE NOW(3), i INT(5), z INT(5) ZEROFILL DEFAULT 7,
+     y YEAR(4), flag BOOL DEFAULT TRUE, f FLOAT DEFAULT 1234567, bits BIT(9) DEFAULT 5, bytes BINARY(3) DEFAULT 0xFF00,
+     l CHAR(3) CHARSET latin1 DEFAULT 'é', e ENUM('é', 'a''b') DEFAULT 'é', n NCHAR(2),
+     id BINARY(16) DEFAULT (UUID_TO_BIN(UUID())), t TEXT DEFAULT ('größe'), now DATETIME DEFAULT (NOW()), j JSON DEFAULT ('[]'),
+     v VARCHAR(10), KEY (v(10)), KEY USING HASH (i)) ROW_FORMAT = COMPRESSED`,
+  'INSERT INTO defaults () VALUES ()',
+  'CREATE TABLE parent (Id INT PRIMARY KEY, up INT, FOREIGN KEY (UP) REFERENCES parent (ID) ON DELETE RESTRICT)',
+  `CREATE TABLE ranges (at TIMESTAMP, a INT) PARTITION BY RANGE (UNIX_TIMESTAMP(at)) SUBPARTITION BY KEY (A) SUBPARTITIONS 2
+     (PARTITION p VALUES LESS THAN (UNIX_TIMESTAMP('2020-01-01')), PARTITION q VALUES LESS THAN MAXVALUE)`,
+  `CREATE TABLE lists (s CHAR(1), d DATE) PARTITION BY LIST COLUMNS (s, d) (PARTITION p VALUES IN (('é', '2020-1-1'), (NULL, NULL)))`,
+  'CREATE TABLE nulls (a INT) PARTITION BY LIST (a MOD 3) (PARTITION p VALUES IN (2, NULL, 1))',
+  ...['utf8mb4', 'latin1'].flatMap((charset) => [
+    `SET character_set_connection = ${charset}`,
+    `CREATE TABLE in_${charset} (id INT PRIMARY KEY, a INT, b INT, s VARCHAR(9), j JSON, d DATETIME,
+       ${EXPRESSIONS.map((sql, i) => `g${i} TEXT AS (${sql}), CHECK ((${sql}) IS NULL OR id > 0)`).join(', ')})`,
+    `INSERT INTO in_${charset} (id, a, b, s, j, d) VALUES (1, 1, 2, 'abc', '{"a": 1, "b": [1]}', '2021-02-03')`,
+  ]),
+  'CREATE TABLE altered LIKE in_utf8mb4',
+  'ALTER TABLE altered ADD extra INT, ALGORITHM = COPY',
+];
