@@ -11,6 +11,7 @@ import { withScratchRestore, withScratchTables } from '../../../backup/restore/s
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { quotedName } from '../../../mysql/binlog/event-statement.ts';
 import type { OfflineServer } from '../../../mysqld/host/offline-server.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
 import { runSetup, runTransactions } from '../../support/differential/scenario.ts';
 import { archiveBinlogs, binlogsIn, LIKE_A_MASTER, logFacts } from '../../support/fixtures/archive-binlogs.ts';
 import { backUpPlainServer, executedBy, WITH_CLONE } from '../../support/fixtures/plain-backup.ts';
@@ -41,6 +42,10 @@ async function contentsOf(server: OfflineServer, { schema, table }: TableName): 
     const name = `${quotedName(schema)}.${quotedName(each)}`;
     const [definition = ''] = await read(`SHOW CREATE TABLE ${name}`);
     contents.push(definition, await read(`TABLE ${name}`), await read(`CHECK TABLE ${name}`));
+    contents.push(
+      await read(`SELECT COLUMN_NAME, HISTOGRAM -> '$.buckets' FROM information_schema.COLUMN_STATISTICS
+      WHERE SCHEMA_NAME = ${sqlText(schema)} AND TABLE_NAME = ${sqlText(each)}`),
+    );
     if (definition.includes('FULLTEXT'))
       contents.push(await read(`SELECT id FROM ${name} WHERE MATCH (s) AGAINST ('cherry damson' IN BOOLEAN MODE)`));
   }

@@ -97,7 +97,12 @@ export const PARTIAL: readonly Case[] = [
       'CREATE TRIGGER follows AFTER DELETE ON other FOR EACH ROW DELETE FROM t WHERE id = OLD.id',
     ],
     [
-      ...['SET binlog_transaction_compression = ON', ...changed('other'), 'ANALYZE TABLE t', 'OPTIMIZE TABLE t'],
+      ...[
+        'SET binlog_transaction_compression = ON',
+        ...changed('other'),
+        'ANALYZE TABLE t UPDATE HISTOGRAM ON p',
+        'OPTIMIZE TABLE t',
+      ],
       ...['CREATE USER app', 'GRANT SELECT ON t TO app', 'DROP DATABASE dropped', 'DROP TRIGGER follows'],
       ...['CREATE TABLE copied AS TABLE other', 'CREATE VIEW v AS TABLE other', 'ALTER TABLE other ADD c INT'],
       ...['RENAME TABLE other TO gone', 'DROP TABLE gone', ...changed('t')],
