@@ -61,7 +61,7 @@ async function ratios(): Promise<readonly number[]> {
 
 async function fill(sites: Sites): Promise<void> {
   const began = performance.now();
-  const connection = await sites.connect((await sites.roles()).master.rw);
+  const connection = await sites.cluster.admin((await sites.roles()).master.id);
   await connection.query('CREATE DATABASE b');
   // The values repeat, so little has to go through the log.
   await connection.query('SET binlog_transaction_compression = ON, binlog_transaction_compression_level_zstd = 1');
