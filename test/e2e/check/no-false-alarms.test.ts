@@ -76,8 +76,8 @@ async function runWithFaults(schemas: readonly Schema[], random: Prng): Promise<
   return rows;
 }
 
-/** Everything can be compared, and a warning means that the nodes' indexes do find different rows. */
-async function expectTrueWarnings(): Promise<void> {
+/** Everything can be compared, and a warning means that the nodes' indexes do find different rows. Returns their tables. */
+async function expectTrueWarnings(): Promise<ReadonlySet<string>> {
   const { warnings, ...result } = await compareNodes(cluster);
   expect(result).toMatchObject({ differences: [], leftOut: new Map(), skipped: new Map() });
   for (const { table, node, right } of warnings) {
@@ -87,6 +87,7 @@ async function expectTrueWarnings(): Promise<void> {
       );
     expect(await faultsAt(node), table).not.toEqual(await faultsAt(right[0]!));
   }
+  return new Set(warnings.map(({ table }) => table));
 }
 
 /** With these settings and without triggers, an UPDATE changes nothing but the column that it names. */
@@ -128,7 +129,11 @@ test.each(rounds)(
     const changes = [];
     for (const schema of schemas) changes.push(await prepareChange(schema));
     await cluster.converged(CONVERGE_MS_MAX);
-    await Promise.all([expectTrueWarnings(), cluster.nextPass()]);
+    // The check looks at each warning again every second, which would make its passes take minutes.
+    for (const table of await expectTrueWarnings()) {
+      await cluster.adminQuery((await cluster.master()).id, `${NO_SIDE_EFFECTS}; ALTER TABLE ${table} FORCE`);
+    }
+    await cluster.nextPass();
     await cluster.requireNoAlarm();
 
     const tables = changes.map(({ table }) => table).sort();
