@@ -26,9 +26,11 @@ const keepDigits = (_key: string, value: unknown, context?: Readonly<{ source: s
 
 /** Returns the expression that selects `types` for jsonSql. `column` must be qualified with its table. */
 export function jsonTypesOf(column: string): string {
-  // The parser takes an integer of more than 32 bits for an unsigned one.
-  const needsType = (value: string): string =>
-    `IF(JSON_TYPE(${value}) = 'INTEGER', LENGTH(${value}) > 9, JSON_TYPE(${value}) NOT IN (${PLAIN_TYPES}))`;
+  // The parser takes an integer of more than 32 bits for an unsigned one. It is exact for a double of up to 15 digits.
+  const needsType = (value: string): string => `CASE JSON_TYPE(${value})
+    WHEN 'INTEGER' THEN LENGTH(${value}) > 9
+    WHEN 'DOUBLE' THEN LENGTH(${value}) > 16 OR LOCATE('e', ${value})
+    ELSE JSON_TYPE(${value}) NOT IN (${PLAIN_TYPES}) END`;
   const found = (path: string): string => `(SELECT JSON_OBJECTAGG(n, JSON_TYPE(v))
     FROM JSON_TABLE(${column}, '${path}' COLUMNS (n FOR ORDINALITY, v JSON PATH '$')) AS found WHERE ${needsType('v')})`;
   return `JSON_ARRAY(IF(${needsType(column)}, JSON_TYPE(${column}), NULL), ${found('$**[*]')}, ${found('$**.*')})`;
@@ -43,7 +45,8 @@ export function jsonSql(text: string, types: string): string {
   const build = (value: unknown, type?: string): string => {
     if (type !== undefined) return typedSql(String(value), type);
     if (typeof value === 'string') return sqlText(value);
-    if (typeof value !== 'object' || value === null || Buffer.isBuffer(value)) return String(value);
+    if (Buffer.isBuffer(value)) return value.includes('.') ? `${value}e0` : String(value);
+    if (typeof value !== 'object' || value === null) return String(value);
     if (Array.isArray(value)) {
       const first = nextElement;
       nextElement += value.length;

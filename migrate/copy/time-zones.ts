@@ -8,7 +8,7 @@
 import { type Token, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { elementsOf } from '../import/columns.ts';
-import { closingIndex } from '../import/tokens.ts';
+import { closingIndex, splitAtCommas } from '../import/tokens.ts';
 import { SHOWN_MODE } from './definitions.ts';
 
 /**
@@ -24,14 +24,15 @@ export function offsetOfRows(shown: string, defaultZone: string): string | null 
   for (const element of elements) {
     const expression = expressionIn(element);
     const found = expression.flatMap((token, i) => {
-      if (token.key === 'FROM_UNIXTIME' && expression[i + 2]?.kind === 'name')
-        return `FROM_UNIXTIME(${text(expression.slice(i + 2, i + 3))})`;
-      if (token.key === 'FROM_UNIXTIME') return text(expression.slice(i, closingIndex(expression, i + 1) + 1));
-      return timestamps.filter((name) => name === text([token]));
+      if (token.key !== 'FROM_UNIXTIME') return timestamps.filter((name) => name === text([token]));
+      const [seconds = []] = splitAtCommas(expression.slice(i + 2, closingIndex(expression, i + 1)));
+      return `FROM_UNIXTIME(${text(seconds)})`;
     });
     instants.push(...found);
     if (found.length > 0 && element.some(({ key }) => key === 'STORED')) {
-      const stored = element[1]?.key === 'DATE' ? `DATE(${text(expression)})` : text(expression);
+      // The column may keep less of the value than the expression gives.
+      const type = /^(datetime|date|time)\b(\(\d\))?/.exec(text(element.slice(1)))?.[0];
+      const stored = type === undefined ? text(expression) : `CAST(${text(expression)} AS ${type})`;
       fitsUtc.push(`${text(element.slice(0, 1))} <=> ${stored}`);
     }
   }

@@ -73,7 +73,7 @@ export const oddSchema = (random: Prng): readonly string[] => [
   ...[...JSON_LEAVES, ...Array.from({ length: 100 }, () => randomJson(random, 4))].map(
     (value) => `INSERT INTO documents (v) SELECT JSON_EXTRACT(JSON_ARRAY(${value}), '$[0]') FROM typed`,
   ),
-  'CREATE TABLE epochs (id INT PRIMARY KEY, day DATE AS (DATE(FROM_UNIXTIME(id))) STORED)',
+  'CREATE TABLE epochs (id INT PRIMARY KEY, at DATETIME AS (FROM_UNIXTIME(id + 0.25)) STORED)',
   'INSERT INTO epochs (id) VALUES (1603582200)',
   'CREATE TABLE visits (id INT PRIMARY KEY, at TIMESTAMP(3) NULL, hour INT AS (HOUR(at)) STORED, never TIMESTAMP DEFAULT 0)',
   // The first two rows are in the hour that occurs twice.
@@ -81,6 +81,7 @@ export const oddSchema = (random: Prng): readonly string[] => [
     `SET time_zone = '${zone}'`,
     `INSERT INTO visits (id, at) VALUES (${i}, '2020-10-25 02:30:00.5'), (${i + 10}, NULL)`,
   ]),
+  'INSERT INTO epochs (id) VALUES (1603582201)',
   'SET sql_generate_invisible_primary_key = ON',
   'CREATE TABLE hidden_key (a INT)',
   'INSERT INTO hidden_key VALUES (1), (1)',
