@@ -1,7 +1,7 @@
 // Decides whether a statement or a row change concerns the table that somebody searches for.
 
 import { PhxError } from '../../base/errors.ts';
-import { quotedName } from '../../mysql/binlog/event-statement.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { tokensOf } from '../../mysql/sql/tokenizer.ts';
 
 /** In a name that is searched for, `*` stands for any schema or any table. */

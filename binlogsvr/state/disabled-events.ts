@@ -18,10 +18,10 @@ import {
   eventChangesOf,
   eventKey,
   identityOf,
-  quotedName,
 } from '../../mysql/binlog/event-statement.ts';
 import { type QueryWithStatus, readQueryWithStatus } from '../../mysql/binlog/query-status.ts';
 import { isIgnorable } from '../../mysql/binlog/unknown-events.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 
 /** MySQL's limit for an identifier. */
 const NAME_CHARS_MAX = 64;

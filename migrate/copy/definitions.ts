@@ -1,10 +1,11 @@
 /** Reads the definitions of a server's objects, and creates them on another server. Each character is one byte. */
 
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { type TextMode, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, type Refusal, refusalIn } from '../import/byte-session.ts';
 import { fitTableOptions } from '../import/table-options.ts';
-import { edited, quoted, shown } from '../import/tokens.ts';
+import { edited, shown } from '../import/tokens.ts';
 import { withExactFloats } from './float-defaults.ts';
 
 export type Kind = 'DATABASE' | 'TABLESPACE' | 'TABLE' | 'FUNCTION' | 'PROCEDURE' | 'VIEW' | 'TRIGGER' | 'EVENT';
@@ -61,7 +62,7 @@ const LISTS: readonly (readonly [Kind, (schema: string) => string])[] = [
 ];
 
 export const qualified = ({ schema, name }: Pick<Definition, 'schema' | 'name'>): string =>
-  `${quoted(schema)}.${quoted(name)}`;
+  `${quotedName(schema)}.${quotedName(name)}`;
 
 /** Such as `table shop.orders`. */
 export const labelOf = ({ kind, schema, name }: ObjectName): string =>
@@ -96,7 +97,7 @@ export async function readDefinitions(
   const found: Definition[] = [];
   const collations = new Map<string, string>();
   for (const schema of schemas) {
-    const [[, sql = ''] = []] = await session.rows(`SHOW CREATE DATABASE ${quoted(schema)}`);
+    const [[, sql = ''] = []] = await session.rows(`SHOW CREATE DATABASE ${quotedName(schema)}`);
     const [[collation = ''] = []] = await session.rows(
       `SELECT DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ${sqlText(schema)}`,
     );
@@ -132,7 +133,7 @@ async function definitionOf(
   const collate = (to: string): readonly string[] =>
     thenCollation === collation ? [] : [`ALTER DATABASE COLLATE ${to}`];
   const before = [
-    `USE ${quoted(schema)}`,
+    `USE ${quotedName(schema)}`,
     ...collate(thenCollation),
     ...(settings.length > 0 ? [`SET ${settings.join(', ')}`] : []),
   ];
@@ -167,7 +168,14 @@ function tablespacesOf(definitions: readonly Definition[]): readonly Definition[
     kind === 'TABLE' ? (/^\) \/\*!50100 TABLESPACE `(?!innodb_)([^`]+)`/m.exec(sql)?.[1] ?? []) : [],
   );
   return [...new Set(names)].map((name) => {
-    return { kind: 'TABLESPACE', schema: '', name, sql: `CREATE TABLESPACE ${quoted(name)}`, before: [], after: [] };
+    return {
+      kind: 'TABLESPACE',
+      schema: '',
+      name,
+      sql: `CREATE TABLESPACE ${quotedName(name)}`,
+      before: [],
+      after: [],
+    };
   });
 }
 

@@ -6,6 +6,7 @@ import { silentLogger } from '../../base/ports.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { TIME_ZONE_TABLES } from '../../mysqld/accounts/accounts.ts';
 import type { Fault } from '../../mysqld/datadir/adoption.ts';
 import { type InitialiseOptions, initialiseArgs, initialiseDatadir } from '../../mysqld/host/datadir.ts';
@@ -15,7 +16,7 @@ import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { ByteSession, Refusal } from '../import/byte-session.ts';
 import { Report } from '../import/report.ts';
-import { quoted, shown } from '../import/tokens.ts';
+import { shown } from '../import/tokens.ts';
 import { LogicalProof } from '../proof/logical-proof.ts';
 import type { Proof } from '../proof/proof.ts';
 import {
@@ -126,7 +127,7 @@ export async function copyLogically(options: LogicalCopy): Promise<Readonly<{ re
     for (const table of tables) await copyHistograms(control, admin, table, table);
     await copyAccountsExactly(control, admin, snapshot.accounts, report);
     for (const { name } of snapshot.definitions.filter(isReadOnly))
-      await admin.run(`ALTER DATABASE ${quoted(name)} READ ONLY = 1`);
+      await admin.run(`ALTER DATABASE ${quotedName(name)} READ ONLY = 1`);
     say('comparing the copy with the source');
     const comparison = await proof.prove(server.login, tables, (table) => check(table).then(() => false, isOfDdl));
     await admin.run(`SET GLOBAL gtid_purged = ${sqlText(snapshot.gtidSet.toString())}`);

@@ -1,8 +1,9 @@
 /** Rewrites what SHOW CREATE TABLE says for a copy of the table under another name. */
 
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { elementsOf } from '../import/columns.ts';
-import { bytesOf, type Edit, edited, quoted, shown } from '../import/tokens.ts';
+import { bytesOf, type Edit, edited, shown } from '../import/tokens.ts';
 import { qualified, SHOWN_MODE } from './definitions.ts';
 import type { TableName } from './rows.ts';
 import type { Move } from './table-choice.ts';
@@ -79,7 +80,7 @@ export function renamedTable(
       edits.push({ ...(parentToken as Token), text: qualified(parent.temporary) });
     }
     const chosen = names.choose(kind?.key === 'FOREIGN' ? 'ibfk' : 'chk', name, move);
-    edits.push({ ...nameToken, text: quoted(chosen) });
+    edits.push({ ...nameToken, text: quotedName(chosen) });
     if (chosen !== name) renamed.push({ from: shown(name), to: shown(chosen) });
   }
   return { sql: edited(sql, edits).toString('latin1'), leftOut, renamed };

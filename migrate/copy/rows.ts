@@ -1,10 +1,11 @@
 /** Copies the rows of a table from one server to another, with the bytes that they are stored in. */
 
 import { PhxError } from '../../base/errors.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ByteSession, RawRow, Warning } from '../import/byte-session.ts';
 import type { Report } from '../import/report.ts';
-import { quoted, shown } from '../import/tokens.ts';
+import { shown } from '../import/tokens.ts';
 import { type Definition, qualified } from './definitions.ts';
 import { jsonSql, jsonTypesOf } from './json-value.ts';
 import { zoneOf } from './time-zones.ts';
@@ -61,7 +62,7 @@ export async function columnsOf(session: ByteSession, { schema, name }: TableNam
   const rows = await session.rows(`SELECT COLUMN_NAME, DATA_TYPE FROM information_schema.COLUMNS
     WHERE TABLE_SCHEMA = ${sqlText(schema)} AND TABLE_NAME = ${sqlText(name)} AND GENERATION_EXPRESSION = ''
     ORDER BY ORDINAL_POSITION`);
-  return rows.map(([column, type = '']) => ({ name: quoted(column), type }));
+  return rows.map(([column = '', type = '']) => ({ name: quotedName(column), type }));
 }
 
 /** Returns what to select for a writer whose time zone is `minutes` ahead of UTC. A JSON column gives two values. */
@@ -173,7 +174,7 @@ export async function partsOf(session: ByteSession, table: TableName, count: num
     WHERE ${ofTable} AND DATA_TYPE IN ('tinyint', 'smallint', 'mediumint', 'int', 'bigint') AND COLUMN_NAME IN (
       SELECT COLUMN_NAME FROM information_schema.STATISTICS WHERE ${ofTable} AND INDEX_NAME = 'PRIMARY' AND SEQ_IN_INDEX = 1)`);
   if (column === undefined) return ['TRUE'];
-  const key = quoted(column);
+  const key = quotedName(column);
   const [[min = '', max = ''] = []] = await session.rows(`SELECT MIN(${key}), MAX(${key}) FROM ${qualified(table)}`);
   const bound = (i: number): bigint => BigInt(min) + ((BigInt(max) - BigInt(min)) * BigInt(i)) / BigInt(count);
   // The first and the last part are open, so the parts cover the table whenever it is read.
@@ -194,8 +195,8 @@ export async function copyHistograms(
   const histograms =
     await reader.rows(`SELECT COLUMN_NAME, HISTOGRAM->>'$."number-of-buckets-specified"', HISTOGRAM->>'$."auto-update"'
     FROM information_schema.COLUMN_STATISTICS WHERE SCHEMA_NAME = ${sqlText(from.schema)} AND TABLE_NAME = ${sqlText(from.name)}`);
-  for (const [column, buckets, isAutomatic] of histograms) {
-    await writer.rows(`ANALYZE TABLE ${qualified(to)} UPDATE HISTOGRAM ON ${quoted(column)} WITH ${buckets} BUCKETS
+  for (const [column = '', buckets, isAutomatic] of histograms) {
+    await writer.rows(`ANALYZE TABLE ${qualified(to)} UPDATE HISTOGRAM ON ${quotedName(column)} WITH ${buckets} BUCKETS
       ${isAutomatic === 'true' ? 'AUTO UPDATE' : ''}`);
   }
 }

@@ -1,5 +1,6 @@
 /** Copies the accounts of a running server, in the way in which an import takes them from a dump. */
 
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { isInternal, planAccounts } from '../import/accounts.ts';
 import type { ByteSession } from '../import/byte-session.ts';
@@ -7,7 +8,6 @@ import { createAccounts } from '../import/create-accounts.ts';
 import { readExisting } from '../import/existing.ts';
 import { type GrantRow, type GrantTable, GrantTables, MYSQL_GRANT_TABLES } from '../import/grant-tables.ts';
 import type { Report } from '../import/report.ts';
-import { quoted } from '../import/tokens.ts';
 
 const OBJECT_GRANTS: readonly GrantTable[] = ['tables_priv', 'columns_priv', 'procs_priv', 'proxies_priv'];
 
@@ -46,7 +46,7 @@ export async function copyAccountsExactly(
   const literal = (value?: string): string => (value === undefined ? 'NULL' : `_binary${sqlText(value)}`);
   const write = async (table: string, rows: readonly GrantRow[]): Promise<void> => {
     for (const row of rows.filter(isCopied)) {
-      const values = Object.entries(row).map(([column, value]) => `${quoted(column)} = ${literal(value)}`);
+      const values = Object.entries(row).map(([column, value]) => `${quotedName(column)} = ${literal(value)}`);
       await copy.run(`REPLACE INTO mysql.${table} SET ${values.join(', ')}`);
     }
   };

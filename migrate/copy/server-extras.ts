@@ -1,8 +1,10 @@
 /** Deals with what a server has outside its users' schemas. The source's later statements may name any of it. */
+
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ByteSession } from '../import/byte-session.ts';
 import type { Report } from '../import/report.ts';
-import { quoted, shown } from '../import/tokens.ts';
+import { shown } from '../import/tokens.ts';
 import { qualified } from './definitions.ts';
 
 const SYSTEM_SCHEMAS = "('mysql', 'sys')";
@@ -75,7 +77,7 @@ async function standInForViews(source: ByteSession, copy: ByteSession): Promise<
     const columns = await source.rows(`SELECT COLUMN_NAME FROM information_schema.COLUMNS
       WHERE TABLE_SCHEMA = ${sqlText(schema)} AND TABLE_NAME = ${sqlText(name)} ORDER BY ORDINAL_POSITION`);
     await copy.run(`CREATE ${STAND_IN_DEFINER} SQL SECURITY INVOKER VIEW ${qualified({ schema, name })}
-      AS SELECT ${columns.map(([column]) => `NULL AS ${quoted(column)}`).join(', ') || 'NULL'} LIMIT 0`);
+      AS SELECT ${columns.map(([column = '']) => `NULL AS ${quotedName(column)}`).join(', ') || 'NULL'} LIMIT 0`);
   }
   return views.map((names) => names.join('.'));
 }

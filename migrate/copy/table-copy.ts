@@ -2,11 +2,12 @@
 import { randomBytes } from 'node:crypto';
 import type { Watched } from '../../backup/progress.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, refusalIn } from '../import/byte-session.ts';
 import { readExisting } from '../import/existing.ts';
 import { Report } from '../import/report.ts';
-import { quoted, shown } from '../import/tokens.ts';
+import { shown } from '../import/tokens.ts';
 import { failedProof, hasPassed, type Proof, THE_BACKUP } from '../proof/proof.ts';
 import { proveRestored } from '../proof/restored-tables.ts';
 import {
@@ -89,7 +90,7 @@ export async function copyTables(
   const [[charset = '', collation = ''] = []] =
     await past.rows(`SELECT DEFAULT_CHARACTER_SET_NAME, DEFAULT_COLLATION_NAME
     FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ${sqlText(choice.schema)}`);
-  await cluster.run(`CREATE DATABASE IF NOT EXISTS ${quoted(into.schema)} CHARSET ${charset} COLLATE ${collation}`);
+  await cluster.run(`CREATE DATABASE IF NOT EXISTS ${quotedName(into.schema)} CHARSET ${charset} COLLATE ${collation}`);
   const prefix = `phxsql_restoring_${randomBytes(4).toString('hex')}`;
   const staged = moves.map((move, i) => ({ ...move, temporary: { schema: into.schema, name: `${prefix}_${i}` } }));
   const names = new ConstraintNames(

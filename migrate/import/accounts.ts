@@ -1,13 +1,14 @@
 /** Turns the rows of a dump's grant tables into account statements, which go through the log like any others. */
 import * as z from 'zod';
 import { PhxError } from '../../base/errors.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysqld/accounts/accounts.ts';
 import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { GrantRow, GrantTable, GrantTables } from './grant-tables.ts';
 import { asMysqlTables } from './mariadb-accounts.ts';
 import type { Report } from './report.ts';
-import { quoted, shown } from './tokens.ts';
+import { shown } from './tokens.ts';
 
 /** An account has this attribute, and is locked, until it is complete. The next import replaces such an account. */
 export const UNFINISHED = 'phxsql_importing';
@@ -99,7 +100,7 @@ export function planAccounts(
       restrictions: [
         ...(attributes.Restrictions ?? []).flatMap(({ Database, Privileges }) => {
           const privileges = Privileges.filter((each) => HARMLESS.has(each)).join(', ');
-          return privileges === '' ? [] : `REVOKE ${privileges} ON ${quoted(Database)}.* FROM ${name}`;
+          return privileges === '' ? [] : `REVOKE ${privileges} ON ${quotedName(Database)}.* FROM ${name}`;
         }),
         ...(row['password_expired'] === 'Y' ? [`ALTER USER ${name} PASSWORD EXPIRE`] : []),
       ],
@@ -194,17 +195,23 @@ function globalGrants(
 }
 
 function objectGrants(rowsOf: (table: GrantTable) => readonly GrantRow[], name: string): readonly string[] {
-  const table = (row: GrantRow): string => `${quoted(row['db'])}.${quoted(row['table_name'])}`;
+  const table = (row: GrantRow): string => `${quotedName(row['db'] ?? '')}.${quotedName(row['table_name'] ?? '')}`;
   return [
-    ...rowsOf('db').flatMap((row) => grant(flagged(row), `${quoted(row['db'])}.*`, name)),
+    ...rowsOf('db').flatMap((row) => grant(flagged(row), `${quotedName(row['db'] ?? '')}.*`, name)),
     ...rowsOf('tables_priv').flatMap((row) => grant(listed(row['table_priv']), table(row), name)),
     ...rowsOf('columns_priv').flatMap((row) => {
-      const privileges = listed(row['column_priv']).map((privilege) => `${privilege} (${quoted(row['column_name'])})`);
+      const privileges = listed(row['column_priv']).map(
+        (privilege) => `${privilege} (${quotedName(row['column_name'] ?? '')})`,
+      );
       return grant(privileges, table(row), name);
     }),
     ...rowsOf('procs_priv').flatMap((row) => {
       const kind = row['routine_type'] === 'FUNCTION' ? 'FUNCTION' : 'PROCEDURE';
-      return grant(listed(row['proc_priv']), `${kind} ${quoted(row['db'])}.${quoted(row['routine_name'])}`, name);
+      return grant(
+        listed(row['proc_priv']),
+        `${kind} ${quotedName(row['db'] ?? '')}.${quotedName(row['routine_name'] ?? '')}`,
+        name,
+      );
     }),
     ...rowsOf('proxies_priv').flatMap((row) => {
       const privileges = row['with_grant'] === '1' ? ['PROXY', GRANT_OPTION] : ['PROXY'];

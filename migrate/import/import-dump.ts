@@ -1,5 +1,6 @@
 /** Checks a dump, and runs it against the cluster. */
 import { PhxError } from '../../base/errors.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { createDefinitions, readDefinitions, userSchemas } from '../copy/definitions.ts';
 import { copyAccounts, readAccounts } from '../copy/server-accounts.ts';
 import type { TrialServer } from '../copy/trial-server.ts';
@@ -13,7 +14,7 @@ import { Faults } from './faults.ts';
 import { isSystemSchema, Planner } from './planner.ts';
 import { Report } from './report.ts';
 import { statementsOf } from './statements.ts';
-import { bytesOf, quoted } from './tokens.ts';
+import { bytesOf } from './tokens.ts';
 import { Trial } from './trial.ts';
 
 /** V8's strings end at 512 MiB. */
@@ -161,7 +162,7 @@ async function* statementsIn(
 
 function openingOf({ database }: ImportOptions): readonly string[] {
   if (database === null) return [];
-  const name = quoted(bytesOf(database));
+  const name = quotedName(bytesOf(database));
   return [...(isSystemSchema(database) ? [] : [`CREATE DATABASE IF NOT EXISTS ${name}`]), `USE ${name}`];
 }
 

@@ -3,6 +3,7 @@
  * their bytes, except those of generated columns.
  */
 import { PhxError } from '../../base/errors.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { AccountStatements } from './account-statements.ts';
 import { accountLabel } from './accounts.ts';
@@ -14,7 +15,7 @@ import type { Report } from './report.ts';
 import { assignmentsOf, Session } from './session.ts';
 import type { Statement } from './statements.ts';
 import { type Doubt, TableStatements } from './table-statements.ts';
-import { type Edit, edited, quoted, shown } from './tokens.ts';
+import { type Edit, edited, shown } from './tokens.ts';
 
 const SYSTEM_SCHEMAS = ['mysql', 'sys', 'performance_schema', 'information_schema', 'ndbinfo'];
 /** Every server fills these tables of schema mysql itself, so nobody misses their rows. */
@@ -307,7 +308,7 @@ export class Planner {
     if (isTable) this.#refuseToDrop(line, database, name);
     this.#dropped.add(key);
     for (const each of isTable ? ['TABLE', 'VIEW'] : [kind]) {
-      this.drops.push(`DROP ${each} IF EXISTS ${quoted(database)}.${quoted(name)}`);
+      this.drops.push(`DROP ${each} IF EXISTS ${quotedName(database)}.${quotedName(name)}`);
     }
   }
 

@@ -8,8 +8,6 @@ export const shown = (bytes: string): string => Buffer.from(bytes, 'latin1').toS
 /** The opposite of `shown`. */
 export const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
 
-export const quoted = (name = ''): string => `\`${name.replaceAll('`', '``')}\``;
-
 /** Splits tokens at the commas outside parentheses. */
 export function splitAtCommas(tokens: readonly Token[]): Token[][] {
   const parts: Token[][] = [[]];

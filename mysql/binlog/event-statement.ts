@@ -2,6 +2,8 @@
  * Reads from a statement what it does to the events of the event scheduler. A replica marks every event as
  * REPLICA_SIDE_DISABLED, whatever its state on the source, so only the statements carry that state.
  */
+
+import { quotedName } from '../sql/quoted-name.ts';
 import type { QueryWithStatus } from './query-status.ts';
 import { type Token, tokensOfQuery } from './statement-tokens.ts';
 
@@ -36,8 +38,6 @@ export function eventChangesOf(query: QueryWithStatus): readonly EventChange[] {
 
 /** The entry of an event in the list of disabled events. */
 export const eventKey = ({ schema, name }: EventName): string => `${quotedName(schema)}.${quotedName(name)}`;
-
-export const quotedName = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
 
 /** The letters that utf8mb3_general_ci compares without case and accents lie in these ranges. */
 const FOLDED = /[a-z\u00b5-\u05ff\u1e00-\u1fff\u2170-\u217f\u24d0-\u24e9\uff41-\uff5a]/g;
