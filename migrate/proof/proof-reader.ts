@@ -1,5 +1,5 @@
 /** Shows a copy and its origin to the engine of `phxsql verify` as if they were two nodes. */
-import type { Connection, ConnectionOptions } from 'mysql2/promise';
+import type { Connection, ConnectionOptions, RowDataPacket } from 'mysql2/promise';
 import type { Subject } from '../../base/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
@@ -44,6 +44,7 @@ export const connectWith =
 export class ProofReader extends NodeReader implements Disposable {
   readonly server: string;
   readonly #side: Side;
+  #serverUuid = '';
 
   private constructor(side: Side, connection: Connection) {
     const { node, connect, givesWay, chunkMs = ONE_WEEK_MS } = side;
@@ -61,11 +62,17 @@ export class ProofReader extends NodeReader implements Disposable {
       await reader.prepare();
       // The strings in an index's expression have this collation, and a lookup must not mix it with another.
       await connection.query('SET collation_connection = @@default_collation_for_utf8mb4');
+      const [[row]] = await connection.query<RowDataPacket[]>('SELECT @@server_uuid AS uuid');
+      reader.#serverUuid = String(row?.['uuid']);
       return reader;
     } catch (error) {
       reader?.close();
       throw new PhxError('UNAVAILABLE', `Cannot read ${side.server}: ${reasonOf(error)}`);
     }
+  }
+
+  get serverUuid(): string {
+    return this.#serverUuid;
   }
 
   /** The engine compares definitions only within a series. A copy's are compared in any case. */

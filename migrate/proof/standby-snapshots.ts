@@ -135,6 +135,9 @@ export class StandbySnapshots implements Disposable {
       ),
       opened.use(await ProofReader.of({ ...both, node: COPY, server: 'the standby', connect })),
     ];
+    const [source, standby] = this.#readers;
+    if (source.serverUuid === standby.serverUuid)
+      throw new PhxError('CONFIG_INVALID', "The source's address leads to the standby itself.");
     opened.move();
     return this.#readers;
   }

@@ -8,7 +8,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
-import { initStandby, statusOf, untilItHas } from './site.ts';
+import { initStandby, secretFile, statusOf, untilItHas } from './site.ts';
 
 describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
   let home = '';
@@ -49,6 +49,17 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
       expect(await standby.adminQuery(1, sql)).not.toEqual(await source.adminQuery(1, sql));
       return true;
     });
+  });
+
+  test('it is compared with the source under load, through an account there', async () => {
+    const { rw } = await source.master();
+    await source.sql(rw, "CREATE USER compares IDENTIFIED BY 'its password'");
+    await source.sql(rw, 'GRANT SELECT, LOCK TABLES ON *.* TO compares');
+    const given = ['verify', '--password-file', secretFile(home, 'compares.password', 'its password'), '--source'];
+    const at = (port: number): string[] => [...given, `mysql://compares@127.0.0.1:${port}`];
+    expect(await standby.refused('verify', '--source')).toContain('give --source mysql://USER@HOST:PORT');
+    expect(await standby.cli(at(rw.port))).toContain('and found no difference');
+    expect(await standby.refused(...at((await standby.master()).rw.port))).toContain('leads to the standby itself');
   });
 
   test('it turns to another node of the source when the first one stops', async () => {
