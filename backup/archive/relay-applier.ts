@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { sentence } from '../../base/text/wording.ts';
+import { closingFile } from '../../mysql/binlog/applier/relay-file.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -16,7 +17,7 @@ import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
-import { closingFile, type RelayFile } from './relay-files.ts';
+import type { RelayFile } from './relay-files.ts';
 
 /** Every file that the replay puts into the data directory has a name that begins with this. */
 export const RELAY_NAME = 'phxsql-replay';
@@ -80,7 +81,7 @@ export class RelayApplier {
     await this.#server.query('RESET REPLICA ALL');
     const { size } = await stat(file.path);
     await rename(file.path, join(this.#datadir, name));
-    await writeFile(join(this.#datadir, closing), closingFile(file));
+    await writeFile(join(this.#datadir, closing), closingFile(file.last.description));
     await writeFile(join(this.#datadir, `${RELAY_NAME}.index`), `./${name}\n./${closing}\n`);
     // MySQL wants a host for every channel. Nothing connects to it, because the receiver is never started.
     const channel = `SOURCE_HOST = 'localhost', RELAY_LOG_FILE = ${sqlText(name)}, RELAY_LOG_POS = 4`;

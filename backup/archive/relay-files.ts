@@ -5,7 +5,7 @@ import { Batcher } from '../../binlogsvr/dump/batcher.ts';
 import type { FullTextTables } from '../../binlogsvr/dump/full-text-tables.ts';
 import { SkippedTransactions } from '../../binlogsvr/dump/skipped-transactions.ts';
 import type { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
-import { encodePreviousGtids, encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
+import { openingEvents, rotateEvent } from '../../mysql/binlog/applier/relay-file.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Part, Transaction } from './transactions.ts';
@@ -23,25 +23,6 @@ export type RelayOptions = Readonly<{
 
 /** A finished file. `bytes` is the size that its transactions have in the archive. */
 export type RelayFile = Readonly<{ path: string; gtids: GtidSet; last: Transaction; bytes: number }>;
-
-/**
- * Returns a relay log file without transactions, to follow `file`. From 8.4 on, mysqld checks the newest relay log file
- * that has a Rotate event or a transaction, and silently truncates it at the second use of an XID. An application may
- * reuse the XID of an XA transaction, and two masters can use the same internal one. This file takes that check instead.
- */
-export function closingFile({ last: { description } }: RelayFile): Buffer {
-  return Buffer.concat([BINLOG_MAGIC, ...openingEvents(description), rotateEvent(description)]);
-}
-
-function openingEvents(description: Buffer): readonly Buffer[] {
-  const { serverId } = parseEventHeader(description);
-  return [description, encodePreviousGtids({ gtidSet: GtidSet.EMPTY, serverId })];
-}
-
-function rotateEvent(description: Buffer): Buffer {
-  const { serverId } = parseEventHeader(description);
-  return encodeRotate({ file: 'archive.000001', position: 4, serverId, crc: true });
-}
 
 /** Writes one relay log file. Its transactions pass through the same stages as those for a replica's mysqld. */
 export class RelayWriter {

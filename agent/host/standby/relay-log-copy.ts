@@ -4,6 +4,7 @@ import { createReadStream } from 'node:fs';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
+import { closingFile } from '../../../mysql/binlog/applier/relay-file.ts';
 import {
   CHECKSUM_CRC32,
   EVENT_TYPE,
@@ -44,13 +45,21 @@ export async function copyRelayLog(
     }
   }
   await writeFile(copy, pieces(), { mode: 0o600 });
+  const closing = closingFile(await descriptionOf(copy));
   const install = async (): Promise<string> => {
-    const name = `${RELAY_NAME}.000001`;
+    const [name, last] = [`${RELAY_NAME}.000001`, `${RELAY_NAME}.000002`];
     await rename(copy, join(datadir, name));
-    await writeFile(index, `./${name}\n`);
+    await writeFile(join(datadir, last), closing, { mode: 0o600 });
+    await writeFile(index, `./${name}\n./${last}\n`);
     return name;
   };
   return { gtids, install };
+}
+
+/** Returns the format description, with which every relay log file begins. */
+async function descriptionOf(file: string): Promise<Buffer> {
+  for await (const [first] of eventsIn([file])) if (first !== undefined) return first.event;
+  throw new PhxError('BINLOG_CORRUPT', `cannot repair the source's binlog, because ${file} is empty`);
 }
 
 /** A lost connection leaves the start of a transaction in the relay log, so only the last copy of each one counts. */

@@ -72,6 +72,12 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
     expect(await standby.adminQuery(id, subject)).toEqual([{ subject: "/CN=it's" }]);
   }
 
+  // mysqld truncates the newest relay log file at the second use of an XID.
+  const xa = (n: number): string =>
+    `XA START 'x'; INSERT INTO shop.orders VALUES (0, ${n}); XA END 'x'; XA PREPARE 'x'; XA COMMIT 'x'`;
+  await runAsBacklog([shift, xa(1), xa(2), xa(3)].join('; '));
+  expect(await standby.adminQuery(2, 'SELECT n FROM shop.orders')).toEqual([{ n: 1 }, { n: 2 }, { n: 3 }]);
+
   // This OPTIMIZE gets into the repaired file of the rejected transaction before it.
   const [name, tables, optimize] = OPTIMIZE_BESIDE_XA;
   await runAsBacklog(`${shift}; CREATE DATABASE ${name}; USE ${name}; ${tables}; ${optimize}`);
