@@ -23,7 +23,8 @@ export async function skipOnStandby(gtids: GtidSet, where: Where, isConfirmed: b
     if (source === null) throw notAStandby();
     const skipped = skippedOf(source);
     if (!gtids.isEmpty && gtids.isSubsetOf(skipped)) {
-      if (gtids.isSubsetOf(logged)) return;
+      // The master's report comes later than the commit, and `phxsql promote` would refuse until then.
+      if (gtids.isSubsetOf(logged) && following?.stoppedAt !== gtids.toString()) return;
       continue;
     }
     requireStoppedAt(gtids, state);
