@@ -44,6 +44,7 @@ export const IGNORED_FLAGS: Readonly<Record<string, readonly Rule[]>> = {
   ],
   'member remove': [{ flags: ['--delete-data'], with: ['--config'] }],
   restore: [{ flags: ['--scratch', '--password-file', '--timeout', '--accept-differences'], without: '--table' }],
+  sql: [{ flags: ['--read-only'], with: ['--direct'] }],
   verify: [{ flags: ['--restart', '--report-only'], with: ['--source'] }],
 };
 
