@@ -17,7 +17,8 @@ async function damagePage(cluster: TestCluster, id: number): Promise<void> {
   await session.query('FLUSH TABLES shop.t FOR EXPORT').finally(() => session.destroy());
   await cluster.cli(['node', 'stop', String(id)]);
   await using file = await open(join(cluster.nodeDir(id), 'mysql', 'shop', 't.ibd'), 'r+');
-  await file.write(Buffer.alloc(1000, 0xab), 0, 1000, LEAF_PAGE * PAGE_BYTES + 4000);
+  // InnoDB does not log a page of zeros as corrupt, so the crashes are the only evidence.
+  await file.write(Buffer.alloc(PAGE_BYTES), 0, PAGE_BYTES, LEAF_PAGE * PAGE_BYTES);
   await cluster.cli(['node', 'start', String(id)]);
 }
 
