@@ -1,5 +1,6 @@
 /** Asks a running mysqld which table a note of damage is about, and whether it still holds. No row of that table is read. */
 import type { Subject } from '../../base/check-state.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { Query } from '../accounts/accounts.ts';
 import { sqlErrno } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
@@ -40,7 +41,7 @@ function tableIn(tablespace: string, known: Subject): Subject {
 }
 
 async function lacksFile({ schema, name }: Subject, query: Query): Promise<boolean> {
-  const table = [schema, name].map((each) => `\`${each.replaceAll('`', '``')}\``).join('.');
+  const table = `${quotedName(schema)}.${quotedName(name)}`;
   try {
     await query(`SELECT /*+ MAX_EXECUTION_TIME(500) */ 1 FROM ${table} LIMIT 0`);
     return false;
