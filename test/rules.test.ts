@@ -37,6 +37,7 @@ describe('the rules that can be switched off', () => {
 
   it.each(names)('%s is switched off by a script or a canary, which shows that it is needed', (rule) => {
     const shown = files.filter(([path, text]) => {
+      if (path === 'test/sim/canaries.ts') return text.includes(`rule: '${rule}'`);
       if (!path.startsWith('test/') || !/\b(switchOff|without)\(/.test(text)) return false;
       return text.includes(`'${rule}'`);
     });
