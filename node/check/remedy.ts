@@ -8,11 +8,15 @@ import type { Difference } from './progress.ts';
 export const remedy = ({ node, master }: Pick<Difference, 'node' | 'master'>): string =>
   `run phxsql repair ${node} --from ${master}, which sets its data aside and clones node ${master}; then run phxsql maintenance off ${node}`;
 
+const MAJORITY_CAN_BE_WRONG =
+  'A former master may have the only right copy, so first look at the rows with phxsql sql --direct --node N. If that node is right, end its maintenance and repair the others from it';
+
 /** Returns one line for each thing to do. */
 export function remedies(differences: readonly Difference[]): readonly string[] {
   const [disputed] = differences.filter(isDisputed);
   const wrong = new Map(differences.filter((each) => !isDisputed(each)).map((each) => [each.node, each]));
   const lines = [...wrong].map(([node, difference]) => `node ${node}: ${remedy(difference)}`);
+  if (wrong.size > 0) lines.push(MAJORITY_CAN_BE_WRONG);
   if (disputed === undefined) return lines;
   const { master, right } = disputed;
   return [

@@ -51,7 +51,9 @@ it('takes a node out of service if it differs from the master and most others, a
   expect(result.differences.map(({ node }) => node)).toEqual([3, 3]);
   expect(pins).toEqual(['', 's.t', 's.t']);
   expect(isolated).toEqual([3]);
-  expect(told).toMatch(/^node 3: run phxsql repair 3 --from 1, .*phxsql maintenance off 3$/);
+  expect(told).toMatch(
+    /^node 3: run phxsql repair 3 --from 1, .*phxsql maintenance off 3\nA former master may have the only right copy.*$/,
+  );
 });
 
 it('takes no node out of service if most nodes differ from the master, because they may all be wrong', async () => {
