@@ -50,7 +50,7 @@ export async function killAndReap(options: KillOptions): Promise<void> {
     const others = holders.filter((pid) => !killed.has(pid)).join(', ');
     const why =
       others === ''
-        ? `mysqld ${who} was killed and does not end: it hangs on its disk`
+        ? `mysqld ${who} was killed and has not ended yet: its host is overloaded, or it hangs on its disk`
         : `process ${others} holds its data directory: stop it if somebody else started it; if it was already killed, it is waiting for its disk`;
     if (clock.now() > began + SAY_MS) say?.(why);
     if (clock.now() > end) {

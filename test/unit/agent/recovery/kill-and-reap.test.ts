@@ -36,6 +36,6 @@ test('12: a mysqld that somebody else started on the data directory is named and
 
 test('a mysqld that does not exit after SIGKILL is reported as hanging on its disk', async () => {
   const { said, killed } = await giveUp([78], 78);
-  expect(said).toBe('mysqld 78 was killed and does not end: it hangs on its disk');
+  expect(said).toBe('mysqld 78 was killed and has not ended yet: its host is overloaded, or it hangs on its disk');
   expect(killed).toEqual([78]);
 });
