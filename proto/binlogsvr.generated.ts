@@ -759,7 +759,7 @@ export interface RecloneReport {
   'donor': (number);
   /**
    * 'operator' while the node keeps its data because the nodes that it could copy are known to differ from it, and
-   * 'donor' while a re-clone has begun and no donor is available. It is '' otherwise, and older builds omit it.
+   * 'donor' while a re-clone has begun and waits for its next attempt. It is '' otherwise, and older builds omit it.
    */
   'waitsFor': (string);
 }

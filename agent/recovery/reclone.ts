@@ -176,6 +176,7 @@ export class Recloner {
       const failed = error instanceof CopyFailed ? this.#failed(error.donor) : 0;
       const pauseMs = failed > 0 ? pauseAfter(failed) : REFUSED_MS;
       this.#notBefore = clock.now() + pauseMs;
+      if (this.#journal !== null) this.#waitsFor = 'donor';
       const before = this.#said;
       this.#said = failed > 0 ? `copy ${failed} failed: ${text}` : text;
       const gaveUp = text.endsWith(NO_MORE_COPIES);
@@ -415,9 +416,9 @@ export class Recloner {
   async #copy(context: AgentContext, begun: RecloneJournal): Promise<void> {
     const { server, views, clock, log } = context;
     const { donor, refusal } = await this.#findDonor(context, begun, false);
-    this.#waitsFor = donor === null ? 'donor' : '';
     if (donor === null)
       throw new RetryLaterError(`has no data yet (${begun.reason}); there is no node to clone from: ${refusal}`);
+    this.#waitsFor = '';
     const attempts = begun.attempts + 1;
     const what = `copies its data from node ${donor.node} (attempt ${attempts}): ${begun.reason}`;
     await takeDown(context, what);

@@ -74,6 +74,8 @@ export type DataFacts = Readonly<{
   /** Bytes of the data directory; 0 if there is none. */
   bytes: number;
   freeBytes: number;
+  /** Why no clone could replace the data. It is '' or absent if one could. */
+  obstacle?: string;
   /** What was set aside earlier. The next such folder replaces those that are disposable. */
   asides: readonly Readonly<{ bytes: number; isDisposable: boolean }>[];
 }>;
@@ -90,8 +92,9 @@ export type Disposal = Readonly<{ do: 'set-aside' | 'erase' }> | Readonly<{ do: 
 export function dispose(
   kind: RecloneKind,
   divergedData: ReclonePolicy['divergedData'],
-  { bytes, freeBytes, asides }: DataFacts,
+  { bytes, freeBytes, asides, obstacle }: DataFacts,
 ): Disposal {
+  if (obstacle) return { do: 'refuse', reason: obstacle };
   if (bytes === 0 || divergedData === 'erase' || kind === 'empty') return { do: 'erase' };
   const needed = bytes + COPY_BYTES_MORE;
   if (kind === 'behind') return { do: asides.length === 0 && freeBytes >= needed ? 'set-aside' : 'erase' };

@@ -43,6 +43,8 @@ export type LocalCloneOptions = Readonly<{
   security: Security;
   /** This node's binlogsvr, which knows the members. */
   store: Pick<BinlogsvrClient, 'status'>;
+  /** Says which setting would make every CLONE fail, or ''. */
+  obstacle: () => string;
   clock: Clock;
 }>;
 
@@ -87,7 +89,7 @@ export class LocalCloneHost implements CloneHost {
 
   async measure(): Promise<DataFacts> {
     const [bytes, asides] = await Promise.all([this.#folder.bytes(), this.#folder.asides()]);
-    return { bytes, asides, freeBytes: await freeDiskBytes(this.#paths.datadir) };
+    return { bytes, asides, obstacle: this.#options.obstacle(), freeBytes: await freeDiskBytes(this.#paths.datadir) };
   }
 
   setAside(folder: string, reason: string, isDisposable: boolean): Promise<void> {

@@ -89,6 +89,7 @@ export async function runAgent(): Promise<void> {
         mysqlVersion: mysqlInstall.version,
         security,
         store: client,
+        obstacle: () => server.settings.cloneObstacle,
         clock,
       }),
     },

@@ -26,7 +26,7 @@ const WAIT_MS_MAX = 60_000;
 const REFUSED_MS_MAX = 10_000;
 const AGAIN_HINT = 'You can run the command again. A clone that has begun goes on by itself.';
 const NO_DONOR_HINT =
-  'The node waits for its donor, and goes on when that is back. To copy another node, run the command with another --from.';
+  'The node waits for its donor, and tries again by itself. To copy another node, run the command with another --from.';
 
 type Step = Readonly<{ do: 'switch over' | 'clone'; node: number }>;
 

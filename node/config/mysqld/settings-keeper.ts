@@ -45,6 +45,8 @@ const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 const ER_WRONG_TYPE_FOR_VAR = 1232;
 const ER_READ_ONLY_VARIABLE = 1238;
 
+const CLONE_PACKET_BYTES_MIN = 2 * 1024 * 1024;
+
 /** Options whose variable has another name. */
 const VARIABLE_OF: Readonly<Record<string, string>> = { default_time_zone: 'time_zone' };
 
@@ -83,6 +85,15 @@ export class SettingsKeeper {
     return this.#report;
   }
 
+  /** Says why MySQL would refuse a CLONE between this node and another, or ''. */
+  get cloneObstacle(): string {
+    const { mysqld, clusterWide } = this.#options.config();
+    const packet =
+      byVariable(clusterWide.mysqld).get('max_allowed_packet') ?? byVariable(mysqld).get('max_allowed_packet');
+    const isTooSmall = packet !== undefined && (parseSize(String(packet)) ?? Number(packet)) < CLONE_PACKET_BYTES_MIN;
+    return isTooSmall ? 'CLONE needs a max_allowed_packet of at least 2M on every node' : '';
+  }
+
   /** What `phxsql status` shows. */
   get warnings(): readonly string[] {
     const { pendingRestart, failures } = this.#report;
@@ -95,6 +106,7 @@ export class SettingsKeeper {
             `MySQL does not start with its new settings, so it runs with the last good ones. Correct them: ${rollback}`,
           ]),
       ...unsafeSettings(this.#options.config().mysqld).map(ignoredLine),
+      ...(this.cloneObstacle === '' ? [] : [`This node cannot be repaired or copied, because ${this.cloneObstacle}.`]),
       ...failures.map(({ name, reason }) => `The cluster-wide setting ${name} is not in effect: ${reason}`),
       ...(pendingRestart.length === 0
         ? []

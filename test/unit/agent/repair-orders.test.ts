@@ -51,12 +51,13 @@ test('new data comes from a trusted node, and without donor-is-trusted from the 
 });
 
 test('a repair whose donor goes away waits for it, even after a restart, until an order names another', async () => {
-  const { world, context, host, order, reclone } = await scene([[1, 2], [3]]);
+  const { world, context, host, repairs, order, reclone } = await scene([[1, 2], [3]]);
   host.copies.set(102, async () => {
     host.lose(2);
     throw new Error('connection lost');
   });
   await expect(order(2, false)).rejects.toThrow('connection lost');
+  expect(repairs.report.waitsFor).toBe('donor');
   const restarted = new RepairOrders(context, { host, policy: DEFAULT_RECLONE_POLICY });
   await restarted.recloner.load();
   expect(await reclone('in progress', restarted)).toContain('no node to clone from: node 2 cannot be asked');

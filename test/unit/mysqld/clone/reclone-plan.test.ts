@@ -148,6 +148,13 @@ describe('what becomes of the old data', () => {
     expect(dispose('diverged', 'erase', tight)).toEqual({ do: 'erase' });
   });
 
+  test('no data is touched while a setting would make the clone fail', () => {
+    expect(dispose('diverged', 'erase', facts({ obstacle: 'a setting' }))).toEqual({
+      do: 'refuse',
+      reason: 'a setting',
+    });
+  });
+
   test('data that is merely behind is kept only while there is room, and empty data is erased', () => {
     expect(dispose('behind', 'set-aside', facts())).toEqual({ do: 'set-aside' });
     expect(dispose('behind', 'set-aside', tight)).toEqual({ do: 'erase' });

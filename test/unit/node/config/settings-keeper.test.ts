@@ -276,3 +276,10 @@ it('[server] memory gives the sizes that no other setting gives, and they return
   ]);
   expect(await setForCluster(keeper, {})).toEqual([`innodb_buffer_pool_size = ${2304 * 2 ** 20}`]);
 });
+
+it.each([65536, '1M'])('warns that nothing can be cloned until a max_allowed_packet of %s is raised', async (size) => {
+  const keeper = await serving({ 'max-allowed-packet': size });
+  expect(keeper.warnings).toEqual([expect.stringContaining('CLONE needs a max_allowed_packet of at least 2M')]);
+  await setForCluster(keeper, { max_allowed_packet: '2M' });
+  expect([keeper.cloneObstacle, keeper.warnings]).toEqual(['', []]);
+});
