@@ -120,17 +120,20 @@ export async function copyTables(
     await dropAll(openCluster, drop, watched);
     throw error;
   }
-  if (!acceptsDifferences && !hasPassed(comparison)) {
-    const hint = `The tables are kept under temporary names. Accept them with the first statement, as --accept-differences would have done, or remove them with the second:\n  ${shown(rename)};\n  ${shown(drop)};`;
-    throw failedProof(comparison, THE_BACKUP, hint);
-  }
   const leftOut = (await listObjects(past, [choice.schema]))
     .filter(({ kind }) => choice.tables === null && kind !== 'TABLE')
     .map(labelOf);
   leftOut.push(...jobs.flatMap((job) => job.leftOut.map((name) => `foreign key ${name}`)));
+  if (choice.tables !== null) leftOut.push(...(await triggersOf(past, choice)));
+  if (!acceptsDifferences && !hasPassed(comparison)) {
+    if (leftOut.length > 0) watched.say?.(`Left out: ${leftOut.join(', ')}.`);
+    for (const warning of warned.warnings) watched.say?.(`warning: ${warning}`);
+    const hint = `The tables are kept under temporary names. Accept them with the first statement, as --accept-differences would have done, or remove them with the second:\n  ${shown(rename)};\n  ${shown(drop)};`;
+    throw failedProof(comparison, THE_BACKUP, hint);
+  }
   return {
     tables: copied,
-    leftOut: [...leftOut, ...(choice.tables === null ? [] : await triggersOf(past, choice))],
+    leftOut,
     renamedConstraints: jobs.flatMap(({ renamed }) => renamed),
     warnings: warned.warnings,
     comparison,

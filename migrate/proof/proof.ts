@@ -50,5 +50,10 @@ export function proofLines(proof: Proof, origin: string): readonly string[] {
 /** `hint` says how to go on with the copy. */
 export function failedProof(proof: Proof, origin: string, hint: string): PhxError {
   const lines = ['The copy has not passed its comparison.', ...proofLines(proof, origin)];
+  if (proof.differences.some(({ columns }) => columns.length > 0)) {
+    lines.push(
+      'The copy computes a generated column anew, so that can differ if its row was written in another time zone or sql_mode.',
+    );
+  }
   return new PhxError('DIVERGED', lines.join('\n  '), { hint });
 }

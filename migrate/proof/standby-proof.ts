@@ -25,7 +25,8 @@ export async function proveStandby(
     let proof = await proveAtLoad(snapshots, table, load);
     // A snapshot does not hide a later RENAME or a dropped partition, and a session may have been lost.
     if (!hasPassed(proof)) proof = await proveAtLoad(snapshots, table, load);
-    say(`${subjectText(table)}: ${hasPassed(proof) ? countOf(proof.rows, 'row') : 'failed'}`);
+    const fault = proof.differences.length > 0 ? 'differs' : 'could not be compared';
+    say(`${subjectText(table)}: ${hasPassed(proof) ? countOf(proof.rows, 'row') : fault}`);
     proofs.push(proof);
   }
   return sumOf(proofs);

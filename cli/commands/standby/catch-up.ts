@@ -90,7 +90,8 @@ export class CatchUp {
       last = position;
       if (needsReadOnly && !isReadOnly) {
         const [why, hint] = NOT_READ_ONLY;
-        await this.#pause(`${why}, and ${behindText((await this.#lacking(executed)).lacks)}`, hint);
+        const { lacks } = await this.#lacking(executed);
+        await this.#pause(`${why}, and ${lacks.isEmpty ? 'the standby has caught up' : behindText(lacks)}`, hint);
         continue;
       }
       await this.#untilLogged(executed);
