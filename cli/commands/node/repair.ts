@@ -79,6 +79,7 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
         hint: AGAIN_HINT,
       });
     }
+    requireUndamaged(status, from);
     const step = nextStep(left, from, status.master, membersIn(replies));
     if (step.do === 'clone') {
       await cloneOn(source, collector, step.node, from);
@@ -94,6 +95,19 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
   const nothing = `No node is known to differ from node ${from}. To re-clone a node all the same, name it.`;
   await report(flags.json, { from, repaired: wanted }, wanted.length === 0 ? nothing : done);
   process.exit(0);
+}
+
+/** CLONE copies a damaged page like any other. @throws PhxError MEMBER_REFUSED */
+function requireUndamaged({ damage = [] }: ClusterStatus, from: number): void {
+  const found = damage.find(({ node, needsClone }) => node === from && needsClone);
+  if (found === undefined) return;
+  throw new PhxError(
+    'MEMBER_REFUSED',
+    `Cannot repair from node ${from}, because its damage would be copied: it cannot read ${found.table} (${found.why}).`,
+    {
+      hint: 'Choose another node. If only this one has the right rows, first dump the damaged table from another node, drop it, and load it again.',
+    },
+  );
 }
 
 /** @throws PhxError CONFIG_INVALID, UNAVAILABLE */

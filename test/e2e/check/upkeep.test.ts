@@ -68,7 +68,9 @@ test('A master with a damaged page crashes once, stays during a pause, and is re
   const verified = await cluster.cli(['verify', '--table', 's', '--json']).catch((error) => error);
   expect(verified.code).toBe(1);
   expect(JSON.parse(verified.stdout)).toMatchObject({ tables: 1, unreadable: [{ node: id, table: 's.a' }] });
-  expect(asidesOf(cluster, id)).toBe(0);
+  const other = String((id % 3) + 1);
+  expect(await cluster.refused('repair', other, '--from', String(id))).toContain('its damage would be copied');
+  expect([1, 2, 3].map((node) => asidesOf(cluster, node))).toEqual([0, 0, 0]);
 
   await cluster.cli(['resume']);
   await untilRecloned(cluster, id, 1);
