@@ -182,6 +182,8 @@ export class Recloner {
       const gaveUp = text.endsWith(NO_MORE_COPIES);
       if (this.#said !== before && gaveUp) {
         log.event('reprovision', NO_MORE_COPIES, { reason });
+      } else if (this.#said !== before && this.#waitsFor === 'operator') {
+        log.event('reprovision', 'the node keeps its data, because that differs from the master', { reason: text });
       } else if (this.#said !== before) {
         log.event('reprovision', 'the re-clone has not finished and will be retried', {
           reason: text,

@@ -127,10 +127,12 @@ export function alarmOf(
   );
   const former = wrong.filter((node) => formerMasters.includes(node));
   const caution = former.length === 0 ? '' : ` A former master (${nodeList(former)}) may have the only right copy.`;
+  const majority =
+    wrong.length > own.length ? ' The majority can be wrong, if MySQL has replicated a statement wrongly.' : '';
   const how = wrong.length === 1 ? what.replace(`node ${wrong[0]}: `, '') : what;
   return {
     what: `${nodeList(wrong)} ${wrong.length === 1 ? 'differs' : 'differ'} from ${nodeList(own)} in ${table} (${how})`,
-    next: `Decide which data is right: ${choices.join(', and ')}.${caution}`,
+    next: `Decide which data is right: ${choices.join(', and ')}.${majority}${caution}`,
   };
 }
 

@@ -48,7 +48,7 @@ export function damageAdvice(damage: DamageStatus, { master, isPaused, others }:
   if (donor === undefined) return 'It keeps its data until a trusted node is in service, and then clones that node.';
   const repair = `\`phxsql repair ${node} --from ${donor.id}${where}\``;
   if (isPaused) return `Nothing is re-cloned during the pause. Run \`phxsql resume${where}\` or ${repair}.`;
-  if (kept !== null) return `It keeps its data for now: ${kept}. When that is resolved, ${repair} replaces the data.`;
+  if (kept !== null) return `It is not re-cloned for now: ${kept}. When that is resolved, ${repair} replaces the data.`;
   const first = node === master ? 'switches over, and then ' : '';
   return `It ${first}clones a trusted node within a few minutes. If it does not, read ${logs}. Check its disk with smartctl and dmesg.`;
 }

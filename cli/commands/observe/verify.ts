@@ -82,7 +82,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
         say(`node ${node} stays in service: ${error.message}`);
         return;
       }
-      say(`node ${node} is out of service (maintenance): ${remedy(difference)}`);
+      say(`node ${node} is out of service (maintenance); if its data is wrong, ${remedy(difference)}`);
     },
   });
   const result = await verification.run();
