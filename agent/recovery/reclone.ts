@@ -360,7 +360,17 @@ export class Recloner {
       }
     }
     this.#waitsSince = null;
-    log.event('reprovision', 're-cloning this node', { kind, reason, donor: donor?.node, aside, ...facts });
+    const { bytes, freeBytes, asides } = facts;
+    const asideBytes = asides.length === 0 ? null : asides.reduce((sum, each) => sum + each.bytes, 0);
+    log.event('reprovision', 're-cloning this node', {
+      kind,
+      reason,
+      donor: donor?.node,
+      aside,
+      bytes,
+      freeBytes,
+      asideBytes,
+    });
     this.#replay = null;
     if (this.#blockedAt !== '')
       this.#afterErrors = [...this.#afterErrors, { signature: signatureOf(reason), at: clock.now() }];
