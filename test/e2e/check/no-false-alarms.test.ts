@@ -4,7 +4,7 @@
  *
  * PHXSQL_SCHEMAS sets the number of schemas, and PHXSQL_SCHEMA_SEED the first seed.
  */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
 import { isAlarm } from '../../../base/check-state.ts';
 import { Prng } from '../../../base/prng.ts';
 import { FINDINGS_MAX } from '../../../node/check/findings.ts';
@@ -111,6 +111,15 @@ async function prepareChange({ name, seed }: Schema): Promise<Readonly<{ table: 
   return { table, sql: `UPDATE ${table} SET planted = ${to} WHERE id = 9000` };
 }
 
+/** No log says what an applier waits for. */
+async function printWaits(): Promise<void> {
+  const queries = ['SHOW FULL PROCESSLIST', 'XA RECOVER', 'TABLE sys.innodb_lock_waits', 'SHOW REPLICA STATUS'];
+  for (const { id } of await cluster.replicas()) {
+    for (const sql of queries)
+      console.log(`node ${id}, ${sql}:`, JSON.stringify(await cluster.adminQuery(id, sql).catch(String)));
+  }
+}
+
 /** A round has as many schemas as the check reports differences at once. */
 const rounds = Array.from({ length: Math.ceil(SCHEMAS / FINDINGS_MAX) }, (_, i) => [
   FIRST_SEED + i * FINDINGS_MAX,
@@ -120,6 +129,7 @@ const rounds = Array.from({ length: Math.ceil(SCHEMAS / FINDINGS_MAX) }, (_, i) 
 test.each(rounds)(
   'the check finds the planted changes, and nothing else, in the random schemas %d to %d',
   async (first, last) => {
+    onTestFailed(printWaits);
     const random = new Prng(first);
     const seeds = Array.from({ length: last - first + 1 }, (_, i) => first + i);
     const schemas = seeds.map((seed) => ({ name: `seed${seed}`, seed, scenario: scenarioOf(seed) }));
