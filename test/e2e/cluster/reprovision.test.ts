@@ -99,11 +99,12 @@ describe('a node with unusable data recovers by itself', () => {
     async (_, strike) => {
       await lengthenClones();
       const node = await replica();
+      const earlier = setAside(node.id);
       await diverge(cluster, node, 2000);
       await reason(node.id, /clones from node \d: [1-9]\d? % /);
       await strike(node);
       await equal();
-      expect(setAside(node.id)).toHaveLength(1);
+      expect(setAside(node.id)).toEqual([...earlier, expect.any(String)]);
       expect(await cluster.adminQuery(node.id, 'SELECT COUNT(*) AS n FROM data.t')).toEqual([{ n: 10 }]);
     },
   );
@@ -284,7 +285,7 @@ describe('a node with unusable data recovers by itself', () => {
     const node = await replica();
     const before = statSync(join(cluster.nodeDir(node.id), 'mysql')).ino;
     const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);
-    const [aside] = setAside(node.id);
+    const earlier = setAside(node.id);
     const thaw = (): void => {
       for (const { pids } of others) kill(pids.agent, 'SIGCONT');
     };
@@ -299,10 +300,10 @@ describe('a node with unusable data recovers by itself', () => {
     expect((await cluster.node(node.id)).state).toBe('failed');
     await expect(cluster.sql(node.ro, 'SELECT COUNT(*) FROM data.t'), 'nobody may read it').rejects.toThrow();
     expect(statSync(join(cluster.nodeDir(node.id), 'mysql')).ino).toBe(before);
-    expect(setAside(node.id)).toEqual(aside === undefined ? [] : [aside]);
+    expect(setAside(node.id)).toEqual(earlier);
     thaw();
     await equal();
-    expect(setAside(node.id)).not.toContain(aside);
+    expect(setAside(node.id).filter((name) => !earlier.includes(name))).toHaveLength(1);
   });
 
   test.runIf(FULL)(

@@ -426,6 +426,8 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/logical-copy.ts', /data MiB/),
   until('node test/bench/probes/archive-replay.ts', /times as fast/),
   until('node test/bench/probes/check.ts load', /load average/),
+  until('node test/bench/probes/distant-verify.ts', /load average/),
+  until('node test/bench/probes/restore-table.ts', /\d/),
   until('node test/bench/probes/memory.ts', /The run takes/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),

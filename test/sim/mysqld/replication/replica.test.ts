@@ -42,7 +42,7 @@ describe('a replica', () => {
     await bench.run(3_000);
     expect(bench.mysqld.executed.equals(bench.log.state.gtidSet)).toBe(true);
     const channel = await bench.done(bench.server.admin.channel());
-    expect(channel).toEqual({ receiver: 'ON', applier: true, error: '', batched: false });
+    expect(channel).toEqual({ receiver: 'ON', applier: true, error: '', conflict: '', batched: false });
   });
 
   it('continues when its source comes back, and applies transactions with its own server id (2)', async () => {

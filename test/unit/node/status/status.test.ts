@@ -334,7 +334,7 @@ describe('the text of status', () => {
       },
       1,
     );
-    expect(verified.split('\n')).toHaveLength(5);
+    expect(verified.split('\n')).toHaveLength(6);
     for (const text of [found, verified]) expect(text).not.toMatch(/[^\P{Cc}\n]/u);
   });
 
