@@ -1,9 +1,9 @@
 // Stores the state of the background check for the master's monitor, and passes orders for a repair to the agent.
 
-import { checkStateOf } from '../base/check-state.ts';
+import { checkStateOf } from '../base/check/check-state.ts';
+import { mayRepairItself } from '../base/check/trust.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
-import { mayRepairItself } from '../base/trust.ts';
 import type { AgentReport, CheckReport, RepairOrder } from '../proto/binlogsvr-types.ts';
 import type { ReplicatedLog } from './replicated-log.ts';
 import { judgeCheck, loggedCheck } from './state/check-rule.ts';

@@ -1,9 +1,9 @@
 // Decides when a node with damaged data gives up the master role, and when it replaces that data.
 
-import { cannotRead } from '../base/damage.ts';
+import { cannotRead } from '../base/check/damage.ts';
+import { type Suspect, suspicionOf } from '../base/check/trust.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
-import { type Suspect, suspicionOf } from '../base/trust.ts';
 import type { AgentReport, SwitchoverOutcome } from '../proto/binlogsvr-types.ts';
 import { loggedCheck } from './state/check-rule.ts';
 import { pauseAt } from './state/pause.ts';

@@ -1,9 +1,9 @@
 // The services of one binlogsvr, independent of the network transport.
 
 import { nodeId } from '../base/brands.ts';
+import { type Suspect, suspicionOf } from '../base/check/trust.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
-import { type Suspect, suspicionOf } from '../base/trust.ts';
 import type {
   AgentReport,
   CertificateStatus,

@@ -3,7 +3,7 @@ import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { NodeId } from '../base/brands.ts';
-import { isAlarm } from '../base/check-state.ts';
+import { isAlarm } from '../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/ipc.ts';
 import { systemClock } from '../base/system/system-clock.ts';

@@ -2,8 +2,8 @@
 
 import type { BackupSource } from '../backup/create/clone.ts';
 import { chooseBackupDonor, type DonorCandidate } from '../backup/create/donor.ts';
+import { ownSuspicion } from '../base/check/trust.ts';
 import { systemClock } from '../base/system/system-clock.ts';
-import { ownSuspicion } from '../base/trust.ts';
 import type { NodeConfig } from './config/config.ts';
 import { readMysqlInstall } from './node-dir.ts';
 import { type Collected, StatusCollector, type StatusSource } from './status/status-collector.ts';

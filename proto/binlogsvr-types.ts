@@ -1,9 +1,9 @@
 /** The messages of binlogsvr.proto, which describes their fields, and the interfaces of binlogsvr's client. */
 
+import type { Damage } from '../base/check/damage.ts';
+import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
-import type { Damage } from '../base/damage.ts';
 import type { NodePorts } from '../base/topology.ts';
-import type { Trust } from '../base/trust.ts';
 import type * as Wire from './binlogsvr.generated.ts';
 
 type ReadonlyList<T> = T extends (infer Item)[] ? readonly Item[] : T;

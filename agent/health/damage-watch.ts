@@ -1,7 +1,7 @@
 // Keeps the report of this node's damaged tables up to date.
 
-import { subjectKey, subjectText } from '../../base/check-state.ts';
-import { cannotRead, type Damage } from '../../base/damage.ts';
+import { subjectKey, subjectText } from '../../base/check/check-state.ts';
+import { cannotRead, type Damage } from '../../base/check/damage.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { type DamageNote, damageIn } from '../../mysqld/damage/damage-notes.ts';

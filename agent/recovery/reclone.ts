@@ -2,9 +2,9 @@
 
 import { delay, withDeadline } from '../../base/async.ts';
 import type { MonoMs } from '../../base/brands.ts';
+import { ownSuspicion } from '../../base/check/trust.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { ownSuspicion } from '../../base/trust.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import {
   barredDonors,

@@ -3,7 +3,7 @@
 import { PhxError } from '../../base/errors.ts';
 import { chooseDonor, type Donor, type DonorChoice, type PolledNode } from '../../mysqld/clone/clone-donor.ts';
 
-/** `suspicion` says why the node's data is not trusted (base/trust.ts). It is '' or absent for a trusted node. */
+/** `suspicion` says why the node's data is not trusted (base/check/trust.ts). It is '' or absent for a trusted node. */
 export type DonorCandidate = PolledNode & Readonly<{ suspicion?: string }>;
 
 /** A node in maintenance is never used, because `phxsql verify` may have found its data wrong. */

@@ -1,6 +1,6 @@
 // Builds and compares views. A view is a node's summary of the cluster's state and its own.
 
-import type { Trust } from '../../base/trust.ts';
+import type { Trust } from '../../base/check/trust.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,

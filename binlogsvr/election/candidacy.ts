@@ -1,9 +1,9 @@
 // Builds the part of the view that tells the agent whether and when it may campaign.
 
 import type { NodeId } from '../../base/brands.ts';
+import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { type Suspect, suspicionOf } from '../../base/trust.ts';
 import type { MembershipView } from '../../proto/binlogsvr-types.ts';
 import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../state/membership.ts';
 import { pauseAt } from '../state/pause.ts';

@@ -1,8 +1,8 @@
 // Tracks on the master how far each possible successor lags.
 
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
+import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
 import type { Clock } from '../../base/ports.ts';
-import { type Suspect, suspicionOf } from '../../base/trust.ts';
 import type { FlowStatus, PeerStatus, View } from '../../proto/binlogsvr-types.ts';
 import type { Progress } from '../peers/peer-transport.ts';
 import { isElectable, votersOf } from '../state/membership.ts';

@@ -1,8 +1,8 @@
 // Chooses the next master for a switchover.
 
 import type { NodeId } from '../../base/brands.ts';
+import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { type Suspect, suspicionOf } from '../../base/trust.ts';
 import type { SuccessorSays } from '../peers/peer-transport.ts';
 import { electionOf, isElectable, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';

@@ -1,9 +1,9 @@
 // Coordinates a switchover in the master's binlogsvr.
 
 import { type NodeId, nodeId } from '../../base/brands.ts';
+import type { Suspect } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { Suspect } from '../../base/trust.ts';
 import type { AgentReport, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';

@@ -1,9 +1,9 @@
 // Carries out membership changes: adding, removing and replacing nodes, and changing their settings.
 
 import { instanceId, type NodeId } from '../../base/brands.ts';
+import { type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { type Trust, trustOf } from '../../base/trust.ts';
 import type { MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
 import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallback-campaign.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';

@@ -1,6 +1,6 @@
 /** The apply rule for the state of the background check, and what elections read from it. */
 import * as z from 'zod';
-import { ASPECTS, type CheckState, checkStateOf, differingFrom } from '../../base/check-state.ts';
+import { ASPECTS, type CheckState, checkStateOf, differingFrom } from '../../base/check/check-state.ts';
 import { type ReplicatedState, refuse, type Verdict } from './state-types.ts';
 import type { CheckValue } from './values.ts';
 

@@ -55,7 +55,7 @@ export type LogValue =
   | Readonly<{ kind: 'setWantedVoters'; voters: number; configVersion: number }>
   | MembershipValue;
 
-/** `json` is a CheckState (base/check-state.ts), or '' before the check has reported anything. */
+/** `json` is a CheckState (base/check/check-state.ts), or '' before the check has reported anything. */
 export type CheckValue = Readonly<{ version: number; json: string }>;
 
 /**

@@ -1,8 +1,8 @@
 // Brings a cluster to the size that its chart asks for, one voter at a time.
 
 import { delay } from '../../base/async.ts';
+import { ownSuspicion } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
-import { ownSuspicion } from '../../base/trust.ts';
 import { POD_NODES_MAX } from '../../node/status/size-status.ts';
 import { wantedVotersIn } from '../../node/status/status.ts';
 import { added, joined, removed, serving } from '../member/goals.ts';

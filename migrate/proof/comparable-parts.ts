@@ -1,5 +1,5 @@
 /** Removes from a table's definition what a correct copy changes, and what MySQL only words differently. */
-import type { Subject } from '../../base/check-state.ts';
+import type { Subject } from '../../base/check/check-state.ts';
 import { type Definition, normalised } from '../../node/check/definition.ts';
 import { fullName, quoteName } from '../../node/check/table.ts';
 

@@ -1,6 +1,6 @@
 /** Compares a logical copy with the snapshot of the source that it was made from. */
 import type { ConnectionOptions } from 'mysql2/promise';
-import { subjectText } from '../../base/check-state.ts';
+import { subjectText } from '../../base/check/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TableName } from '../copy/rows.ts';

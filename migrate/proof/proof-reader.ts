@@ -1,6 +1,6 @@
 /** Shows a copy and its origin to the engine of `phxsql verify` as if they were two nodes. */
 import type { Connection, ConnectionOptions, RowDataPacket } from 'mysql2/promise';
-import type { Subject } from '../../base/check-state.ts';
+import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { systemClock } from '../../base/system/system-clock.ts';

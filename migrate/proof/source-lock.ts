@@ -1,7 +1,7 @@
 /** Keeps writes out of one table of a running source for a moment, whatever becomes of this process. */
 import type { ConnectionOptions } from 'mysql2/promise';
 import { unlessAborted } from '../../base/async.ts';
-import type { Subject } from '../../base/check-state.ts';
+import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { fullName } from '../../node/check/table.ts';

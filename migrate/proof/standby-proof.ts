@@ -1,6 +1,6 @@
 /** The main loop of `phxsql verify --source`. */
 import { delay } from '../../base/async.ts';
-import { type Subject, subjectText } from '../../base/check-state.ts';
+import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';

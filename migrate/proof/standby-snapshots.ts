@@ -9,7 +9,7 @@
  */
 import type { ConnectionOptions } from 'mysql2/promise';
 import { delay } from '../../base/async.ts';
-import type { Subject } from '../../base/check-state.ts';
+import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';

@@ -1,5 +1,5 @@
 /** Compares one table of a copy with its origin. It runs the engine of `phxsql verify`, and adds what only a copy can get wrong. */
-import { type Subject, subjectText } from '../../base/check-state.ts';
+import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';

@@ -1,8 +1,8 @@
 // Chooses the node whose data a re-clone copies.
 
+import { suspicionOf, type Trust } from '../../base/check/trust.ts';
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { suspicionOf, type Trust } from '../../base/trust.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 

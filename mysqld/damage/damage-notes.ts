@@ -1,6 +1,6 @@
 /** Finds the evidence of damaged data in mysqld's error log. All functions are pure. */
-import { subjectKey } from '../../base/check-state.ts';
-import { type Damage, markOf } from '../../base/damage.ts';
+import { subjectKey } from '../../base/check/check-state.ts';
+import { type Damage, markOf } from '../../base/check/damage.ts';
 
 /**
  *   page    InnoDB has read a page that is corrupt or lies beyond the end of its file

@@ -1,5 +1,5 @@
 /** Asks a running mysqld which table a note of damage is about, and whether it still holds. No row of that table is read. */
-import type { Subject } from '../../base/check-state.ts';
+import type { Subject } from '../../base/check/check-state.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { Query } from '../accounts/accounts.ts';
 import { sqlErrno } from '../mysqld-admin.ts';

@@ -11,8 +11,8 @@ import {
   isAlarm,
   subjectKey,
   subjectText,
-} from '../../base/check-state.ts';
-import { cannotRead } from '../../base/damage.ts';
+} from '../../base/check/check-state.ts';
+import { cannotRead } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { nodeList } from '../../base/text/wording.ts';

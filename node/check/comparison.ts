@@ -1,5 +1,12 @@
 /** The engine of `phxsql verify` and of the background check. It compares one table, or one kind of stored object. */
-import { ASPECTS, type Aspect, type Groups, groupOf, type Skipped, type Subject } from '../../base/check-state.ts';
+import {
+  ASPECTS,
+  type Aspect,
+  type Groups,
+  groupOf,
+  type Skipped,
+  type Subject,
+} from '../../base/check/check-state.ts';
 import type { Clock } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { ChunkSize } from './chunk-size.ts';

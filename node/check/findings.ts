@@ -7,8 +7,8 @@ import {
   isAlarm,
   type Subject,
   subjectKey,
-} from '../../base/check-state.ts';
-import { referenceOf } from '../../base/trust.ts';
+} from '../../base/check/check-state.ts';
+import { referenceOf } from '../../base/check/trust.ts';
 import { groupsOf } from './compare.ts';
 import type { Readability } from './readability.ts';
 

@@ -2,8 +2,8 @@
 import { type Connection, type ConnectionOptions, format } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { delay, unlessAborted } from '../../base/async.ts';
-import type { Subject } from '../../base/check-state.ts';
-import { marked } from '../../base/damage.ts';
+import type { Subject } from '../../base/check/check-state.ts';
+import { marked } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';

@@ -1,5 +1,5 @@
 /** Lets distant nodes read several tables at once, because each small table would otherwise cost three round trips. */
-import { type Subject, subjectKey } from '../../base/check-state.ts';
+import { type Subject, subjectKey } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ChunkSize } from './chunk-size.ts';
 import { Obstacle } from './node-reader.ts';

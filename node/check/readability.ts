@@ -1,5 +1,5 @@
 /** Finds out which nodes cannot read a table that others can, and keeps a comparison away from known damage. */
-import { type Skipped, type Subject, subjectKey } from '../../base/check-state.ts';
+import { type Skipped, type Subject, subjectKey } from '../../base/check/check-state.ts';
 import { Obstacle } from './node-reader.ts';
 import type { Snapshot } from './readers.ts';
 

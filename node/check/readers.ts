@@ -1,7 +1,7 @@
 /** Finds the nodes that can be compared, keeps a session on each, and opens snapshots on them. */
 import type { NodeId } from '../../base/brands.ts';
-import type { Subject } from '../../base/check-state.ts';
-import type { Damage } from '../../base/damage.ts';
+import type { Subject } from '../../base/check/check-state.ts';
+import type { Damage } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';

@@ -1,7 +1,7 @@
 /** The main loop of `phxsql verify`. */
 
 import { delay } from '../../base/async.ts';
-import { type Subject, subjectText } from '../../base/check-state.ts';
+import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';

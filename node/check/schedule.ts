@@ -1,6 +1,6 @@
 /** Decides what the background check reads next, and counts what a pass has covered. It does no I/O. */
 
-import { type RunningPass, type Skipped, type Subject, subjectKey, subjectText } from '../../base/check-state.ts';
+import { type RunningPass, type Skipped, type Subject, subjectKey, subjectText } from '../../base/check/check-state.ts';
 import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
 import type { ListedTable } from './node-reader.ts';
 

@@ -1,6 +1,6 @@
 /** Opens a snapshot on every node at exactly the same GTID set. */
 import { delay } from '../../base/async.ts';
-import type { Subject } from '../../base/check-state.ts';
+import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';

@@ -1,4 +1,4 @@
-import { checkStateOf, differencesIn, differingFrom, isAlarm } from '../../base/check-state.ts';
+import { checkStateOf, differencesIn, differingFrom, isAlarm } from '../../base/check/check-state.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { damageStatusOf } from '../status/damage-status.ts';
 import { flag, type Sample } from './measures.ts';

@@ -1,5 +1,5 @@
 // The health checks that load balancers call, as pure functions. routes.ts maps paths to them.
-import { ownSuspicion } from '../../base/trust.ts';
+import { ownSuspicion } from '../../base/check/trust.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { NodeNews } from './news.ts';

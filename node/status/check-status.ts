@@ -10,7 +10,7 @@ import {
   isAlarm,
   type Skipped,
   subjectText,
-} from '../../base/check-state.ts';
+} from '../../base/check/check-state.ts';
 import { countOf, durationText, nodeList, shellWord, timeText } from '../../base/text/wording.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 

@@ -1,8 +1,8 @@
 import type { NodeId } from '../../base/brands.ts';
-import { checkStateOf } from '../../base/check-state.ts';
+import { checkStateOf } from '../../base/check/check-state.ts';
+import { ownSuspicion } from '../../base/check/trust.ts';
 import type { NodePids } from '../../base/ipc.ts';
 import type { NodeAddress } from '../../base/topology.ts';
-import { ownSuspicion } from '../../base/trust.ts';
 import type {
   ActivityNote,
   CertificateStatus,

@@ -1,4 +1,4 @@
-import { isAlarm } from '../../base/check-state.ts';
+import { isAlarm } from '../../base/check/check-state.ts';
 import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';

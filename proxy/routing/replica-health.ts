@@ -1,7 +1,7 @@
 /** Decides which nodes are healthy replicas, and which have been unhealthy for so long that their sessions must end. */
 
 import type { MonoMs } from '../../base/brands.ts';
-import { ownSuspicion } from '../../base/trust.ts';
+import { ownSuspicion } from '../../base/check/trust.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import type { LostReplica, ReplicaBackend } from './view.ts';

@@ -1,6 +1,6 @@
 // The full world with planted differences, transactions that fit only one side's data, and re-clones.
 
-import { checkStateOf, type Finding } from '../../base/check-state.ts';
+import { checkStateOf, type Finding } from '../../base/check/check-state.ts';
 import { isElectable } from '../../binlogsvr/state/membership.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../mysqld/clone/reclone-plan.ts';
 import { groupsOf } from '../../node/check/compare.ts';

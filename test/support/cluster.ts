@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
-import type { Aspect } from '../../base/check-state.ts';
+import type { Aspect } from '../../base/check/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { existingCluster, statusSourceOf } from '../../cli/local/cluster-dir.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';

@@ -2,7 +2,7 @@
 
 import { type Connection, createConnection } from 'mysql2/promise';
 import { nodeId } from '../../base/brands.ts';
-import type { Subject } from '../../base/check-state.ts';
+import type { Subject } from '../../base/check/check-state.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';

@@ -1,7 +1,7 @@
 /** `phxsql repair` re-clones the nodes whose data differs from that of the node that the operator has chosen. */
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
-import { differingFrom } from '../../../base/check-state.ts';
+import { differingFrom } from '../../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { nodeList } from '../../../base/text/wording.ts';

@@ -5,7 +5,7 @@
  * PHXSQL_SCHEMAS sets the number of schemas, and PHXSQL_SCHEMA_SEED the first seed.
  */
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
-import { isAlarm } from '../../../base/check-state.ts';
+import { isAlarm } from '../../../base/check/check-state.ts';
 import { Prng } from '../../../base/prng.ts';
 import { FINDINGS_MAX } from '../../../node/check/findings.ts';
 import { TestCluster } from '../../support/cluster.ts';

@@ -1,6 +1,6 @@
 // States of the background check for tests.
 
-import { type CheckState, type Finding, type Groups, NO_CHECK_STATE } from '../../../base/check-state.ts';
+import { type CheckState, type Finding, type Groups, NO_CHECK_STATE } from '../../../base/check/check-state.ts';
 
 /** A difference in the rows of s.t, which was found while node 1 was master. */
 export const findingOf = (groups: Groups, more: Partial<Finding> = {}): Finding => ({

@@ -1,8 +1,8 @@
 // Nodes whose tables are lists of texts, for tests of what drives a comparison.
 
 import { delay } from '../../../base/async.ts';
-import { type Subject, subjectText } from '../../../base/check-state.ts';
-import type { Damage } from '../../../base/damage.ts';
+import { type Subject, subjectText } from '../../../base/check/check-state.ts';
+import type { Damage } from '../../../base/check/damage.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { NodeReader } from '../../../node/check/node-reader.ts';

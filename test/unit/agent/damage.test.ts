@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { DamageFile } from '../../../agent/host/datadir/damage-file.ts';
 import { DamagedData } from '../../../agent/recovery/damaged-data.ts';
 import type { AgentContext } from '../../../agent/shared/context.ts';
-import { marked } from '../../../base/damage.ts';
+import { marked } from '../../../base/check/damage.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { damageIn, withLogged } from '../../../mysqld/damage/damage-notes.ts';
 import { rotateLog } from '../../../node/log-rotation.ts';

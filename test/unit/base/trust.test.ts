@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ownSuspicion, type TrustFacts, trustOf } from '../../../base/trust.ts';
+import { ownSuspicion, type TrustFacts, trustOf } from '../../../base/check/trust.ts';
 import { withClone, withMismatch } from '../../../node/check/findings.ts';
 import { findingOf } from '../../support/fakes/check-states.ts';
 

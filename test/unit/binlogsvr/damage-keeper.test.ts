@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { CheckState } from '../../../base/check-state.ts';
+import type { CheckState } from '../../../base/check/check-state.ts';
+import { trustOf } from '../../../base/check/trust.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { trustOf } from '../../../base/trust.ts';
 import { CONFIRM_MS_MAX, DamageKeeper } from '../../../binlogsvr/damage-keeper.ts';
 import type { ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
 import type { AgentReport } from '../../../proto/binlogsvr-types.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { delay } from '../../../../base/async.ts';
 import { nodeId } from '../../../../base/brands.ts';
-import { type CheckState, checkStateOf } from '../../../../base/check-state.ts';
+import { type CheckState, checkStateOf } from '../../../../base/check/check-state.ts';
 import { PhxError } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { judgeCheck } from '../../../../binlogsvr/state/check-rule.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { differingFrom, type Finding, type Groups, NO_CHECK_STATE } from '../../../../base/check-state.ts';
+import { differingFrom, type Finding, type Groups, NO_CHECK_STATE } from '../../../../base/check/check-state.ts';
+import { mayRepairItself } from '../../../../base/check/trust.ts';
 import { Prng } from '../../../../base/prng.ts';
-import { mayRepairItself } from '../../../../base/trust.ts';
 import { CHECK_CHARS_MAX } from '../../../../binlogsvr/state/check-rule.ts';
 import { groupsOf } from '../../../../node/check/compare.ts';
 import { FINDINGS_MAX, withClone, withMembers, withMismatch, withOutcome } from '../../../../node/check/findings.ts';
