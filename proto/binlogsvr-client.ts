@@ -4,6 +4,7 @@ import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metada
 import type { SettingsChange } from '../base/cluster-settings.ts';
 import { PhxError } from '../base/errors.ts';
 import { Newest } from '../base/newest.ts';
+import type { ProxySessions } from '../base/proxy-session.ts';
 import type { Security } from '../base/topology.ts';
 import type {
   AgentReport,
@@ -193,6 +194,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async logLevel(level: string, process: string, timeoutMs: number): Promise<void> {
     await this.#call(this.#admin, 'logLevel', { level, process }, timeoutMs);
+  }
+
+  proxySessions(timeoutMs: number): Promise<ProxySessions> {
+    return this.#call(this.#admin, 'proxySessions', {}, timeoutMs);
   }
 
   hold(request: HoldRequest, timeoutMs: number): Promise<HoldReply> {

@@ -3,6 +3,7 @@
 import type { Damage } from '../base/check/damage.ts';
 import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
+import type { ProxySessions } from '../base/proxy-session.ts';
 import type { NodePorts } from '../base/topology.ts';
 import type * as Wire from './binlogsvr.generated.ts';
 
@@ -279,6 +280,8 @@ export interface NodeToolClient {
    * @throws PhxError CONFIG_INVALID
    */
   logLevel(level: string, process: string, timeoutMs: number): Promise<void>;
+  /** Lists the clients of the node's ports. @throws PhxError, for which isUnimplemented holds with release 0.2.0 */
+  proxySessions(timeoutMs: number): Promise<ProxySessions>;
   /** Returns a page of the node's log files as JSON (node/log-reader.ts). */
   logs(request: LogsRequest, timeoutMs: number): Promise<string>;
 }

@@ -713,6 +713,21 @@ export interface PreparedXaStatus {
   'ms': (number);
 }
 
+export interface ProxySession {
+  'port': (string);
+  'client': (string);
+  'server': (number);
+  'connectionId': (number);
+}
+
+export interface ProxySessionsReply {
+  'sessions': (ProxySession)[];
+  'silentWorkers': (number);
+}
+
+export interface ProxySessionsRequest {
+}
+
 export interface Purge {
   'firstRetained': (number);
   /**

@@ -1,6 +1,7 @@
 // This file runs the client ports of one proxy worker process.
 
 import type { Clock, Logger } from '../base/ports.ts';
+import type { ProxySession } from '../base/proxy-session.ts';
 import type { NodeAddress } from '../base/topology.ts';
 import { ConnectionIds } from './net/connection-ids.ts';
 import type { ProxyLimits } from './net/limits.ts';
@@ -101,6 +102,10 @@ export class ProxyWorker implements AsyncDisposable {
   /** The number is 0 for a port that does not exist. */
   get ports(): Readonly<{ rw: number; ro: number; split: number }> {
     return { rw: this.#rwPort, ro: this.#roPort, split: this.#splitPort };
+  }
+
+  listSessions(): ProxySession[] {
+    return [this.#rw, this.#ro, this.#split, this.#fallback].flatMap((port) => port?.listSessions() ?? []);
   }
 
   get stats(): ProxyStats {

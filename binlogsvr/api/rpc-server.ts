@@ -13,6 +13,7 @@ import type {
 } from '@grpc/grpc-js';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { ProxySessions } from '../../base/proxy-session.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
@@ -104,6 +105,7 @@ export type NodeTools = Readonly<{
   events: (since: number, max: number) => Promise<readonly string[]>;
   logs: (request: LogsRequest) => Promise<string>;
   logLevel: (level: string, process: string) => void;
+  proxySessions?: (timeoutMs: number) => Promise<ProxySessions>;
   /** Records the lost voters for the next process, and ends this process once the response has been sent. */
   forceQuorum: (lost: readonly StoreName[]) => void;
   hold: (request: HoldRequest) => Promise<HoldReply>;
@@ -227,6 +229,11 @@ export function registerRpc(
     logLevel: unary('administrators', ({ level, process }: { level: string; process: string }) => {
       toolsOf(tools).logLevel(level, process);
       return {};
+    }),
+    proxySessions: unary('members', (_: object, ms) => {
+      const { proxySessions } = toolsOf(tools);
+      if (proxySessions === undefined) throw new PhxError('UNAVAILABLE', 'this binlogsvr runs without a proxy');
+      return proxySessions(ms);
     }),
     repair: unary('administrators', ({ from }: { from: number }) => ({ id: services.check.orderRepair(from, false) })),
     hold: unary('members', (request: HoldRequest) => toolsOf(tools).hold(request)),

@@ -5,6 +5,7 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { ToBinlogsvr } from '../../base/ipc.ts';
 import type { Logger } from '../../base/ports.ts';
+import type { ProxySessions } from '../../base/proxy-session.ts';
 import { mysqldServerId, syncServerId } from '../../base/server-ids.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
@@ -40,6 +41,7 @@ import { readMysqlInstall } from '../node-dir.ts';
 import { DIED_OF } from '../process/child.ts';
 import { isMakeWay, MAKE_WAY, makeWay, type WayFacts } from '../process/make-way.ts';
 import { STOP_MS } from '../process/stop-times.ts';
+import { WorkerSessions } from '../process/worker-sessions.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
 import { DumpSource } from './dump-source.ts';
@@ -88,6 +90,7 @@ export async function runBinlogsvr(): Promise<void> {
     },
     endHold: (id) => holds?.end(id) ?? false,
     holdForSnapshot: (request) => source.hold(request),
+    proxySessions: sessionLister(witness ? 0 : config.proxy.workers, source),
   });
   const { replicatedLog, services } = binlogsvr;
   listenToSupervisor(own, services);
@@ -178,6 +181,17 @@ function operatorTools({ config: { dataDir }, log }: Process): Omit<NodeTools, '
       log.event('member', 'voters were declared lost: this process restarts without them', { lost });
       clock.after(ANSWER_MS, () => process.exit(1));
     },
+  };
+}
+
+/** Returns a function that lists the sessions of the proxy workers, and of the dump port in this process. */
+function sessionLister(workerCount: number, source: DumpSource): (timeoutMs: number) => Promise<ProxySessions> {
+  const send = (question: object): unknown => process.send?.(question, undefined, undefined, () => {});
+  const workers = new WorkerSessions(workerCount, send, clock);
+  process.on('message', (message) => workers.receive(message));
+  return async (timeoutMs) => {
+    const { sessions, silentWorkers } = await workers.list(timeoutMs);
+    return { sessions: [...sessions, ...source.listSessions()], silentWorkers };
   };
 }
 

@@ -6,6 +6,7 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { PhxError } from '../../base/errors.ts';
 import { hasOtherCandidate } from '../../base/other-candidate.ts';
 import type { Logger } from '../../base/ports.ts';
+import type { ProxySession } from '../../base/proxy-session.ts';
 import { DUMP_SERVER_ID } from '../../base/server-ids.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { rpcAddress } from '../../base/topology.ts';
@@ -87,6 +88,10 @@ export class DumpSource {
   async hold(request: SnapshotHoldRequest): Promise<number> {
     if (this.#hold === null) throw new PhxError('UNAVAILABLE', 'this node has no dump port, or is still starting');
     return this.#hold.request(request);
+  }
+
+  listSessions(): ProxySession[] {
+    return this.#relay.listSessions();
   }
 
   get #members(): readonly Member[] {

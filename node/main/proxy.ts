@@ -14,6 +14,7 @@ import { createLogger } from '../logger.ts';
 import { proxySamples } from '../metrics/of-proxy.ts';
 import { inheritedSlot } from '../process/proxy-workers.ts';
 import { STOP_MS } from '../process/stop-times.ts';
+import type { SessionsAnswer, SessionsQuestion } from '../process/worker-sessions.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 /** Runs one proxy worker. The supervisor tells it where the master and the replicas are. */
@@ -50,15 +51,18 @@ export async function runProxy(): Promise<void> {
   running = worker;
   onStop(STOP_MS.proxy, log, () => worker.close().finally(() => position.close()));
   // Views that arrived earlier were queued until this listener existed.
-  process.on('message', (message: ToProxy) => {
+  process.on('message', (message: ToProxy | SessionsQuestion) => {
     if (message.kind === 'view') worker.setView(message.view);
     else if (message.kind === 'confirmed') worker.confirmed(message.ticket, message);
     else if (message.kind === 'position') position.answered(message.ticket, message.gtidSet);
+    else if (message.kind === 'listSessions') {
+      request({ kind: 'sessions', round: message.round, sessions: worker.listSessions() });
+    }
   });
 }
 
 /** A send error needs no handling. If the supervisor is gone, the 'disconnect' event ends this process. */
-function request(message: FromProxy): void {
+function request(message: FromProxy | SessionsAnswer): void {
   process.send?.(message, undefined, undefined, () => {});
 }
 

@@ -24,6 +24,7 @@ import { MysqldChild } from './mysqld-child.ts';
 import { needsArchiver } from './needs-archiver.ts';
 import { allPids, writePids } from './pids-file.ts';
 import { STOP_MS } from './stop-times.ts';
+import { isSessionsAnswer, isSessionsQuestion } from './worker-sessions.ts';
 
 /**
  * The parent of all processes of a node. It only starts, restarts and stops them and passes messages on, so that it
@@ -147,6 +148,7 @@ export class Supervisor {
       message: (message) => {
         if (isMakeWay(message)) this.#madeWay.resolve();
         if (isLevelMessage(message)) this.#setLevel(message);
+        if (isSessionsQuestion(message)) for (const proxy of this.#proxies) proxy.send(message);
         if (isClusterSettingsMessage(message)) options.onClusterSettings?.(message.settings);
       },
     });
@@ -317,6 +319,7 @@ export class Supervisor {
   }
 
   async #fromProxy(proxy: Child, message: unknown): Promise<void> {
+    if (isSessionsAnswer(message)) return void this.#binlogsvr.send(message);
     const { pid } = proxy;
     const answer = (await this.#feed?.answer(message)) ?? null;
     if (answer !== null && proxy.pid === pid) proxy.send(answer);

@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import type { MonoMs } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Clock } from '../../base/ports.ts';
+import { clientText, type ProxySession } from '../../base/proxy-session.ts';
 import { connectionIdInGreeting } from '../../mysql/protocol/handshake.ts';
 import type { Admitted } from '../net/admission.ts';
 import { encodeRefusal, type RefusalCode } from '../net/client-error.ts';
@@ -94,6 +95,8 @@ export class ProxyConnection implements WireOwner {
   #skipping: Wire | null = null;
   #skipped = 0;
   #target: Backend | null = null;
+  /** The id in the server's last greeting. */
+  #connectionId: number | null = null;
   #epoch = 0;
   #guarded = false;
   #connected = false;
@@ -165,6 +168,13 @@ export class ProxyConnection implements WireOwner {
   /** The node that it is connected or connecting to, or 0. */
   get node(): number {
     return this.#target?.node ?? 0;
+  }
+
+  /** Its session on a mysqld, or null if it has none. */
+  get session(): ProxySession | null {
+    const connectionId = this.#connectionId;
+    if (this.#state !== 'spliced' || connectionId === null) return null;
+    return { port: this.#host.kind, client: clientText(this.#admitted.source), server: this.node, connectionId };
   }
 
   /** The epoch in which its target was chosen. */
@@ -403,6 +413,7 @@ export class ProxyConnection implements WireOwner {
     if (wire === this.#client) this.#keepEarly(Buffer.from(readBuffer.subarray(0, length)));
     else if (wire === this.#backend && this.#state === 'opening') {
       const id = connectionIdInGreeting(readBuffer.subarray(0, length));
+      this.#connectionId = id;
       if (id !== null && this.#host.ids.mustSkip(this.node, id, this.#skipped)) void this.#skip(wire, this.#target!);
       else this.#begin(wire).onBytes(wire, length);
     }

@@ -3,6 +3,7 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { Histogram, type HistogramCounts, SECONDS } from '../../base/histogram.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import type { ProxySession } from '../../base/proxy-session.ts';
 import { Admission, type Admitted } from '../net/admission.ts';
 import { encodeSessionOver } from '../net/client-error.ts';
 import type { ConnectionIds } from '../net/connection-ids.ts';
@@ -283,6 +284,10 @@ export class ProxyPort implements ConnectionHost {
     const connection = new ProxyConnection(client, this);
     if (connection.state !== 'closed') this.#connections.add(connection);
     return () => connection.close();
+  }
+
+  listSessions(): ProxySession[] {
+    return [...this.#connections].flatMap(({ session }) => session ?? []);
   }
 
   get stats(): PortStats {

@@ -1,6 +1,7 @@
 // Relays the SQL of MySQL accounts on the dump port, with the login and the relay of the statement-aware port.
 
 import type { SecureContext } from 'node:tls';
+import type { ProxySession } from '../../base/proxy-session.ts';
 import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { Logins } from '../net/logins.ts';
 import { Networks } from '../net/networks.ts';
@@ -62,6 +63,10 @@ export class SourceRelay implements SqlRelay {
     this.#guard.setView(view);
     this.#port.setView(view);
     for (const session of [...this.#sessions]) session.relay.onView();
+  }
+
+  listSessions(): ProxySession[] {
+    return [...this.#sessions].flatMap(({ relay }) => relay.listSessions('dump'));
   }
 
   newSessionId(): number {

@@ -1,6 +1,7 @@
 // Runs one client's session on the statement-aware port: the login, and then one command after another.
 
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { clientText, type ProxySession } from '../../base/proxy-session.ts';
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
 import { parseChangeUser } from '../../mysql/protocol/change-user.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
@@ -67,6 +68,14 @@ export class SplitSession {
   get nodes(): Readonly<{ master: number; replica: number }> {
     const servers = this.#account?.servers;
     return { master: servers?.master.session?.target.node ?? 0, replica: servers?.replica.session?.target.node ?? 0 };
+  }
+
+  /** Lists its sessions on the master and on a replica. `port` is where the client came in. */
+  listSessions(port: ProxySession['port']): ProxySession[] {
+    const client = clientText(this.#client);
+    return [this.#servers?.master.session, this.#servers?.replica.session]
+      .flatMap((backend) => (backend?.lost === null ? backend.connection : []))
+      .map(({ target, greeting }) => ({ port, client, server: target.node, connectionId: greeting.connectionId }));
   }
 
   /** The node whose server caused the session to end, or null. */

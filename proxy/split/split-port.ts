@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../base/ports.ts';
+import type { ProxySession } from '../../base/proxy-session.ts';
 import { Admission, type AdmissionStats, type Admitted } from '../net/admission.ts';
 import { ConnectionIds } from '../net/connection-ids.ts';
 import type { Logins } from '../net/logins.ts';
@@ -245,6 +246,10 @@ export class SplitPort implements SplitHost {
       leave();
     });
     return () => session.close();
+  }
+
+  listSessions(): ProxySession[] {
+    return [...this.#sessions.keys()].flatMap((session) => session.listSessions(this.readOnly ? 'ro' : 'split'));
   }
 
   get stats(): SplitStats {

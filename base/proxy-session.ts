@@ -1,0 +1,18 @@
+/** What a node's proxy knows about its clients, and MySQL does not. */
+
+/** One connection that the proxy has to a mysqld for a client. A client of the statement-aware port may have two. */
+export type ProxySession = Readonly<{
+  port: 'rw' | 'ro' | 'split' | 'dump';
+  /** The client's address and TCP port. Behind a load balancer, they are those of the PROXY header. */
+  client: string;
+  /** The node whose mysqld has the connection. */
+  server: number;
+  /** The id in the process list of that mysqld. Its greeting gives it in clear, even if TLS follows. */
+  connectionId: number;
+}>;
+
+/** The sessions of one node's proxy. Those of `silentWorkers` workers are missing, because they did not answer. */
+export type ProxySessions = Readonly<{ sessions: readonly ProxySession[]; silentWorkers: number }>;
+
+export const clientText = ({ address, port }: Readonly<{ address: string; port: number }>): string =>
+  address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
