@@ -70,7 +70,14 @@ export type MemberOutcome = Outcome &
   }>;
 
 /** The outcome of a switchover. */
-export type SwitchoverOutcome = Message<Wire.SwitchoverOutcome>;
+export type SwitchoverOutcome = Message<Wire.SwitchoverOutcome, never, { drain?: DrainResult | null }>;
+
+export type Drain = Message<Wire.Drain>;
+export type DrainPhase = Pick<Drain, 'id' | 'overdue'>;
+export type Drained = Message<Wire.Drained>;
+export type DrainResult = Message<Wire.DrainResult>;
+export type BusySession = Message<Wire.BusySession>;
+export type BusySessionsReply = Message<Wire.BusySessionsReply>;
 
 export type SyncStatus = Message<
   Wire.SyncStatus,
@@ -167,6 +174,7 @@ export type View = Message<
     xa?: XaView | null;
     repair?: RepairOrder | null;
     pause?: Pause | null;
+    drain?: Drain | null;
   }
 >;
 

@@ -144,7 +144,9 @@ export interface Answer {
   'renew'?: (Outcome | null);
   'lease'?: (LeaseReply | null);
   'position'?: (PositionReply | null);
-  'what'?: "report"|"renew"|"lease"|"position";
+  'drained'?: (DrainedReply | null);
+  'sessionStates'?: (SessionStatesReply | null);
+  'what'?: "report"|"renew"|"lease"|"position"|"drained"|"sessionStates";
 }
 
 export interface ApplierError {
@@ -169,6 +171,35 @@ export interface BarrierRequest {
 export interface BaselineRequest {
   'gtidSet': (string);
   'source': (string);
+}
+
+export interface BusySession {
+  /**
+   * Its id in the process list.
+   */
+  'id': (number);
+  'account': (string);
+  /**
+   * The client's own address if a proxy knows it, and otherwise the one that MySQL sees.
+   */
+  'address': (string);
+  /**
+   * The age of its transaction, or of its statement.
+   */
+  'ageMs': (number);
+  /**
+   * The kind of the running statement, such as ALTER TABLE, or ''.
+   */
+  'statement': (string);
+  'statementMs': (number);
+}
+
+export interface BusySessionsReply {
+  'sessions': (BusySession)[];
+  'drainMs': (number);
+}
+
+export interface BusySessionsRequest {
 }
 
 export interface Certificate {
@@ -262,6 +293,34 @@ export interface DisconnectReply {
 
 export interface DisconnectRequest {
   'user': (string);
+}
+
+export interface Drain {
+  'id': (number);
+  'to': (number);
+  'overdue': (boolean);
+}
+
+export interface DrainResult {
+  'limitMs': (number);
+  'tookMs': (number);
+  /**
+   * The sessions that had not finished, oldest first.
+   */
+  'ended': (BusySession)[];
+  /**
+   * Why `ended` may be incomplete, or ''.
+   */
+  'problem': (string);
+}
+
+export interface Drained {
+  'id': (number);
+  'overdue': (boolean);
+  'node': (number);
+}
+
+export interface DrainedReply {
 }
 
 export interface EndHoldReply {
@@ -758,7 +817,9 @@ export interface Question {
   'renew'?: (RenewRequest | null);
   'lease'?: (LeaseRequest | null);
   'position'?: (PositionRequest | null);
-  'what'?: "report"|"renew"|"lease"|"position";
+  'drained'?: (Drained | null);
+  'sessionStates'?: (SessionStatesRequest | null);
+  'what'?: "report"|"renew"|"lease"|"position"|"drained"|"sessionStates";
 }
 
 export interface RecloneReport {
@@ -815,6 +876,14 @@ export interface RunningDdl {
   'ms': (number);
 }
 
+export interface SessionStatesReply {
+  'states': (string)[];
+}
+
+export interface SessionStatesRequest {
+  'ids': (number)[];
+}
+
 export interface SettingFailure {
   'name': (string);
   'reason': (string);
@@ -867,6 +936,7 @@ export interface StoreName {
 }
 
 export interface SubscribeRequest {
+  'proxiesOf': (number);
 }
 
 export interface Suspect {
@@ -887,6 +957,10 @@ export interface SwitchoverOutcome {
    */
   'master': (number);
   'epoch': (number);
+  /**
+   * Absent if the master's sessions were left alone. Older builds omit this.
+   */
+  'drain': (DrainResult | null);
 }
 
 export interface SwitchoverRequest {
@@ -898,6 +972,11 @@ export interface SwitchoverRequest {
    * The switchover is abandoned unless it starts within this time.
    */
   'timeoutMs': (number);
+  /**
+   * How long open transactions may take to finish, on top of `timeout_ms`. The default is the master's setting.
+   */
+  'drainMs'?: (number);
+  '_drainMs'?: "drainMs";
 }
 
 export interface SyncStatus {
@@ -1108,6 +1187,10 @@ export interface View {
    * Why this replica should now replace its damaged data with a clone, or ''.
    */
   'replaceDamaged': (string);
+  /**
+   * Only the master has this, from the start of a switchover's drain until the switchover has ended or was undone.
+   */
+  'drain': (Drain | null);
 }
 
 export interface Xa {

@@ -4,6 +4,7 @@ import type { Trust } from '../../base/check/trust.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
+  Drain,
   MemberStatus,
   MembershipView,
   Pause,
@@ -41,6 +42,7 @@ export type ViewFacts = Readonly<{
   repair?: RepairOrder | null;
   pause?: Pause | null;
   trust?: Trust;
+  drain?: Drain | null;
   replaceDamaged?: string;
   nowMs: number;
 }>;
@@ -84,6 +86,7 @@ export function buildView(facts: ViewFacts): View {
     replaceDamaged: facts.replaceDamaged ?? '',
     repair: facts.repair ?? null,
     pause: facts.pause ?? null,
+    drain: facts.drain ?? null,
   };
 }
 
@@ -109,6 +112,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.trust?.suspects.length !== b.trust?.suspects.length ||
     a.repair?.id !== b.repair?.id ||
     a.pause?.since !== b.pause?.since ||
+    differ(a.drain ?? null, b.drain ?? null) ||
     a.configVersion !== b.configVersion ||
     differ(a.membership ?? null, b.membership ?? null, 'standInMs') ||
     (a.membership?.standInMs ?? 0) > 0 !== (b.membership?.standInMs ?? 0) > 0 ||

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { NODE_ID_MAX } from '../../base/brands.ts';
+import { DEFAULT_DRAIN_MS, DRAIN_MS_MAX } from '../../base/drain.ts';
 import { CANDIDATE_LAG_MS_MIN, DEFAULT_FLOW, DELAY_MS_MAX } from '../../base/flow-policy.ts';
 import { DEFAULT_LEASE } from '../../base/topology.ts';
 import { DEFAULT_PURGE } from '../../binlogsvr/log/purge-policy.ts';
@@ -93,6 +94,15 @@ export const proxySchema = z.strictObject({
     .max(3_600_000)
     .default(DEFAULT_PROXY_LIMITS.writeWaitMs)
     .describe('How long a connection to the read-write port waits for a master. Clients usually give up after 10 s.')
+    .register(RELOADABLE),
+  drain_ms: z
+    .int()
+    .min(0)
+    .max(DRAIN_MS_MAX)
+    .default(DEFAULT_DRAIN_MS)
+    .describe(
+      'How long open transactions may take to finish before a planned change of master. New ones wait meanwhile.',
+    )
     .register(RELOADABLE),
   ro_wait_ms: z
     .int()

@@ -268,6 +268,7 @@ function proxyConfig({ proxy }: DerivedConfig) {
     /** If it is null, it depends on whether the node has a statement-aware port. */
     readOnlyFallback: proxy.ro_fallback ?? null,
     freshReads: proxy.fresh_reads,
+    drainMs: proxy.drain_ms,
   };
 }
 

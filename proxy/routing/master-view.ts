@@ -8,7 +8,7 @@ import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { idStepOf } from '../net/connection-ids.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import { isFresh, lostReplicasOf, replicasOf, servesReads } from './replica-health.ts';
-import type { ProxyView } from './view.ts';
+import { type ProxyView, samePhase } from './view.ts';
 
 export const MASTER_VIEW_TIMES: MasterViewTimes = {
   leaseMarginMs: 30,
@@ -174,7 +174,20 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     replicas: replicasOf(known, now),
     lostReplicas: lostReplicasOf(known, now),
     idStep: idStepOf(known.nodes.filter(({ address }) => address.mysql !== 0).map(({ address }) => address.id)),
+    ...drainOf(known, now),
+    ...stoppingOf(known, now),
   };
+}
+
+function drainOf({ nodes, elected, epoch, closed, times }: ClusterKnown, now: MonoMs): Pick<ProxyView, 'drain'> {
+  const master = nodes.find(({ address }) => address.id === elected);
+  if (closed || !master?.view?.drain || master.view.epoch !== epoch || !isFresh(times, master, now)) return {};
+  return { drain: { ...master.view.drain, from: elected } };
+}
+
+function stoppingOf({ nodes, times }: ClusterKnown, now: MonoMs): Pick<ProxyView, 'stopping'> {
+  const stopping = nodes.filter((node) => node.view?.agent?.stopping === true && isFresh(times, node, now));
+  return stopping.length === 0 ? {} : { stopping: stopping.map(({ address }) => address.id) };
 }
 
 function whyNoMaster(known: ClusterKnown, now: MonoMs): string {
@@ -210,6 +223,8 @@ export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): 
     a.master?.node === b.master?.node &&
     a.reason === b.reason &&
     a.idStep === b.idStep &&
+    samePhase(a.drain, b.drain) &&
+    a.stopping?.join() === b.stopping?.join() &&
     a.lostReplicas.length === b.lostReplicas.length &&
     a.lostReplicas.every(({ node }, i) => node === b.lostReplicas[i]?.node) &&
     a.replicas.length === b.replicas.length &&

@@ -1,6 +1,7 @@
 // This file defines the view of the cluster by which the proxy workers route connections.
 
 import type { MonoMs } from '../../base/brands.ts';
+import type { DrainPhase } from '../../proto/binlogsvr-types.ts';
 
 /** The address at which the proxy connects to a node's mysqld. */
 export type Backend = Readonly<{ node: number; host: string; port: number }>;
@@ -8,6 +9,15 @@ export type Backend = Readonly<{ node: number; host: string; port: number }>;
 export type ReplicaBackend = Backend & Readonly<{ lagMs: number; local: boolean }>;
 
 export type LostReplica = Readonly<{ node: number; reason: string }>;
+
+/**
+ * The master `from` is about to switch over to `to`. Open transactions may finish, but nothing new may begin on `from`.
+ * Once the drain is `overdue`, no statement is sent there at all, so that no COMMIT is on its way when sessions end.
+ */
+export type ProxyDrain = Readonly<{ id: number; from: number; to: number; overdue: boolean }>;
+
+export const samePhase = (a: DrainPhase | undefined, b: DrainPhase | undefined): boolean =>
+  a?.id === b?.id && a?.overdue === b?.overdue;
 
 /**
  * What a node's proxy workers know about the cluster. The supervisor's ClusterWatch makes it, and always replaces it as
@@ -43,6 +53,10 @@ export type ProxyView = Readonly<{
   idStep?: number;
   /** Set if this node routes no client anywhere. It gives the reason. */
   closed?: string;
+  /** It ends with the epoch, when the switchover is undone, or when the master falls silent. */
+  drain?: ProxyDrain;
+  /** The nodes whose mysqld is about to stop. Their read-only sessions close between transactions. */
+  stopping?: readonly number[];
 }>;
 
 /** Messages from the supervisor to a worker. `confirmed` and `position` answer the request with the same ticket. */
