@@ -14,7 +14,7 @@ import { certificateFiles } from './tls-files.ts';
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * The defaults of grpc-js are unsuitable (docs/SCHEDULES.md 9.19): a 4 MiB message limit, no keepalive, up to 120 s
+ * The defaults of grpc-js are unsuitable: a 4 MiB message limit, no keepalive, up to 120 s
  * before a reconnect, and a 64 KiB window, which allows 3.4 MB/s at a round trip of 10 ms. The window can be raised
  * only for what a client receives.
  */

@@ -67,7 +67,7 @@ export function bareStatement(sql: string): string {
 const GLOBAL_TARGET = /(?:^set|,)\s*(?:(?:global|persist|persist_only)\s|@@(?:global|persist|persist_only)\.)/i;
 
 /**
- * Answers the few statements that a replica sends to its source (docs/SCHEDULES.md 9.12), and those that common CDC
+ * Answers the few statements that a replica sends to its source, and those that common CDC
  * clients send. `variables` holds the session's user variables by their lower-case names, and SET updates it.
  */
 export function answerQuery(sql: string, variables: Map<string, string>, facts: DumpFacts): QueryAnswer {

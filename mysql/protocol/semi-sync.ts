@@ -1,4 +1,7 @@
-/** Reads the semi-sync header of binlog dump packets, and encodes acks. */
+/**
+ * Reads the semi-sync header of binlog dump packets, and encodes acks (`EF | position | file`). Only the first packet of
+ * an event above 16 MiB has the header.
+ */
 
 import { PhxError } from '../../base/errors.ts';
 import { EVENT_HEADER_BYTES } from '../binlog/binlog-event.ts';

@@ -18,7 +18,7 @@ function rows(sql: string, variables = new Map<string, string>()): unknown {
   return answer.kind === 'rows' ? answer.rows : answer;
 }
 
-test('the queries of a 9.7 replica are answered (docs/SCHEDULES.md 9.12)', () => {
+test('the queries of a 9.7 replica are answered', () => {
   const variables = new Map<string, string>();
   expect(rows('SELECT UNIX_TIMESTAMP()')).toEqual([['1700000000']]);
   expect(rows('SELECT @@GLOBAL.SERVER_ID')).toEqual([['7']]);
