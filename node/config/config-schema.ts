@@ -59,7 +59,11 @@ export const nodeSchema = z.strictObject({
     .default(DEFAULT_PORTS.dump)
     .describe('The dump port, for up to 63 MySQL replicas, CDC tools and backups at once.'),
   rpc: port.default(DEFAULT_PORTS.rpc).describe('The port for the other nodes and for phxsql commands.'),
-  mysql: port.default(DEFAULT_PORTS.mysql).describe('The port of mysqld, which the proxies of all nodes connect to.'),
+  mysql: port
+    .default(DEFAULT_PORTS.mysql)
+    .describe(
+      'The port of mysqld, which the proxies of all nodes connect to. The administrative port is this plus 77.',
+    ),
   http: port.default(DEFAULT_PORTS.http).describe('The HTTP port, for load balancers, Prometheus and the status page.'),
   split: port.optional().describe('The statement-aware port, usually 54323. Without it this node has none.'),
 });
@@ -134,7 +138,7 @@ export const proxySchema = z.strictObject({
     .boolean()
     .default(true)
     .describe(
-      "No two nodes give clients the same connection id, so a KILL never hits a session on another server. The proxy skips the other ids, which makes connecting slower and counts in MySQL's Aborted_connects.",
+      "No two nodes give clients the same connection id, so a KILL never hits a session on another server. The proxy skips the other ids, which makes connecting slower and counts in MySQL's Aborted_connects. New clusters are created with false.",
     ),
   ro_fallback: z
     .enum(['master', 'refuse'])
@@ -193,7 +197,7 @@ export const proxySchema = z.strictObject({
     .array(network)
     .default([])
     .describe(
-      'The addresses and networks from which clients may connect to the three client ports; other clients get error 1130. ' +
+      'The addresses and networks from which clients may connect to the three client ports and the dump port; other clients get error 1130. ' +
         'An empty list allows every address. Behind a load balancer the address in its PROXY header counts.',
     )
     .register(RELOADABLE),
@@ -368,9 +372,7 @@ export const replicationSchema = z.strictObject({
     .min(0)
     .max(100)
     .default(16)
-    .describe(
-      'The limit of any deliberate wait for further commits. No commit waits, so it only shortens the 3 ms for which the master may delay telling the replicas of one. 0: nothing waits.',
-    ),
+    .describe('The longest delay before replicas are told of a commit. Values above 3 act as 3.'),
   log_replica_updates: z
     .boolean()
     .default(false)
