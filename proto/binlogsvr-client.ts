@@ -18,6 +18,7 @@ import type {
   MemberChange,
   MemberOutcome,
   MembershipClient,
+  MysqlSession,
   NodeStatus,
   NodeToolClient,
   Outcome,
@@ -194,6 +195,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async logLevel(level: string, process: string, timeoutMs: number): Promise<void> {
     await this.#call(this.#admin, 'logLevel', { level, process }, timeoutMs);
+  }
+
+  async processList(timeoutMs: number): Promise<readonly MysqlSession[]> {
+    return (await this.#call<{ sessions: MysqlSession[] }>(this.#admin, 'processList', {}, timeoutMs)).sessions;
   }
 
   proxySessions(timeoutMs: number): Promise<ProxySessions> {

@@ -132,7 +132,9 @@ export type AgentReport = Message<
   }
 >;
 
-export type ActivityNote = Message<Wire.ActivityNote>;
+export type ActivityNote = Message<Wire.ActivityNote, 'session'>;
+
+export type MysqlSession = Message<Wire.MysqlSession>;
 export type TableRepair = Message<Wire.TableRepair>;
 export type RepairOrder = Message<Wire.RepairOrder>;
 export type RecloneReport = Message<Wire.RecloneReport, 'waitsFor'>;
@@ -290,6 +292,8 @@ export interface NodeToolClient {
   logLevel(level: string, process: string, timeoutMs: number): Promise<void>;
   /** Lists the clients of the node's ports. @throws PhxError, for which isUnimplemented holds with release 0.2.0 */
   proxySessions(timeoutMs: number): Promise<ProxySessions>;
+  /** Lists the clients' sessions on the node's mysqld. It throws as `proxySessions` does. */
+  processList(timeoutMs: number): Promise<readonly MysqlSession[]>;
   /** Returns a page of the node's log files as JSON (node/log-reader.ts). */
   logs(request: LogsRequest, timeoutMs: number): Promise<string>;
 }

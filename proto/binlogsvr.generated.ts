@@ -3,6 +3,10 @@
 export interface ActivityNote {
   'text': (string);
   'remedy': (string);
+  /**
+   * The connection id that the text names, or 0.
+   */
+  'session': (number);
 }
 
 export interface AgentReport {
@@ -614,6 +618,24 @@ export interface Membership {
   'maintenance': (boolean);
 }
 
+export interface MysqlSession {
+  'connectionId': (number);
+  'user': (string);
+  'host': (string);
+  'database': (string);
+  'command': (string);
+  'state': (string);
+  'seconds': (number);
+  /**
+   * The running statement without its strings and comments, or ''.
+   */
+  'statement': (string);
+  /**
+   * The age of the open transaction, or -1.
+   */
+  'transactionMs': (number);
+}
+
 export interface Need {
   'node': (number);
   'executed': (number);
@@ -770,6 +792,13 @@ export interface PreparedXaStatus {
   'xid': (string);
   'gtid': (string);
   'ms': (number);
+}
+
+export interface ProcessListReply {
+  'sessions': (MysqlSession)[];
+}
+
+export interface ProcessListRequest {
 }
 
 export interface ProxySession {

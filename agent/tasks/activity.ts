@@ -91,13 +91,13 @@ function lockNote(row: Row, lock: string): ActivityNote {
   const waiters = countOf(Number(row['waiters']), 'session has', 'sessions have');
   const text = `${waiters} waited up to ${lengthOf(row)} for ${lock}, held by ${sessionOf(row)}`;
   const remedy = `Let session ${String(row['id'])} commit, or kill it.`;
-  return { text, remedy: Number(row['seconds']) >= LOCK_WAIT_S ? remedy : '' };
+  return { text, remedy: Number(row['seconds']) >= LOCK_WAIT_S ? remedy : '', session: Number(row['id']) };
 }
 
 function transactionNote(row: Row): ActivityNote {
   const text = `the oldest transaction has been open for ${lengthOf(row)}, in ${sessionOf(row)}`;
   const remedy = 'End it, because InnoDB cannot purge old row versions while it is open.';
-  return { text, remedy: Number(row['seconds']) >= TRANSACTION_S ? remedy : '' };
+  return { text, remedy: Number(row['seconds']) >= TRANSACTION_S ? remedy : '', session: Number(row['id']) };
 }
 
 const EVERY_MS = 5_000;

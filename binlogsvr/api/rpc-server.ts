@@ -25,6 +25,7 @@ import type {
   LeaseReply,
   LogsRequest,
   MemberChange,
+  MysqlSession,
   PauseRequest,
   SnapshotHoldRequest,
   TailTransaction,
@@ -105,6 +106,8 @@ export type NodeTools = Readonly<{
   events: (since: number, max: number) => Promise<readonly string[]>;
   logs: (request: LogsRequest) => Promise<string>;
   logLevel: (level: string, process: string) => void;
+  /** A witness has no mysqld, and so lacks this. */
+  processList?: () => Promise<readonly MysqlSession[]>;
   proxySessions?: (timeoutMs: number) => Promise<ProxySessions>;
   /** Records the lost voters for the next process, and ends this process once the response has been sent. */
   forceQuorum: (lost: readonly StoreName[]) => void;
@@ -230,6 +233,7 @@ export function registerRpc(
       toolsOf(tools).logLevel(level, process);
       return {};
     }),
+    processList: unary('administrators', async () => ({ sessions: (await toolsOf(tools).processList?.()) ?? [] })),
     proxySessions: unary('members', (_: object, ms) => {
       const { proxySessions } = toolsOf(tools);
       if (proxySessions === undefined) throw new PhxError('UNAVAILABLE', 'this binlogsvr runs without a proxy');

@@ -38,6 +38,7 @@ export const MEANINGS: Readonly<Record<string, string>> = {
   'pause.until': 'When it ends by itself. Null if it lasts until somebody resumes.',
   'pause.by': 'Who ordered it.',
   'activity[].text': 'One observation, such as the number of running threads.',
+  'activity[].session': 'The connection id on the master that the text names, or 0.',
   'activity[].remedy': 'What to do if that is a likely cause of slowness. Otherwise it is empty.',
   'voters.total': 'The number of voters.',
   'voters.reachable': 'The number of voters that answered.',

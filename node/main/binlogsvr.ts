@@ -47,7 +47,8 @@ import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './
 import { DumpSource } from './dump-source.ts';
 import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
-import { askOwnMysqld } from './own-mysqld.ts';
+import { type AskMysqld, askOwnMysqld } from './own-mysqld.ts';
+import { readProcessList } from './process-list.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
 import { shareForeignKeyMode } from './share-foreign-key-mode.ts';
 import { VerifyHolds } from './verify-holds.ts';
@@ -90,6 +91,7 @@ export async function runBinlogsvr(): Promise<void> {
     },
     endHold: (id) => holds?.end(id) ?? false,
     holdForSnapshot: (request) => source.hold(request),
+    ...(witness ? {} : { processList: () => readProcessList(askAsAgent(config)) }),
     proxySessions: sessionLister(witness ? 0 : config.proxy.workers, source),
   });
   const { replicatedLog, services } = binlogsvr;
@@ -249,7 +251,7 @@ function startSync({ config, live, log }: Process, services: NodeServices, store
 
 function openDumpPort(own: Process, services: NodeServices, source: DumpSource, held: LogHold): Promise<DumpServer> {
   const { config, live, log, mysqlVersion } = own;
-  const { cluster, node, self, security, dataDir, listen } = config;
+  const { cluster, node, self, security, listen } = config;
   const { replicatedLog } = services;
   const binlogClientPasswords = (): readonly string[] => {
     try {
@@ -287,13 +289,17 @@ function openDumpPort(own: Process, services: NodeServices, source: DumpSource, 
     applier: {
       waiting: () => services.waiting,
       onChange: (listener) => replicatedLog.events.onChange(listener),
-      askApplier: askOwnMysqld(mysqldSource(accountOf(security, 'agent')), nodePaths(dataDir).socket),
+      askApplier: askAsAgent(config),
       repaired: services.repairedTables,
     },
     consumers: replicatedLog.retention.consumers,
     clock,
     log,
   });
+}
+
+function askAsAgent({ security, dataDir }: NodeConfig): AskMysqld {
+  return askOwnMysqld(mysqldSource(accountOf(security, 'agent')), nodePaths(dataDir).socket);
 }
 
 function accountOf(security: Security, name: 'sync' | 'replica' | 'agent'): Required<DumpAccount> {

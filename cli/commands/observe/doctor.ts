@@ -12,6 +12,7 @@ import { membersIn, mergeStatus } from '../../../node/status/status.ts';
 import { problemText } from '../../../node/status/verdict.ts';
 import { judgeAccountHosts } from '../../doctor/account-hosts.ts';
 import { judgeAddresses } from '../../doctor/addresses.ts';
+import { withBlockerClients } from '../../doctor/blocker-clients.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { judgeHungDisks } from '../../doctor/hung-disks.ts';
@@ -54,7 +55,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   const status = mergeStatus({ cluster: source.cluster, nodes: clients.nodes }, replies, pids, source.nodes);
   const where = whereFlag(flags);
   const serves = (id: number): boolean => status.nodes.some((node) => node.id === id && node.serving);
-  const findings: Finding[] = [...judgeStatus(status, replies, where), ...hung];
+  const findings: Finding[] = [...judgeStatus(await withBlockerClients(status, clients), replies, where), ...hung];
   for (const { id } of clients.nodes.filter((node) => !serves(node.id))) {
     findings.push(
       ...(await judgeLogs(id, (request) => logsOf(source, clients, id, request), systemClock.wall(), where)),

@@ -7,6 +7,7 @@ import type { DoctorOptions } from './doctor.ts';
 import type { EventsOptions } from './events.ts';
 import type { LogsOptions } from './logs.ts';
 import type { QuorumOptions } from './quorum-read.ts';
+import type { SessionsOptions } from './sessions.ts';
 import type { WatchOptions } from './watch.ts';
 
 function processOf(text: string): string {
@@ -99,6 +100,27 @@ Examples:
     .option('--json', 'print JSON')
     .addHelpText('after', "\nExamples:\n  phxsql gtid\n  phxsql gtid --json | jq '.nodes[] | {node, transactions}'\n")
     .action(async (flags: QuorumOptions) => (await import('./quorum-read.ts')).showGtid(flags));
+  withWhere(program.command('sessions').description("list the sessions on all nodes, with each client's real address"))
+    .option('--active', 'leave out the sessions that are idle outside a transaction')
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      `
+The oldest transactions come first. "node" and "id" name the MySQL server and the connection there. "via" is where the
+client came in: rw, ro, split (the statement-aware port), dump, or mysql for a direct connection. A client of the
+statement-aware port may have a session on the master and one on a replica. The cluster's own accounts are left out.
+Statements are shortened, and shown without their strings and comments, which may hold passwords.
+
+The JSON has "sessions" (node, id, client, via, user, host, database, transactionMs, command, seconds, state, statement)
+and "missing" (node, part, reason). What is unknown is null there, and ? in the table.
+Exit status: 0, or 1 if the list is incomplete, because a node does not answer or runs an older release.
+
+Examples:
+  phxsql sessions --active
+  phxsql sessions --json | jq '.sessions[] | select(.transactionMs > 5000)'
+`,
+    )
+    .action(async (flags: SessionsOptions) => (await import('./sessions.ts')).showSessions(flags));
   withWhere(program.command('doctor').description('find problems and risks, and say what to do about them'))
     .option('--all', 'also list the checks that passed')
     .option('--json', 'print every finding as JSON')

@@ -4,16 +4,19 @@ import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
 import { eventually } from '../../support/wait.ts';
+import { BALANCER, describeSessionList } from './session-list.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
 
 describe('a running cluster', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.start({ config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n` });
   });
   afterAll(async () => {
     await cluster?.destroy();
   });
+
+  describeSessionList(() => cluster);
 
   test('the proxy and mysqld run under SCHED_BATCH, but not the processes that keep the lease', async () => {
     const { pids } = await cluster.master();

@@ -5,6 +5,7 @@ import type { TestCluster } from '../../support/cluster.ts';
 import { buildUnavailable, RELEASE } from '../../support/older-build.ts';
 import { requireInCi } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
+import { listSessions } from './session-list.ts';
 import { IDS, upgradeFrom } from './upgrade-from.ts';
 
 describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${RELEASE}`, () => {
@@ -19,7 +20,18 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
       await older.cli(['pause']);
       await older.cli(['resume']);
     },
-    async whileMixed() {
+    async whileMixed(oldMaster, upgraded) {
+      const client = await cluster.connect((await cluster.node(upgraded)).rw);
+      const { sessions, missing, exit } = await listSessions(cluster).finally(() => client.destroy());
+      expect(sessions).toContainEqual(
+        expect.objectContaining({ node: oldMaster, id: client.threadId, via: { node: upgraded, port: 'rw' } }),
+      );
+      expect(missing).toContainEqual({
+        node: oldMaster,
+        part: 'mysqld',
+        reason: expect.stringContaining('older release'),
+      });
+      expect(exit).toBe(1);
       await older.cli(['pause']);
       expect(await cluster.status()).toHaveProperty('pause');
       await cluster.cli(['resume']);

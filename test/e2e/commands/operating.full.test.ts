@@ -23,6 +23,7 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'cluster destroy': ['test/support/cluster.ts', /'cluster', 'destroy'/],
   'cluster status': ['test/e2e/commands/diagnose.full.test.ts', /'cluster', 'status'/],
   sql: ['test/e2e/commands/diagnose.full.test.ts', /'sql', /],
+  sessions: ['test/e2e/cluster/session-list.ts', /'sessions', /],
   logs: ['test/e2e/commands/diagnose.full.test.ts', /'logs', /],
   'config set': ['test/e2e/commands/settings.full.test.ts', /'config', 'set'/],
   'config unset': ['test/e2e/commands/settings.full.test.ts', /'config', 'unset'/],

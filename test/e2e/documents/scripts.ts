@@ -115,6 +115,8 @@ export const EXAMPLES: readonly Step[] = [
     phxsql master --json | jq -r '"\\(.host):\\(.mysql)"'
     phxsql gtid
     phxsql gtid --json | jq '.nodes[] | {node, transactions}'
+    phxsql sessions --active
+    phxsql sessions --json | jq '.sessions[] | select(.transactionMs > 5000)'
     phxsql doctor
     phxsql doctor --all
     phxsql doctor --json | jq '.[] | select(.level != "ok")'

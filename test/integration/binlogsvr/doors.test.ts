@@ -243,6 +243,7 @@ test("only a node's own components may make its internal calls, and only an admi
       repair: await outcome(client.repair(2, 15_000)),
       noteVerify: await outcome(client.noteVerify('', {}, 15_000)),
       logs: await outcome(client.logs({ lines: 1, process: '', cursor: '' }, 15_000)),
+      processList: await outcome(client.processList(15_000)),
       logLevel: await outcome(client.logLevel('info', '', 15_000)),
       forceQuorum: await outcome(client.forceQuorum([], 0, 15_000)),
     };
@@ -260,6 +261,7 @@ test("only a node's own components may make its internal calls, and only an admi
       'repair',
       'noteVerify',
       'logs',
+      'processList',
       'logLevel',
       'forceQuorum',
     ],
