@@ -297,7 +297,8 @@ class AgentRunner implements Agent {
       try {
         await stopMysqld(this.#context, this.#role === 'master' || this.#role === 'promoting' ? epoch : 0);
         this.#become('stopped', 'stopped by the operator');
-        await this.#expose({ servingWrites: false, attachEpoch: 0 });
+        // binlogsvr may outlive this agent, and shows its last report until the next agent has started.
+        await Promise.all([this.#expose({ servingWrites: false, attachEpoch: 0 }), this.#context.views.push()]);
       } finally {
         this.#close();
       }

@@ -45,7 +45,8 @@ export function composeReport(
     silent,
     reason: silent ? 'its mysqld does not answer' : own.reason,
     role: now,
-    servingReads: now === 'replica' && follows && probe !== null && !probe.offlineMode && !removed && !silent,
+    servingReads:
+      now === 'replica' && follows && probe !== null && !probe.offlineMode && !removed && !silent && !own.stopping,
     servingWrites: now === 'master' && exposure.servingWrites,
     attachEpoch: exposure.attachEpoch,
     mysqlSocket: watch.pid !== null && exposure.reachable ? server.socket : '',

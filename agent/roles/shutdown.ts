@@ -1,4 +1,4 @@
-// Stops mysqld when the node stops.
+// Stops mysqld when the node stops, or when mysqld is restarted for new settings.
 
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
@@ -7,6 +7,7 @@ import { asUnsafe } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { killSessions, quiesce, releaseEpoch } from './demotion.ts';
+import { awaitLastReaders } from './last-readers.ts';
 
 const DRAIN_MS_MAX = 3_000;
 const STOP_REPLICA_MS_MAX = 3_000;
@@ -54,6 +55,7 @@ async function prepare(context: AgentContext, epoch: number): Promise<boolean> {
     await releaseEpoch(context, epoch);
     void context.expose({ attachEpoch: 0 });
   } else {
+    if (context.stopping() && context.role() === 'replica') await awaitLastReaders(context);
     context.say('shutting down: stopping replication');
     await admin
       .work(['SET GLOBAL offline_mode = ON', 'STOP REPLICA'], STOP_REPLICA_MS_MAX)

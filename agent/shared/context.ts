@@ -50,6 +50,8 @@ export type AgentOptions = Readonly<{
   killBlockersAfterMs?: number;
   /** The replicas that serve reads, with their lag. Without it, snapshots are killed like any other blocker. */
   healthyReplicas?: () => readonly Readonly<{ node: number; lagMs: number }>[];
+  /** Returns how long a replica that stops waits for its readers. If absent, it does not wait. */
+  lastReadersMs?: () => number;
   /** The master syncs its binlog and its redo log at each commit. By default only the replicated log is synced. */
   syncMaster?: boolean;
   /** The node's mysqld asks the dump server for batches. Absent: no. */

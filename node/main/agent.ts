@@ -17,10 +17,11 @@ import { createLogger } from '../logger.ts';
 import { agentSamples } from '../metrics/of-agent.ts';
 import { eventSamples } from '../metrics/of-journal.ts';
 import { readMysqlInstall } from '../node-dir.ts';
-import { STOP_MS } from '../process/stop-times.ts';
+import { othersServe } from '../process/release-clients.ts';
+import { CLIENTS_MS, STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 import { ConfiguredMysqld } from './configured-mysqld.ts';
-import { followHealthyReplicas } from './healthy-replicas.ts';
+import { followRouting } from './routing-view.ts';
 
 /** The agent controls the node's mysqld, which runs as a child of the supervisor. */
 export async function runAgent(): Promise<void> {
@@ -54,6 +55,7 @@ export async function runAgent(): Promise<void> {
     },
     live,
   );
+  const routing = followRouting();
   const agent = await startAgent({
     self,
     nodes,
@@ -66,7 +68,8 @@ export async function runAgent(): Promise<void> {
     security,
     lease,
     killBlockersAfterMs: config.flow.killBlockersAfterMs,
-    healthyReplicas: followHealthyReplicas(),
+    healthyReplicas: () => routing().replicas,
+    lastReadersMs: () => (othersServe(routing(), self.id) ? CLIENTS_MS.total : 0),
     batchApply: config.replication.batchApply,
     logReplicaUpdates: config.replication.logReplicaUpdates,
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),

@@ -1,9 +1,18 @@
+/** How many milliseconds the clients of a node that stops are given. */
+export const CLIENTS_MS = {
+  /** The ports stay open for this long after the readiness check has begun to fail, so that a load balancer sees it. */
+  notice: 1000,
+  /** Running statements and open transactions may finish until then. It leaves half of Docker's default of 10 s. */
+  total: 5000,
+} as const;
+
 /** How many milliseconds each component may take to shut down. */
 export const STOP_MS = {
   /** A master switches over first. Half of this time may go into waiting for a replica to catch up. */
   switchover: 8000,
-  /** Covers closing the sessions, releasing the lease and mysqld's own shutdown. */
+  /** Covers the last reads, closing the sessions, releasing the lease and mysqld's own shutdown. */
   agent: 20_000,
+  /** A worker that waits for its clients gets their time as well, which passes while the agent stops. */
   proxy: 3000,
   binlogsvr: 5000,
   /** Covers archiving the end of the log. */
