@@ -112,5 +112,7 @@ export function isServing({ status }: Looked, id: number): boolean {
 /** Why the node's mysqld runs with its last good settings instead of the configured ones. '' if it does not. */
 export function rollbackOf({ replies }: Looked, id: number): string {
   const reply = replies.get(id as NodeId);
-  return reply === undefined || 'error' in reply ? '' : (reply.status.view.agent?.settings?.rollback ?? '');
+  const agent = reply === undefined || 'error' in reply ? null : reply.status.view.agent;
+  // The report of an agent that has stopped says nothing about the next mysqld.
+  return agent?.stopping ? '' : (agent?.settings?.rollback ?? '');
 }

@@ -52,6 +52,25 @@ export class ReloadedFile {
     this.#settings = readSettingsFile(file).settings;
   }
 
+  get clusterSettings(): ClusterSettings {
+    return this.#cluster;
+  }
+
+  /** Returns true if a reload and a restart of mysqld and its agent are not enough to take the settings of `next`. */
+  differsBeyondMysqld(next: ReloadedFile): boolean {
+    const rest = (settings: Settings): unknown => ({
+      ...nodeConfigOf(settings, this.#file),
+      mysqld: null,
+      server: null,
+      memoryBytes: null,
+    });
+    try {
+      return !isDeepStrictEqual(rest(withReloaded(this.#settings, next.#settings)), rest(next.#settings));
+    } catch {
+      return true; // The old settings name a file that is gone, or do not fit the reloaded ones.
+    }
+  }
+
   /** The configuration with newer cluster-wide settings. Null: it stays as it is. */
   withClusterSettings(cluster: ClusterSettings): NodeConfig | null {
     // After a restart binlogsvr replays the log, and passes through versions that the node has already had.

@@ -42,7 +42,7 @@ export function primary(facts: HealthFacts): CheckResult {
 /** Passes on a healthy replica that lags by at most `lagMsMax`. */
 export function replica(facts: HealthFacts, lagMsMax: number): CheckResult {
   const { view, self, status } = facts;
-  const fault = frozenSupervisor(facts);
+  const fault = frozenSupervisor(facts) ?? stopping(facts);
   if (fault !== null) return fault;
   if (facts.witness) return failed('a witness has no MySQL');
   const listed = view?.replicas.find(({ node }) => node === self);
@@ -55,7 +55,7 @@ export function replica(facts: HealthFacts, lagMsMax: number): CheckResult {
 
 /** Passes if reads may be sent to this node, as master or as replica. */
 export function readOnly(facts: HealthFacts, lagMsMax: number): CheckResult {
-  return primary(facts).passed ? PASSED : replica(facts, lagMsMax);
+  return stopping(facts) ?? (primary(facts).passed ? PASSED : replica(facts, lagMsMax));
 }
 
 /** Passes if this node's MySQL serves in some role. A witness passes if its processes run. */
@@ -76,7 +76,7 @@ export function health(facts: HealthFacts): CheckResult {
 
 /** Passes if the node is healthy, votes (unless it is a learner), and its proxies have a server to send clients to. */
 export function ready(facts: HealthFacts): CheckResult {
-  const healthy = health(facts);
+  const healthy = stopping(facts) ?? health(facts);
   if (!healthy.passed) return healthy;
   const { status, view } = facts;
   if (typeof status === 'string') return failed(`its log store does not answer: ${status}`);
@@ -89,6 +89,11 @@ export function ready(facts: HealthFacts): CheckResult {
 
 function frozenSupervisor({ silentMs }: HealthFacts): CheckResult | null {
   return silentMs > SILENT_MS_MAX ? failed(`the supervisor has been silent for ${Math.round(silentMs)} ms`) : null;
+}
+
+/** A node that stops is about to close its ports. Only `primary` passes until the switchover, because no other node can. */
+function stopping({ news }: HealthFacts): CheckResult | null {
+  return news?.stopping ? failed('the node is stopping') : null;
 }
 
 function processesDown({ news }: HealthFacts): CheckResult | null {

@@ -8,8 +8,13 @@ import type { MeasureAnswer } from '../metrics/measures.ts';
 /** How often a process of this node has been started, and its pid while it runs. */
 export type ProcessNews = Readonly<{ name: string; pid: number | null; starts: number }>;
 
-/** The supervisor sends this to the monitor whenever a process starts or exits. */
-export type NodeNews = Readonly<{ kind: 'node'; pids: NodePids; processes: readonly ProcessNews[] }>;
+/** The supervisor sends this to the monitor whenever a process starts or exits, and when the node begins to stop. */
+export type NodeNews = Readonly<{
+  kind: 'node';
+  pids: NodePids;
+  processes: readonly ProcessNews[];
+  stopping?: boolean;
+}>;
 
 /** All messages from the supervisor to the monitor. The view is the same one that the proxies get. */
 export type ToMonitor = NodeNews | Readonly<{ kind: 'view'; view: ProxyView }> | MeasureAnswer | StallNews;

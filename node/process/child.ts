@@ -137,6 +137,13 @@ export class Child {
     this.#ask();
   }
 
+  /** Starts a child that `stop` has ended. */
+  startAgain(): void {
+    if (this.#state !== 'stopped') return;
+    this.#state = 'idle';
+    this.start();
+  }
+
   #ask(): void {
     const { patience, clock, askEveryMs = ASK_EVERY_MS, log, name } = this.#options;
     if (patience === undefined) return;

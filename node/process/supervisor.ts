@@ -2,6 +2,7 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { withDeadline } from '../../base/async.ts';
 import { isBackupMessage } from '../../base/backup-report.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
@@ -23,7 +24,8 @@ import { isMakeWay, MAKE_WAY } from './make-way.ts';
 import { MysqldChild } from './mysqld-child.ts';
 import { needsArchiver } from './needs-archiver.ts';
 import { allPids, writePids } from './pids-file.ts';
-import { STOP_MS } from './stop-times.ts';
+import { othersServe } from './release-clients.ts';
+import { CLIENTS_MS, STOP_MS } from './stop-times.ts';
 import { isSessionsAnswer, isSessionsQuestion } from './worker-sessions.ts';
 
 /**
@@ -98,7 +100,10 @@ export class Supervisor {
   readonly #levels = new Map<string, LevelMessage>();
   #monitorBegun = false;
   #stopping: Promise<void> | undefined;
-  readonly #madeWay = Promise.withResolvers<void>();
+  /** It is set while binlogsvr switches over. */
+  #madeWay: PromiseWithResolvers<void> | null = null;
+  /** While this is set, the agent may not start mysqld. */
+  #restartsMysqld = false;
 
   constructor(options: SupervisorOptions) {
     this.#options = options;
@@ -144,9 +149,9 @@ export class Supervisor {
     };
     this.#binlogsvr = component('binlogsvr', options.binlogsvr, {
       up: lastView,
-      down: () => this.#stopping !== undefined && this.#madeWay.resolve(),
+      down: () => this.#madeWay?.resolve(),
       message: (message) => {
-        if (isMakeWay(message)) this.#madeWay.resolve();
+        if (isMakeWay(message)) this.#madeWay?.resolve();
         if (isLevelMessage(message)) this.#setLevel(message);
         if (isSessionsQuestion(message)) for (const proxy of this.#proxies) proxy.send(message);
         if (isClusterSettingsMessage(message)) options.onClusterSettings?.(message.settings);
@@ -231,11 +236,26 @@ export class Supervisor {
   }
 
   /**
-   * A master switches over first. The agent stops next, so that it can release its lease and stop mysqld while the
-   * rest still runs. binlogsvr and the monitor stop last.
+   * Restarts mysqld and its agent, while the proxies keep their clients and binlogsvr keeps voting. `nextConfig` is
+   * called when both have ended. This resolves when the new agent has been started.
+   */
+  async restartMysqld(nextConfig: () => NodeConfig): Promise<void> {
+    if (this.#stopping !== undefined) return;
+    this.#restartsMysqld = true;
+    if (this.#isMaster()) await this.#makeWay();
+    await this.#stopMysqld();
+    this.#restartsMysqld = false;
+    if (this.#stopping !== undefined) return;
+    this.reload(nextConfig());
+    this.#agent?.startAgain();
+  }
+
+  /**
+   * The readiness check fails first, and a master switches over. Then the proxies let their clients go, while the agent
+   * releases any lease and stops mysqld. binlogsvr and the monitor stop last.
    */
   stop(): Promise<void> {
-    this.#stopping ??= this.#stopInOrder();
+    this.#stopping ??= Promise.resolve().then(() => this.#stopInOrder());
     return this.#stopping;
   }
 
@@ -246,17 +266,33 @@ export class Supervisor {
   }
 
   async #stopInOrder(): Promise<void> {
-    const { log } = this.#options;
+    const { clock, log } = this.#options;
     log.info('stopping');
+    this.#monitor.send(this.#news(this.pids()) satisfies ToMonitor);
+    const masterUntil = clock.now() + STOP_MS.switchover;
     if (this.#isMaster()) await this.#makeWay();
-    await this.#agent?.stop(STOP_MS.agent);
-    if (this.#mysqld.pid !== null) log.warn('mysqld outlived the agent: killed', { child: this.#mysqld.pid });
-    await this.#mysqld.kill();
-    await Promise.all(this.#proxies.map((proxy) => proxy.stop(STOP_MS.proxy)));
+    const stopProxies = (ms: number): Promise<unknown> => Promise.all(this.#proxies.map((proxy) => proxy.stop(ms)));
+    if (othersServe(this.#lastView ?? {}, this.#config.node)) {
+      const proxies = stopProxies(CLIENTS_MS.total + STOP_MS.proxy);
+      // Without a switchover, the transactions of this node's clients need its own mysqld.
+      if (this.#isMaster())
+        await withDeadline(clock, Math.max(0, masterUntil - clock.now()), 'stop the proxies', proxies).catch(() => {});
+      await Promise.all([proxies, this.#stopMysqld()]);
+    } else {
+      await this.#stopMysqld();
+      await stopProxies(STOP_MS.proxy);
+    }
     await this.#archiver?.stop(STOP_MS.archiver);
     await this.#feed?.[Symbol.asyncDispose]();
     await Promise.all([this.#binlogsvr.stop(STOP_MS.binlogsvr), this.#monitor.stop(STOP_MS.monitor)]);
     log.info('stopped');
+  }
+
+  async #stopMysqld(): Promise<void> {
+    await this.#agent?.stop(STOP_MS.agent);
+    if (this.#mysqld.pid !== null)
+      this.#options.log.warn('mysqld outlived the agent: killed', { child: this.#mysqld.pid });
+    await this.#mysqld.kill();
   }
 
   #isMaster(): boolean {
@@ -264,9 +300,12 @@ export class Supervisor {
   }
 
   async #makeWay(): Promise<void> {
+    if (this.#madeWay !== null) return await this.#madeWay.promise;
     if (!this.#binlogsvr.send(MAKE_WAY)) return;
+    this.#madeWay = Promise.withResolvers();
     const cancel = this.#options.clock.after(STOP_MS.switchover, this.#madeWay.resolve);
     await this.#madeWay.promise;
+    this.#madeWay = null;
     cancel();
   }
 
@@ -302,7 +341,7 @@ export class Supervisor {
   #fromAgent(message: FromAgent): void {
     switch (message.kind) {
       case 'startMysqld':
-        if (this.#stopping === undefined) this.#mysqld.start(message);
+        if (this.#stopping === undefined && !this.#restartsMysqld) this.#mysqld.start(message);
         break;
       case 'signalMysqld':
         this.#mysqld.signal(message.pid, message.signal);
@@ -315,7 +354,8 @@ export class Supervisor {
   #news(pids: NodePids): NodeNews {
     const mysqld = { name: 'mysqld', pid: this.#mysqld.pid, starts: this.#mysqld.starts };
     const components = this.#components().map(({ name, pid, starts }) => ({ name, pid, starts }));
-    return { kind: 'node', pids, processes: [...components, ...(this.#agent === null ? [] : [mysqld])] };
+    const processes = [...components, ...(this.#agent === null ? [] : [mysqld])];
+    return { kind: 'node', pids, processes, stopping: this.#stopping !== undefined };
   }
 
   async #fromProxy(proxy: Child, message: unknown): Promise<void> {

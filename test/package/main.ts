@@ -198,12 +198,15 @@ await step('Ansible upgrades one node at a time, with the master last', async ()
 });
 
 await step('Ansible applies a changed node.toml, and doctor warns of the small buffer pool', async () => {
-  const before = await supervisors();
+  const mysqlds = (): Promise<string[]> => onAll(`grep -o '"mysqld":[0-9]*' /var/lib/phxsql/run/pids.json`);
+  const [before, units] = [await mysqlds(), await supervisors()];
   await hosts.run(ADMIN, `sed -i '/^memory = /d' prod/node-3/node.toml; ${play(2)}`);
   assert.deepEqual(
-    (await supervisors()).map((pid, i) => pid === before[i]),
+    (await mysqlds()).map((pid, i) => pid === before[i]),
     [true, true, false],
   );
+  assert.deepEqual(await supervisors(), units);
+  await assertPlayChangesNothing(2);
   assert.match(await hosts.run('db3', `phxsql doctor ${CONFIG}`), /^warning +memory: .*128 MiB of 4\.0 GiB/m);
 });
 

@@ -100,6 +100,6 @@ export const showExample = (): Promise<void> => print(exampleConfig().trimEnd())
 export async function applyConfig(flags: ApplyOptions): Promise<void> {
   requireNoFaults(await judge(filesOf(flags)), say);
   const { config, ...rest } = flags;
-  if (config === undefined) return await restartNodes([], { ...rest, all: true, restoresFile: true });
-  await restartNodes([readNodeConfig(config).node], { ...flags, restoresFile: true });
+  if (config === undefined) return await restartNodes([], { ...rest, all: true, appliesConfig: true });
+  await restartNodes([readNodeConfig(config).node], { ...flags, appliesConfig: true });
 }

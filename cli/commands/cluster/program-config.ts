@@ -37,13 +37,18 @@ Example:
     .addHelpText('after', '\nExample:\n  phxsql config example > node.toml\n')
     .action(async () => (await load()).showExample());
   where(
-    config.command('apply').description('check the configuration, then restart the nodes of this machine one by one'),
+    config
+      .command('apply')
+      .description('check the configuration, then restart what it needs on this machine, node by node'),
   )
     .option('--timeout <seconds>', 'how long each node may take to be healthy again', integer, 120)
     .option('--json', 'print the restarted nodes as JSON')
     .addHelpText(
       'after',
       `
+If only [mysqld], [server] or settings marked "reload" have changed, only MySQL restarts, and the node's proxy keeps
+running. Any other change, or an upgrade, restarts the whole node. For a changed environment, use \`phxsql node restart\`.
+
 The master is restarted last, after a switchover. If a node does not come back, the rollout stops, the node's last good
 file is restored, and your edit is kept beside it as node.toml.rejected. On several hosts, run the command on each in turn.
 

@@ -13,6 +13,12 @@ import { readSettingsRecord } from '../../../node/config/mysqld/last-good.ts';
 import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import { readStartedFile } from '../../../node/config/started-file.ts';
+import {
+  APPLY_SIGNAL,
+  type ApplyOutcome,
+  type RestartScope,
+  readApplyState,
+} from '../../../node/process/apply-request.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../node/process/processes.ts';
 import type { Reply } from '../../../node/status/reply.ts';
@@ -42,8 +48,11 @@ export type RestartOptions = Readonly<{
   all?: true;
   newData?: true;
   force?: true;
-  /** For `config apply`: a node that does not come back gets the file that it last ran with. */
-  restoresFile?: true;
+  /**
+   * For `config apply`: the supervisor restarts only what it has to, and a node that does not come back gets the file
+   * that it last ran with.
+   */
+  appliesConfig?: true;
   json?: true;
   timeout: number;
   dir: string;
@@ -56,6 +65,11 @@ const ASK_MS_MAX = 5_000;
 /** A service manager or the cluster's manager restarts a node within this time. */
 const OTHERS_MS = 5_000;
 const EXIT_INTERRUPTED = 130;
+const RESTARTED: Readonly<Record<RestartScope, string>> = {
+  nothing: 'needs no restart, because a witness has no MySQL',
+  mysqld: 'restarting only MySQL, so its proxy keeps running',
+  node: 'restarting its proxy and log store too, because more than the settings of MySQL has changed',
+};
 const LEFT_HINT =
   'The rollout has stopped, and the remaining nodes were not restarted. `phxsql status` shows their state.';
 
@@ -65,6 +79,7 @@ const LEFT_HINT =
  * any time.
  *
  *   enough others? ─► master: switchover ─► SIGTERM to its supervisor ─► gone ─► started again ─► healthy ─► next
+ *                                       └► config apply: the supervisor restarts its children ─┘
  */
 export async function restartNodes(nodes: readonly number[], flags: RestartOptions): Promise<void> {
   const source = sourceOf(flags);
@@ -187,7 +202,7 @@ async function restart(
   await makeWay(source, collector, looked, node, 'restart', flags.force === true);
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
-  const lastGood = flags.restoresFile && wasGood ? readStartedFile(dataDir) : null;
+  const lastGood = flags.appliesConfig && wasGood ? readStartedFile(dataDir) : null;
   const unit = unitOf(supervisorOf(source, node).pid);
   if (flags.newData) await markForReclone(source, node);
   const stopAndStart = (): Promise<Failure | null> => bounce(collector, node, { dataDir, unit }, flags);
@@ -221,12 +236,16 @@ async function bounce(
   collector: StatusCollector,
   node: number,
   { dataDir, unit }: Readonly<{ dataDir: string; unit: string | null }>,
-  { config, timeout }: RestartOptions,
+  { config, timeout, appliesConfig }: RestartOptions,
 ): Promise<Failure | null> {
   const began = systemClock.now();
   const pid = readLivePids(dataDir).supervisor;
   const before = pid === null ? null : identify(pid);
-  if (before !== null) {
+  const state = before !== null && appliesConfig ? readApplyState(dataDir, before) : null;
+  if (before !== null && state !== null) {
+    const refusal = await askToApply(node, dataDir, before, state.answered);
+    if (refusal !== null) return { code: 'CONFIG_INVALID', message: refusal, onlyLags: false };
+  } else if (before !== null) {
     say(`node ${node}: stopping (process ${before.pid})`);
     signalProcess(before, 'SIGTERM');
     const stillRuns = `Cannot restart node ${node}: process ${before.pid} does not end`;
@@ -260,6 +279,28 @@ async function bounce(
     return { code: error.code, message: error.message, onlyLags };
   }
   say(`node ${node}: back after ${Math.round(systemClock.now() - began)} ms`);
+  return null;
+}
+
+/** Waits until the supervisor has ended the old processes, or has ended itself. Returns why it refuses, or null. */
+async function askToApply(
+  node: number,
+  dataDir: string,
+  supervisor: ProcessId,
+  answered: number,
+): Promise<string | null> {
+  const outcome = (): ApplyOutcome | null => {
+    const state = readApplyState(dataDir, supervisor);
+    return state !== null && state.answered > answered ? state.last : null;
+  };
+  say(`node ${node}: applying the configuration`);
+  signalProcess(supervisor, APPLY_SIGNAL);
+  const silent = `Cannot restart node ${node}: its supervisor, process ${supervisor.pid}, does not answer`;
+  await until(NODE_STOP_MS, async () => (outcome() === null && isAlive(supervisor) ? silent : null), LEFT_HINT);
+  const answer = outcome();
+  if (answer === null) return null;
+  if ('refusal' in answer) return `Node ${node} refuses the new configuration: ${answer.refusal}`;
+  say(`node ${node}: ${RESTARTED[answer.restarted]}`);
   return null;
 }
 

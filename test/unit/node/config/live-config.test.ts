@@ -38,6 +38,21 @@ describe('a configuration that is read again', () => {
     expect(() => Object.assign(limits, { waitingMax: 3 })).toThrow(TypeError);
   });
 
+  it.each([
+    ['', false],
+    ['[mysqld]\nmax_connections = 900\n', false],
+    ['[server]\nmemory = "1G"\ncomponents = ["validate_password"]\n', false],
+    ['[proxy]\nmax_waiting = 12\n', false],
+    ['[proxy]\nworkers = 7\n', true],
+    ['mysql = 12345\n', true],
+    ['[split]\nread_functions = ["f"]\n[mysqld]\nback_log = 90\n', true],
+  ])('tells whether %j needs a restart of more than mysqld', (text, isMore) => {
+    using config = file();
+    const running = new ReloadedFile(config.path, silentLogger);
+    config.write(text);
+    expect(running.differsBeyondMysqld(new ReloadedFile(config.path, silentLogger))).toBe(isMore);
+  });
+
   it('changes nothing if it is invalid', () => {
     using config = file();
     const told: [string, object][] = [];

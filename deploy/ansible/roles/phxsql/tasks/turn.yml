@@ -8,11 +8,21 @@
     - name: Configure the node
       ansible.builtin.import_tasks: config.yml
 
+    # `config apply` keeps the unit's process, so node.toml is compared with the copy that the node last applied.
+    - name: Read the node's settings
+      ansible.builtin.command: phxsql config show --json --config {{ phxsql_config }}
+      register: phxsql_shown
+      changed_when: false
+
     # Unlike a handler, this also finds what an interrupted run has left to do.
     - name: Find the files that have changed since the node started
       ansible.builtin.shell: >-
-        find /usr/lib/phxsql/package.json {{ phxsql_config }}
-        -newerct "$(systemctl show --value --property ExecMainStartTimestamp --timestamp us+utc phxsql@node)"
+        find /usr/lib/phxsql/package.json
+        -newerct "$(systemctl show --value --property ExecMainStartTimestamp --timestamp us+utc phxsql@node)" &&
+        { cmp -s {{ phxsql_config }} {{ phxsql_applied | quote }} || echo {{ phxsql_config }}; }
+      vars:
+        phxsql_data_dir: "{{ ((phxsql_shown.stdout | from_json)[0].settings | selectattr('name', '==', 'data_dir') | first).value }}"
+        phxsql_applied: "{{ [phxsql_config | dirname, phxsql_data_dir, 'run/started.toml'] | path_join }}"
       register: phxsql_newer
       changed_when: false
 

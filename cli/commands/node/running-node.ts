@@ -1,0 +1,179 @@
+import { closeSync } from 'node:fs';
+import { adviceOf, PhxError, reasonOf } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/ports.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { rpcAddress } from '../../../base/topology.ts';
+import { readCachedSettings } from '../../../node/config/cluster-wide.ts';
+import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
+import { keepStartedFile } from '../../../node/config/started-file.ts';
+import { programArgs } from '../../../node/entry.ts';
+import { APPLY_SIGNAL, type ApplyOutcome, writeApplyState } from '../../../node/process/apply-request.ts';
+import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/batch-scheduling.ts';
+import type { Command } from '../../../node/process/launcher.ts';
+import { proxyCommands } from '../../../node/process/proxy-workers.ts';
+import {
+  AGENT_RUNTIME,
+  BACKGROUND_RUNTIME,
+  BINLOGSVR_RUNTIME,
+  PROXY_RUNTIME,
+  type Runtime,
+} from '../../../node/process/runtime.ts';
+import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import { ClusterWatch } from '../../../proxy/routing/cluster-watch.ts';
+import type { FromProxy } from '../../../proxy/routing/view.ts';
+import { endAllOf } from '../../local/manager.ts';
+import { checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
+
+/**
+ * The supervisor's process outlives every `config apply`. So that command needs nobody to start the node again, and in
+ * a container it does not end the container that it runs in.
+ */
+export class RunningNode {
+  readonly #log: Logger;
+  #setup: NodeSetup;
+  #supervisor: Supervisor;
+  #proxies: readonly Command[] = [];
+  #applying: Promise<void> = Promise.resolve();
+  #answered = 0;
+  #stopping = false;
+
+  constructor(setup: NodeSetup, log: Logger) {
+    this.#log = log;
+    this.#setup = setup;
+    this.#supervisor = this.#start();
+    this.#answer(null);
+  }
+
+  /** Takes the settings of the file that need no restart. */
+  reload(): void {
+    const changed = this.#setup.reloaded.reload();
+    if (changed !== null) this.#supervisor.reload(changed);
+  }
+
+  /** Takes all settings of the file, after any earlier request. Rejects if the stopped node cannot start again. */
+  apply(): Promise<void> {
+    this.#applying = this.#applying.then(async () => {
+      const outcome = await this.#apply();
+      if (!this.#stopping) this.#answer(outcome);
+    });
+    return this.#applying;
+  }
+
+  stop(): Promise<void> {
+    this.#stopping = true;
+    return this.#supervisor.stop();
+  }
+
+  killAll(): Promise<void> {
+    return this.#supervisor.killAll();
+  }
+
+  async #apply(): Promise<ApplyOutcome> {
+    let next: NodeSetup;
+    try {
+      next = await this.#checkFile();
+    } catch (error) {
+      this.#log.event('node', 'the configuration was not applied', { reason: reasonOf(error) });
+      return { refusal: adviceOf(error) };
+    }
+    const scope = restartScope(this.#setup, next);
+    await (scope === 'node' ? this.#restartAll(next) : this.#restartMysqld(next));
+    return { restarted: scope };
+  }
+
+  async #checkFile(): Promise<NodeSetup> {
+    const { file, node, dataDir } = this.#setup.config;
+    const config = readNodeConfig(file);
+    if (config.node !== node || config.dataDir !== dataDir)
+      throw new PhxError('CONFIG_INVALID', `${file}: node and data_dir cannot change while the node runs.`);
+    return await checkSetup(config, this.#log);
+  }
+
+  async #restartMysqld(next: NodeSetup): Promise<void> {
+    if (next.install !== null) this.#log.event('node', 'restarting mysqld to apply the configuration');
+    await this.#supervisor.restartMysqld(() => {
+      const { clusterSettings } = this.#setup.reloaded;
+      this.#setup = next;
+      keepStartedFile(next.config.dataDir, next.text);
+      return next.reloaded.withClusterSettings(clusterSettings) ?? next.config;
+    });
+  }
+
+  async #restartAll(next: NodeSetup): Promise<void> {
+    this.#log.event('node', 'asked to stop', { signal: APPLY_SIGNAL });
+    await this.#supervisor.stop();
+    await endAllOf(next.config.dataDir, systemClock);
+    if (this.#stopping) return;
+    for (const shared of this.#proxies[0]?.inherits ?? []) closeSync(shared);
+    this.#setup = next;
+    this.#supervisor = this.#start();
+  }
+
+  #start(): Supervisor {
+    const { config, reloaded, install } = this.#setup;
+    const log = this.#log;
+    writeSetup(this.#setup);
+    for (const warning of config.warnings) log.warn(warning);
+    this.#proxies = proxyCommands(componentOf('proxy', config, PROXY_RUNTIME), config, log);
+    const supervisor: Supervisor = new Supervisor({
+      nodeDir: config.dataDir,
+      config: reloaded.withClusterSettings(readCachedSettings(config.dataDir)) ?? config,
+      onClusterSettings: (settings) => {
+        const changed = this.#setup.reloaded.withClusterSettings(settings);
+        if (changed !== null) supervisor.reload(changed);
+      },
+      binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
+      agent: install === null ? null : componentOf('agent', config, AGENT_RUNTIME),
+      proxies: this.#proxies,
+      monitor: componentOf('monitor', config, BACKGROUND_RUNTIME),
+      archiver: componentOf('archiver', config, BACKGROUND_RUNTIME),
+      scheduled: config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING,
+      startFeed: (deliver) => startFeed(config, log, deliver),
+      clock: systemClock,
+      log,
+    });
+    log.event('node', 'node starts', { node: config.node, cluster: config.cluster, dataDir: config.dataDir });
+    supervisor.start();
+    return supervisor;
+  }
+
+  /** A full disk must not end the node from here. */
+  #answer(last: ApplyOutcome | null): void {
+    if (last !== null) this.#answered += 1;
+    try {
+      writeApplyState(this.#setup.config.dataDir, { answered: this.#answered, last });
+    } catch (error) {
+      this.#log.warn('cannot write the file that `config apply` reads', { reason: reasonOf(error) });
+    }
+  }
+}
+
+function componentOf(name: string, config: NodeConfig, { flags, env }: Runtime): Command {
+  return {
+    file: process.execPath,
+    args: [...flags, ...programArgs('internal', name, '--config', config.file)],
+    env: { ...process.env, ...env },
+  };
+}
+
+function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => void): ProxyFeed {
+  const { readOnlyFallback, masterServesReads } = config.proxy;
+  const watch = new ClusterWatch({
+    nodes: config.nodes,
+    self: config.self,
+    connect: (node) => {
+      const host = node.id === config.node ? config.local : node.host;
+      return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id);
+    },
+    fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
+    lease: config.lease,
+    clock: systemClock,
+    log,
+  });
+  watch.onView(deliver);
+  return {
+    answer: (question) => watch.answer(question as FromProxy),
+    [Symbol.asyncDispose]: () => watch.close(),
+  };
+}

@@ -1,0 +1,41 @@
+// `phxsql config apply` asks a running supervisor with a signal, and the supervisor answers in a file.
+
+import { readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeAtomically } from '../../base/system/durable-file.ts';
+import { ENTRY, version } from '../entry.ts';
+import { identify, type ProcessId } from './processes.ts';
+
+/** This signal kills a supervisor of 0.2.0 or earlier, so it is sent only to one for which `readApplyState` answers. */
+export const APPLY_SIGNAL = 'SIGUSR2';
+
+/** `mysqld` includes the agent, and `node` is every process but the supervisor. A witness may need `nothing`. */
+export type RestartScope = 'nothing' | 'mysqld' | 'node';
+
+/** The old processes have ended and the new ones are starting, or else nothing was touched. */
+export type ApplyOutcome = Readonly<{ restarted: RestartScope }> | Readonly<{ refusal: string }>;
+
+export type ApplyState = Readonly<{ answered: number; last: ApplyOutcome | null }>;
+
+type ApplyFile = ProcessId & ApplyState & Readonly<{ program: string }>;
+
+/** Identifies the installation that this process was loaded from. An upgrade changes it, even within one version. */
+const PROGRAM = [ENTRY, version(), statSync(ENTRY, { throwIfNoEntry: false })?.ctimeMs].join(' ');
+
+const fileOf = (dataDir: string): string => join(dataDir, 'run', 'apply.json');
+
+export function writeApplyState(dataDir: string, state: ApplyState): void {
+  const file = { ...identify(process.pid), program: PROGRAM, ...state };
+  writeAtomically(fileOf(dataDir), `${JSON.stringify(file)}\n`, 'fleeting');
+}
+
+/** Returns null if the supervisor takes no requests, or runs another installation, so that it has to be replaced. */
+export function readApplyState(dataDir: string, supervisor: ProcessId): ApplyState | null {
+  try {
+    const { pid, startTicks, program, answered, last } = JSON.parse(readFileSync(fileOf(dataDir), 'utf8')) as ApplyFile;
+    const isCurrent = pid === supervisor.pid && startTicks === supervisor.startTicks && program === PROGRAM;
+    return isCurrent ? { answered, last } : null;
+  } catch {
+    return null;
+  }
+}
