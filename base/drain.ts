@@ -2,6 +2,8 @@
 
 export const DEFAULT_DRAIN_MS = 1000;
 export const DRAIN_MS_MAX = 60_000;
+/** After the limit of a drain, the statements that are under way get this long for their answers. */
+export const LAST_ANSWERS_MS = 250;
 
 /**
  * What mysqld says about a session.

@@ -13,6 +13,7 @@ import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './api/closed-store.ts';
 import { RpcPort } from './api/rpc-port.ts';
 import { type NodeTools, registerRpc } from './api/rpc-server.ts';
+import type { Clients } from './drain/drainer.ts';
 import type { PurgePolicy } from './log/purge-policy.ts';
 import { NodeServices } from './node-services.ts';
 import { Peers } from './peers/peers.ts';
@@ -63,6 +64,8 @@ export type BinlogsvrOptions = Readonly<{
   waitForStore?: boolean;
   /** The operator tools that this node serves over RPC. By default there are none. */
   tools?: NodeTools;
+  /** The clients of this node's mysqld, which a switchover drains. By default there are none. */
+  clients?: Clients;
   /** Whether this node re-clones itself if its data differs from the master's. By default it does not. */
   repairsItself?: () => boolean;
   /** Voters that are permanently lost (force-quorum.ts). By default there are none. */
@@ -122,6 +125,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
       configChecksum: Buffer.from(options.configChecksum).toString('hex'),
       certificates: () => certificateStatus(security.tls, clock.wall()),
       repairsItself: options.repairsItself,
+      clients: options.clients,
     },
   );
   const replicatedLog = services.replicatedLog;

@@ -23,6 +23,7 @@ import { buildView } from './api/view.ts';
 import { ViewFeed } from './api/view-feed.ts';
 import { CheckKeeper } from './check-keeper.ts';
 import { DamageKeeper } from './damage-keeper.ts';
+import { type Clients, Drainer } from './drain/drainer.ts';
 import type { Waiting } from './dump/feed.ts';
 import { RepairedTables } from './dump/repaired-tables.ts';
 import { Candidacy } from './election/candidacy.ts';
@@ -61,6 +62,7 @@ export type ProcessFacts = Readonly<{
   certificates?: () => readonly CertificateStatus[];
   /** `[check] repair` is "auto" on this node. */
   repairsItself?: (() => boolean) | undefined;
+  clients?: Clients | undefined;
 }>;
 
 /**
@@ -72,6 +74,7 @@ export class NodeServices {
   readonly lease: LeaseService;
   readonly feed: ViewFeed;
   readonly check: CheckKeeper;
+  readonly drainer: Drainer;
   readonly repairedTables = new RepairedTables();
   readonly meters: LogMeters;
   readonly #node: ReplicatedLogOptions['self'];
@@ -120,6 +123,12 @@ export class NodeServices {
       lagMs: () => this.#progress.lagMs,
       changed: () => this.feed.touch(),
     });
+    this.drainer = new Drainer({
+      clock,
+      clients: process.clients,
+      isUp: (node) => node === self || replicatedLog.peers().some((peer) => peer.node === node && peer.connected),
+      changed: () => this.feed.touch(),
+    });
     this.#switchover = new Switchover({
       self,
       clock,
@@ -133,6 +142,7 @@ export class NodeServices {
       },
       suspects,
       succession: this.#succession,
+      drainer: this.drainer,
       orders: {
         orderSwitchover: (to, epoch, id) => {
           this.#candidacy.orderSwitchover(to, epoch, id);
@@ -188,6 +198,7 @@ export class NodeServices {
     replicatedLog.events.onChange(() => {
       this.feed.touch();
       this.#succession.poke();
+      this.drainer.poke();
     });
   }
 
@@ -231,6 +242,7 @@ export class NodeServices {
       }),
       trust,
       repair: this.check.order,
+      drain: this.drainer.announced,
       replaceDamaged: this.#damage.replaceReason,
       pause: pauseAt(replicatedLog.state, this.#clock.wall()),
       nowMs: this.#clock.now(),
@@ -252,8 +264,8 @@ export class NodeServices {
   }
 
   /** @throws PhxError TIMEOUT if the outcome is unknown. The status then shows what happened. */
-  switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome> {
-    return this.#switchover.switchover(to, timeoutMs);
+  switchover(to: number, timeoutMs: number, drainMs?: number): Promise<SwitchoverOutcome> {
+    return this.#switchover.switchover(to, timeoutMs, drainMs);
   }
 
   /** Waits until the node `to` has executed the whole log, and then calls LeaseService.transfer. */

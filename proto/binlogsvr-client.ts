@@ -2,6 +2,7 @@
 
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { SettingsChange } from '../base/cluster-settings.ts';
+import type { SessionState } from '../base/drain.ts';
 import { PhxError } from '../base/errors.ts';
 import { Newest } from '../base/newest.ts';
 import type { ProxySessions } from '../base/proxy-session.ts';
@@ -9,7 +10,9 @@ import type { Security } from '../base/topology.ts';
 import type {
   AgentReport,
   BinlogsvrClient,
+  BusySessionsReply,
   CommandNote,
+  Drained,
   HoldLogRequest,
   HoldReply,
   HoldRequest,
@@ -229,8 +232,25 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     await this.#call(this.#admin, 'noteVerify', { text, factsJson: JSON.stringify(facts) }, timeoutMs);
   }
 
-  switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome> {
-    return this.#call(this.#admin, 'switchover', { to, timeoutMs }, timeoutMs + SWITCHOVER_END_MS);
+  busySessions(timeoutMs: number): Promise<BusySessionsReply> {
+    return this.#call(this.#admin, 'busySessions', {}, timeoutMs);
+  }
+
+  async drained(report: Drained, timeoutMs: number): Promise<void> {
+    await this.#ask('drained', report, timeoutMs);
+  }
+
+  async sessionStates(ids: readonly number[], timeoutMs: number): Promise<readonly SessionState[]> {
+    return (await this.#ask('sessionStates', { ids }, timeoutMs)).states;
+  }
+
+  switchover(to: number, timeoutMs: number, drainMs?: number): Promise<SwitchoverOutcome> {
+    return this.#call(
+      this.#admin,
+      'switchover',
+      { to, timeoutMs, drainMs },
+      timeoutMs + (drainMs ?? 0) + SWITCHOVER_END_MS,
+    );
   }
 
   async compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply> {
@@ -278,11 +298,11 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return reply.gtidSet;
   }
 
-  async *subscribe(signal: AbortSignal): AsyncGenerator<View, void, undefined> {
+  async *subscribe(signal: AbortSignal, proxiesOf = 0): AsyncGenerator<View, void, undefined> {
     this.#assertOpen();
     if (signal.aborted) return;
     const open = this.#binlogsvr.subscribe as (request: object, m: Metadata) => ClientReadableStream<View>;
-    const call = open.call(this.#binlogsvr, {}, this.#metadata);
+    const call = open.call(this.#binlogsvr, { proxiesOf }, this.#metadata);
     const newest = new Newest<View>();
     call.on('data', (view: View) => newest.push(view));
     call.on('error', (error: Error) => newest.end(fromServiceError(error, `subscribe to ${this.address}`)));

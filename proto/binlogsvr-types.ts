@@ -3,6 +3,7 @@
 import type { Damage } from '../base/check/damage.ts';
 import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
+import type { SessionState } from '../base/drain.ts';
 import type { ProxySessions } from '../base/proxy-session.ts';
 import type { NodePorts } from '../base/topology.ts';
 import type * as Wire from './binlogsvr.generated.ts';
@@ -271,6 +272,8 @@ export interface NodeToolClient {
   disconnectConsumer(user: string, timeoutMs: number): Promise<number>;
   /** Returns the instance at which the node's MySQL is held. @throws PhxError BUSY, CANCELLED, UNAVAILABLE */
   holdForSnapshot(request: SnapshotHoldRequest, timeoutMs: number): Promise<number>;
+  /** Returns the sessions of the node's MySQL that a switchover would have to wait for. */
+  busySessions(timeoutMs: number): Promise<BusySessionsReply>;
   noteCommand(note: CommandNote, timeoutMs: number): Promise<void>;
   /** Writes a result of phxsql verify to the node's journal. */
   noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void>;
@@ -310,7 +313,7 @@ export interface MembershipClient {
    * continues.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown
    */
-  switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome>;
+  switchover(to: number, timeoutMs: number, drainMs?: number): Promise<SwitchoverOutcome>;
   /**
    * If the request is accepted, `reason` names what was finalized.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated.
@@ -359,7 +362,11 @@ export interface BinlogsvrClient extends AsyncDisposable {
   prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string>;
   report(report: AgentReport, timeoutMs: number): Promise<View>;
   /** Yields views until `signal` fires. If the stream breaks, it throws and the caller subscribes again. */
-  subscribe(signal: AbortSignal): AsyncIterable<View>;
+  subscribe(signal: AbortSignal, proxiesOf?: number): AsyncIterable<View>;
+  /** A subscriber that has named its node in `proxiesOf` answers each phase of a drain with this. */
+  drained?(report: Drained, timeoutMs: number): Promise<void>;
+  /** Returns the state of each of these sessions of the node's MySQL. Older releases answer UNAVAILABLE. */
+  sessionStates?(ids: readonly number[], timeoutMs: number): Promise<readonly SessionState[]>;
   lease(timeoutMs: number): Promise<LeaseReply>;
   status(timeoutMs: number): Promise<NodeStatus>;
 }

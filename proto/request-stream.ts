@@ -1,7 +1,8 @@
 // The client side of the gRPC stream that carries frequent requests to binlogsvr.
 
+import type { SessionState } from '../base/drain.ts';
 import { type ErrorCode, PhxError } from '../base/errors.ts';
-import type { AgentReport, LeaseReply, Outcome, View } from './binlogsvr-types.ts';
+import type { AgentReport, Drained, LeaseReply, Outcome, View } from './binlogsvr-types.ts';
 import { fromServiceError } from './rpc-errors.ts';
 
 /** The kinds of requests, and below them their responses. */
@@ -10,12 +11,16 @@ export type Asked = Readonly<{
   renew: Readonly<{ epoch: number }>;
   lease: object;
   position: object;
+  drained: Drained;
+  sessionStates: Readonly<{ ids: readonly number[] }>;
 }>;
 export type Answered = Readonly<{
   report: View;
   renew: Outcome;
   lease: LeaseReply;
   position: Readonly<{ gtidSet: string }>;
+  drained: object;
+  sessionStates: Readonly<{ states: readonly SessionState[] }>;
 }>;
 type Numbered = Readonly<{ number: number }>;
 export type Question = Numbered & Readonly<{ timeoutMs: number }> & Partial<Asked>;

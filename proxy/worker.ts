@@ -1,5 +1,7 @@
 // This file runs the client ports of one proxy worker process.
 
+import { withDeadline } from '../base/async.ts';
+import { LAST_ANSWERS_MS } from '../base/drain.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { ProxySession } from '../base/proxy-session.ts';
 import type { NodeAddress } from '../base/topology.ts';
@@ -8,9 +10,11 @@ import type { ProxyLimits } from './net/limits.ts';
 import { Logins } from './net/logins.ts';
 import { Networks } from './net/networks.ts';
 import { type PortStats, ProxyPort } from './relay/port.ts';
+import { DrainReporter } from './routing/drain-reporter.ts';
 import { LeaseGuard } from './routing/lease-guard.ts';
 import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
-import { NO_VIEW, type ProxyView } from './routing/view.ts';
+import { SessionStates } from './routing/session-states.ts';
+import { type FromProxy, NO_VIEW, type ProxyView } from './routing/view.ts';
 import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
 import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
@@ -31,6 +35,8 @@ export type ProxyWorkerOptions = Readonly<{
   masterServesReads?: boolean;
   /** With fresh_reads = "quorum", sends a request to a majority. The answer comes back through `confirmed`. */
   confirm?: (ticket: number) => void;
+  /** Sends the questions and reports of a drain to the supervisor. The answers go to `sessionStates`. */
+  send?: (message: FromProxy) => void;
   /** The statement-aware port, if the node has one. */
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
   /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
@@ -43,6 +49,8 @@ export type ProxyStats = Readonly<{ view: ProxyView; rw: PortStats; ro: PortStat
 
 /** The listeners of one worker process. It needs no gRPC, because its views come from the supervisor over IPC. */
 export class ProxyWorker implements AsyncDisposable {
+  readonly sessionStates: SessionStates;
+  readonly #reporter: DrainReporter;
   readonly #guard: LeaseGuard;
   readonly #confirmer: ReadConfirmer | null;
   readonly #ids: ConnectionIds;
@@ -60,7 +68,8 @@ export class ProxyWorker implements AsyncDisposable {
   #closing: Promise<void> | undefined;
 
   constructor(options: Omit<ProxyWorkerOptions, 'listen'>) {
-    const { limits, clock, log, confirm } = options;
+    const { limits, clock, log, confirm, send = () => {} } = options;
+    this.sessionStates = new SessionStates(clock, send);
     this.#guard = new LeaseGuard(clock);
     this.#confirmer = confirm === undefined ? null : new ReadConfirmer(clock, confirm);
     this.#limits = limits;
@@ -68,6 +77,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#ids = new ConnectionIds(clock, log);
     const common = {
       ids: this.#ids,
+      sessionStates: this.sessionStates,
       guard: this.#guard,
       logins: new Logins(limits, clock),
       confirmer: this.#confirmer,
@@ -85,6 +95,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
     this.#ro = new ProxyPort({ kind: 'ro', ...common, fallback: this.#fallback });
     this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split });
+    this.#reporter = new DrainReporter([this.#rw, this.#ro], (phase) => send({ kind: 'drained', phase }));
   }
 
   async listen(listen: ProxyWorkerOptions['listen']): Promise<void> {
@@ -122,6 +133,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#fallback?.setView(view);
     this.#ro.setView(view);
     this.#split?.setView(view);
+    this.#reporter.setView(view);
   }
 
   /** Passes on a majority's answer to the request with this ticket. */
@@ -145,6 +157,22 @@ export class ProxyWorker implements AsyncDisposable {
     });
   }
 
+  /**
+   * Stops listening, and closes each connection between two transactions. After `limitMs` it only waits a moment for
+   * the answers that are under way. `close` then ends the connections that are left.
+   */
+  async closeBetweenTransactions(limitMs: number): Promise<void> {
+    const ports = [this.#rw, this.#ro];
+    const closesWithin = (ms: number, overdue: boolean): Promise<boolean> => {
+      const closed = Promise.all(ports.map((port) => port.closeBetweenTransactions(overdue)));
+      return withDeadline(this.#clock, ms, 'close the connections', closed).then(
+        () => true,
+        () => false,
+      );
+    };
+    if (!(await closesWithin(limitMs, false))) await closesWithin(LAST_ANSWERS_MS, true);
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -157,6 +185,7 @@ export class ProxyWorker implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#cancelWatch();
     this.#confirmer?.close();
+    this.sessionStates.close();
     await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close(), this.#fallback?.close()]);
   }
 }

@@ -41,7 +41,7 @@ import type { StoreName } from '../state/store-name.ts';
 import { prefixHoles } from './prefix-holes.ts';
 
 import { TailComparison } from './tail-compare.ts';
-import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
+import { SUBSCRIBERS_MAX } from './view-feed.ts';
 
 /** The most unanswered requests on one stream. At this limit the server stops reading the stream. */
 const REQUESTS_MAX = 64;
@@ -55,11 +55,13 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
   let open = true;
   let waiting = 0;
   const answer = async (request: Question): Promise<Partial<Answered>> => {
-    const { report, renew, lease, position, timeoutMs } = request;
+    const { report, renew, lease, position, drained, sessionStates, timeoutMs } = request;
     if (report) return { report: await answers.report(report, timeoutMs) };
     if (renew) return { renew: await answers.renew(renew, timeoutMs) };
     if (lease) return { lease: await answers.lease(lease, timeoutMs) };
     if (position) return { position: await answers.position(position, timeoutMs) };
+    if (drained) return { drained: await answers.drained(drained, timeoutMs) };
+    if (sessionStates) return { sessionStates: await answers.sessionStates(sessionStates, timeoutMs) };
     throw new PhxError('UNAVAILABLE', 'this version does not know this kind of request');
   };
   const tell = (more: Answer): void => {
@@ -98,6 +100,7 @@ const DEADLINE_SHARE = 0.95;
 /** The most batches that may wait in a binlog tail comparison. At this limit the server stops reading the stream. */
 const COMPARE_BATCHES_MAX = 8;
 
+type ViewStream = ServerWritableStream<Readonly<{ proxiesOf: number }>, View>;
 type Unary<Request> = ServerUnaryCall<Request, unknown>;
 
 /** The operator tools that the enclosing process provides. */
@@ -199,6 +202,11 @@ export function registerRpc(
           return lease.renew(epoch, Math.min(CALL_MS_MAX, ms * DEADLINE_SHARE));
         },
         lease: () => services.leaseReply(),
+        drained: (report) => {
+          services.drainer.reported(report);
+          return {};
+        },
+        sessionStates: async ({ ids }) => ({ states: await services.drainer.statesOf(ids) }),
         position: async (_, ms) => {
           await replicatedLog.barrier(Math.min(CALL_MS_MAX, ms * DEADLINE_SHARE));
           return { gtidSet: replicatedLog.state.gtidSet.toString() };
@@ -213,7 +221,7 @@ export function registerRpc(
       if (objection === null) serveComparison(call, done, replicatedLog);
       else done(toServiceError(objection));
     },
-    subscribe: streaming('members', (call: ServerWritableStream<object, View>) => serveViews(call, services.feed)),
+    subscribe: streaming('members', (call: ViewStream) => serveViews(call, services)),
   });
   server.addService(serviceClass('Admin').service, {
     status: unary('members', () => services.status()),
@@ -271,8 +279,11 @@ export function registerRpc(
       dumps: replicatedLog.retention.consumers.disconnect(user),
     })),
     finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
-    switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }) =>
-      services.switchover(to, timeoutMs),
+    busySessions: unary('administrators', () => services.drainer.busySessions()),
+    switchover: unary(
+      'administrators',
+      ({ to, timeoutMs, drainMs }: { to: number; timeoutMs: number; drainMs?: number }) =>
+        services.switchover(to, timeoutMs, drainMs),
     ),
     changeMember: unary('administrators', (change: MemberChange, ms) => services.changeMember(change, ms)),
   });
@@ -292,16 +303,16 @@ function cacheLast<T, R>(encode: (value: T) => R): (value: T) => R {
   };
 }
 
-function serveViews(call: ServerWritableStream<object, View>, feed: ViewFeed): void {
+function serveViews(call: ViewStream, { feed, drainer }: NodeServices): void {
   if (feed.size >= SUBSCRIBERS_MAX) {
     call.emit('error', toServiceError(new PhxError('BUSY', `subscribe: ${SUBSCRIBERS_MAX} streams are open already`)));
     return;
   }
   const { ready, remove } = feed.add({ push: (view) => call.write(view) });
   call.on('drain', ready);
-  call.on('cancelled', remove);
-  call.on('error', remove);
-  call.on('close', remove);
+  const { proxiesOf } = call.request;
+  const removals = proxiesOf === 0 ? [remove] : [remove, drainer.addProxies(proxiesOf)];
+  for (const each of removals) call.on('cancelled', each).on('error', each).on('close', each);
 }
 
 function serveComparison(

@@ -2,9 +2,12 @@
 
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import type { Suspect } from '../../base/check/trust.ts';
+import { DRAIN_MS_MAX } from '../../base/drain.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { AgentReport, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
+import type { AgentReport, DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
+import type { Drainer } from '../drain/drainer.ts';
+import { recordEnded } from '../drain/ended-sessions.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Succession } from './succession.ts';
@@ -16,6 +19,18 @@ const CHOICE_MS = 500;
 const READY_SHARE = 0.5;
 /** At the deadline the order is withdrawn. An agent that has already begun finishes within this time. */
 const END_MS = 10_000;
+/** A drain is called off if the successor has not agreed for this long. */
+const DISAGREES_MS_MAX = 2000;
+
+type Attempt = Readonly<{
+  epoch: number;
+  readyBy: number;
+  deadline: number;
+  /** The limit of the drain, whose time does not count towards the deadline. */
+  drainMs: number;
+  /** Called if the sessions that have not finished are about to be ended. */
+  onDrained?: (result: DrainResult) => void;
+}>;
 
 /** The order to the agent of this node, as its view shows it. */
 export interface SwitchoverOrders {
@@ -34,15 +49,16 @@ export type SwitchoverPort = Readonly<{
   agent: () => AgentReport | null;
   suspects: () => readonly Suspect[];
   succession: Succession;
+  drainer: Drainer;
   orders: SwitchoverOrders;
 }>;
 
 /**
  * Runs a planned switchover on the master's node. Nothing is closed until the successor has nearly caught up and has
- * agreed. The agent then closes mysqld and asks for the transfer.
+ * agreed. After the drain, the agent closes mysqld and asks for the transfer.
  *
- *   choose ─► agreed, close behind ─► order ──► agent: closes, Transfer ──► another epoch
- *                 └─ refused, late: nothing was done    └─ undone: the master goes on
+ *   choose ─► agreed, close behind ─► drain ─► order ──► agent: closes, Transfer ──► another epoch
+ *                 └─ refused, late: nothing was done             └─ undone: the master goes on
  */
 export class Switchover {
   readonly #p: SwitchoverPort;
@@ -56,25 +72,30 @@ export class Switchover {
   }
 
   /** If `to` is 0, the freshest replica is chosen. @throws PhxError TIMEOUT if the outcome is unknown */
-  async switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome> {
+  async switchover(to: number, timeoutMs: number, drainMs = this.#drainWithin(timeoutMs)): Promise<SwitchoverOutcome> {
     const { clock, state, self } = this.#p;
     const deadline = clock.now() + timeoutMs;
+    let drained: Pick<SwitchoverOutcome, 'drain'> = {};
+    const onDrained = (drain: DrainResult): void => {
+      drained = { drain };
+    };
     try {
       const { open, master, epoch } = state();
       if (!open || master !== self) {
         const who = open ? `node ${master} is the master` : 'there is no master';
         throw new PhxError('NOT_LEADER', `${who}: send the request to that node`);
       }
+      if (drainMs > DRAIN_MS_MAX) throw refused(`a drain may take at most ${DRAIN_MS_MAX} ms`);
       await this.#alone(to === 0 ? 'a switchover' : `a switchover to node ${to}`, async () => {
         this.#namedNode = to;
         const readyBy = clock.now() + timeoutMs * READY_SHARE;
         const successor = to === 0 ? await this.#choose(epoch, readyBy) : this.#named(to);
-        await this.#carryOut(successor, epoch, readyBy, deadline);
+        await this.#carryOut(successor, { epoch, readyBy, deadline, drainMs, onDrained });
       });
-      return this.#outcome(true, '', '');
+      return { ...this.#outcome(true, '', ''), ...drained };
     } catch (error) {
       if (!(error instanceof PhxError) || error.code === 'TIMEOUT' || error.code === 'UNAVAILABLE') throw error;
-      return this.#outcome(false, error.code, error.message);
+      return { ...this.#outcome(false, error.code, error.message), ...drained };
     }
   }
 
@@ -86,8 +107,9 @@ export class Switchover {
   async leave(to: NodeId, timeoutMs: number): Promise<void> {
     const now = this.#p.clock.now();
     const { epoch } = this.#p.state();
+    const drainMs = this.#drainWithin(timeoutMs);
     await this.#alone(`switching over to node ${to}`, () =>
-      this.#carryOut(to, epoch, now + timeoutMs * READY_SHARE, now + timeoutMs),
+      this.#carryOut(to, { epoch, readyBy: now + timeoutMs * READY_SHARE, deadline: now + timeoutMs, drainMs }),
     );
   }
 
@@ -95,6 +117,11 @@ export class Switchover {
   requireTrusted(to: number): void {
     const objection = to === this.#namedNode ? '' : trustObjection(this.#p.suspects(), to);
     if (objection !== '') throw refused(objection);
+  }
+
+  /** A caller that names no limit for the drain has not allowed extra time for it. */
+  #drainWithin(timeoutMs: number): number {
+    return Math.min(this.#p.drainer.configuredMs, Math.round(timeoutMs * (1 - READY_SHARE)));
   }
 
   async #alone(what: string, work: () => Promise<void>): Promise<void> {
@@ -106,6 +133,7 @@ export class Switchover {
       await work();
     } finally {
       this.#busy = '';
+      this.#p.drainer.end();
     }
   }
 
@@ -141,7 +169,8 @@ export class Switchover {
     return chosen.node;
   }
 
-  async #carryOut(to: NodeId, epoch: number, readyBy: number, deadline: number): Promise<void> {
+  async #carryOut(to: NodeId, attempt: Attempt): Promise<void> {
+    const { epoch, readyBy } = attempt;
     const { state, self, succession, orders, agent, clock, log } = this.#p;
     if (agent() === null)
       throw refused('the agent of this master does not answer, so its mysqld cannot be made read-only');
@@ -158,6 +187,10 @@ export class Switchover {
       throw refused(`nothing was done: ${succession.objection(to, epoch)}${late}`);
     }
     const id = this.#freshId();
+    const drain = await this.#drain(id, to, attempt, over);
+    const deadline = attempt.deadline + drain.tookMs;
+    recordEnded(log, drain);
+    attempt.onDrained?.(drain);
     const undone = (): AgentReport | null => (agent()?.undoneId === id ? agent() : null);
     const ended = (): boolean => over() || undone() !== null;
     log.info('a switchover was ordered', { to, epoch, id });
@@ -182,6 +215,37 @@ export class Switchover {
       );
     if (master !== to)
       throw refused(`the transfer failed and the master stepped down: node ${master} ${open ? 'is' : 'was'} elected`);
+  }
+
+  /** Keeps asking the successor meanwhile, so that no transaction is ended for a switchover that cannot succeed. */
+  async #drain(id: number, to: NodeId, { epoch, drainMs }: Attempt, over: () => boolean): Promise<DrainResult> {
+    const { drainer, succession, clock, state, peer, self } = this.#p;
+    const abort = new AbortController();
+    const draining = drainer.drain(id, to, drainMs, abort.signal);
+    let isDone = false;
+    const done = (): void => {
+      isDone = true;
+      succession.poke();
+    };
+    draining.then(done, done);
+    const isConnected = (): boolean => peer(to, memberAt(state(), to)?.storeId ?? '').connected;
+    const agrees = (): boolean => succession.wordOf(to, epoch)?.refusal === '';
+    const until = (holds: () => boolean, ms: number): Promise<boolean> =>
+      succession.until([to], epoch, () => over() || !isConnected() || holds(), clock.now() + ms);
+    try {
+      do {
+        await until(() => isDone || !agrees(), DRAIN_MS_MAX);
+        if (!agrees()) await until(agrees, DISAGREES_MS_MAX);
+        if (over()) throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master during the drain`);
+        if (!isConnected() || !agrees()) {
+          const why = isConnected() ? succession.objection(to, epoch) : `node ${to} does not answer`;
+          throw refused(`it was called off during the drain, and no transaction was ended: ${why}`);
+        }
+      } while (!isDone);
+      return await draining;
+    } finally {
+      abort.abort();
+    }
   }
 
   #freshId(): number {

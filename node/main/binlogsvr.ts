@@ -47,6 +47,7 @@ import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './
 import { DumpSource } from './dump-source.ts';
 import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
+import { mysqldClients } from './mysqld-clients.ts';
 import { type AskMysqld, askOwnMysqld } from './own-mysqld.ts';
 import { readProcessList } from './process-list.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
@@ -135,7 +136,7 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
     until: config.foundUntil,
     wallMs: clock.wall(),
   });
-  const binlogsvr = await startBinlogsvr({
+  const binlogsvr: Binlogsvr = await startBinlogsvr({
     cluster,
     self,
     listen,
@@ -158,6 +159,11 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
     lost: readLostVoters(dataDir),
     repairsItself: () => live.now.check?.repair === 'auto',
     tools,
+    clients: mysqldClients(
+      live,
+      mysqldSource(accountOf(security, 'agent')),
+      () => binlogsvr.services.view().members ?? [],
+    ),
     onFatal: (error) => {
       // An acceptor that cannot store its votes must not answer.
       log.error('the store failed: this process ends', { reason: String(error) });

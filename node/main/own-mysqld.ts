@@ -1,9 +1,14 @@
 // Lets binlogsvr ask the node's own mysqld about its tables and sessions.
 
+import { PhxError } from '../../base/errors.ts';
 import type { QueryResult } from '../../mysql/protocol/result-reader.ts';
-import type { ConnectSource } from '../../sync/source-connection.ts';
+import type { ConnectSource, SourceConnection } from '../../sync/source-connection.ts';
 
 const LOGIN_MS_MAX = 5_000;
+const ANSWER_MS_MAX = 1_000;
+const KEEP_MS = 5_000;
+/** The session must not inherit the application's defaults. */
+const OWN_SETTINGS = "SET SESSION autocommit = 1, sql_mode = '', sql_select_limit = 1000000, sql_big_selects = 1";
 
 export type AskMysqld = (sql: string) => Promise<Extract<QueryResult, { kind: 'rows' }>['rows']>;
 
@@ -16,6 +21,30 @@ export function askOwnMysqld(connect: ConnectSource, socketPath: string): AskMys
       return result.kind === 'rows' ? result.rows : [];
     } finally {
       connection.destroy();
+    }
+  };
+}
+
+/** Keeps the connection for a while, for questions that come in bursts. The caller asks only one at a time. */
+export function askOwnMysqldOften(connect: ConnectSource, socketPath: string): AskMysqld {
+  let connection: SourceConnection | null = null;
+  let timer: NodeJS.Timeout | undefined;
+  const closeAfter = (ms: number): void => {
+    clearTimeout(timer);
+    timer = setTimeout(() => connection?.destroy(new PhxError('TIMEOUT', `no answer within ${ms} ms`)), ms).unref();
+  };
+  return async (sql) => {
+    try {
+      if (connection?.alive !== true) {
+        connection = await connect(socketPath, AbortSignal.timeout(ANSWER_MS_MAX));
+        closeAfter(ANSWER_MS_MAX);
+        await connection.query(OWN_SETTINGS);
+      }
+      closeAfter(ANSWER_MS_MAX);
+      const result = (await connection.query(sql)) as QueryResult;
+      return result.kind === 'rows' ? result.rows : [];
+    } finally {
+      closeAfter(KEEP_MS);
     }
   };
 }

@@ -45,6 +45,7 @@ export async function runProxy(): Promise<void> {
       : {}),
     ...(split === undefined ? {} : { split: { ...relay, floor } }),
     ...(fallsBack ? { readOnlyFallback: fallbackOptions(relay.settings, live, position) } : {}),
+    send: request,
     clock: systemClock,
     log,
   });
@@ -54,6 +55,7 @@ export async function runProxy(): Promise<void> {
   process.on('message', (message: ToProxy | SessionsQuestion) => {
     if (message.kind === 'view') worker.setView(message.view);
     else if (message.kind === 'confirmed') worker.confirmed(message.ticket, message);
+    else if (message.kind === 'sessionStates') worker.sessionStates.answered(message.ticket, message.states);
     else if (message.kind === 'position') position.answered(message.ticket, message.gtidSet);
     else if (message.kind === 'listSessions') {
       request({ kind: 'sessions', round: message.round, sessions: worker.listSessions() });

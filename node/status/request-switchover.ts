@@ -1,9 +1,11 @@
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { oneLine } from '../../base/text/one-line.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import { sessionText } from '../../binlogsvr/drain/ended-sessions.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
-import type { SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
+import type { DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
 import { type LastFailover, lastFailover } from './last-failover.ts';
 import type { ClusterStatus } from './status.ts';
 import type { StatusCollector, StatusSource } from './status-collector.ts';
@@ -31,6 +33,8 @@ export type SwitchoverResult = Readonly<{
   tookMs: number;
   /** The steps as both nodes report them, or null if neither has yet. */
   timeline: LastFailover | null;
+  /** Null if it did not get as far as ending sessions, or if the master runs an older release. */
+  drain: DrainResult | null;
 }>;
 
 /**
@@ -44,6 +48,7 @@ export async function requestSwitchover(
   to: number,
   timeoutMs: number,
   progress: (line: string) => void,
+  drainMs?: number,
 ): Promise<SwitchoverResult> {
   const before = await collector.collect(FIRST_MS_MAX);
   if (before.master === null) {
@@ -59,6 +64,7 @@ export async function requestSwitchover(
           warning: `The data of node ${node} differs from that of node ${before.master}. Run \`phxsql status\` to see where.`,
         }
       : {};
+  let drain: DrainResult | null = null;
   const end = async (
     result: SwitchoverResult['result'],
     reason: string,
@@ -66,19 +72,23 @@ export async function requestSwitchover(
   ): Promise<SwitchoverResult> => {
     const tookMs = Math.round(systemClock.now() - began);
     const timeline = result === 'done' ? await awaitTimeline(collector, now.epoch) : null;
-    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, ...warningOf(now.to) };
+    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, drain, ...warningOf(now.to) };
   };
   let outcome: SwitchoverOutcome;
   try {
-    outcome = await ask(source, before, to, timeoutMs, before.master);
+    outcome = await ask(source, before, to, timeoutMs, before.master, drainMs);
   } catch (error) {
     const now = await collector.collect();
     return await end('unknown', reasonOf(error), { to: now.master ?? 0, epoch: now.epoch });
   }
   const now = { to: outcome.master, epoch: outcome.epoch };
+  drain = outcome.drain ?? null;
+  for (const session of drain?.ended ?? []) progress(`Ended ${oneLine(sessionText(session))}.`);
+  if (drain?.problem) progress(`Sessions may have been ended, but ${drain.problem}.`);
+  if (outcome.accepted && drain === null) progress('The former master runs an older release, which does not drain.');
   if (!outcome.accepted) return await end('refused', outcome.reason, now);
   progress(`Node ${outcome.master} is elected, and is opening for writes.`);
-  const status = await serving(collector, outcome.epoch, began + timeoutMs);
+  const status = await serving(collector, outcome.epoch, began + timeoutMs + (drain?.tookMs ?? 0));
   if (status.master === outcome.master) return await end('done', '', now);
   const reason = status.nodes.find(({ id }) => id === outcome.master)?.reason ?? '';
   return await end('unknown', `node ${outcome.master} was elected but does not accept writes yet: ${reason}`, now);
@@ -90,6 +100,7 @@ async function ask(
   to: number,
   timeoutMs: number,
   master: number,
+  drainMs: number | undefined,
 ): Promise<SwitchoverOutcome> {
   let node = master;
   for (let asked = 1; ; asked += 1) {
@@ -97,7 +108,7 @@ async function ask(
     if (rpc === undefined)
       throw new PhxError('NO_MASTER', `Cannot switch over: the address of node ${node} is not known.`);
     await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, node);
-    const outcome = await client.switchover(to, timeoutMs);
+    const outcome = await client.switchover(to, timeoutMs, drainMs);
     if (outcome.accepted || outcome.ask === 0 || asked === ASKED_MAX) return outcome;
     node = outcome.ask;
   }

@@ -1,5 +1,6 @@
 // This file follows a relayed session's packets to tell whether its client is waiting for an answer.
 
+import type { SessionState } from '../../base/drain.ts';
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 
@@ -48,6 +49,19 @@ export class AnswerStage {
   /** How many column packets are still to come, including their EOF packets. */
   #columnsLeft = 0;
   #rowsFollow = false;
+  /** The status flags of the last answer. An error has none, although it may have begun or ended a transaction. */
+  #status: number | null = 0;
+  /** True once a command had several results, as a query with several statements has. */
+  hadSeveralResults = false;
+
+  /** Null if only mysqld knows the state. An open cursor counts as a transaction. */
+  get state(): SessionState | null {
+    if (this.#stage === 'unclear') return null;
+    if (this.#stage === 'login' || this.takesFile) return 'unknown';
+    if (!this.idle) return 'running';
+    if (this.#status === null) return null;
+    return (this.#status & (SERVER_STATUS.IN_TRANS | SERVER_STATUS.CURSOR_EXISTS)) === 0 ? 'idle' : 'open';
+  }
 
   /** True if every request of the client has been answered. */
   get idle(): boolean {
@@ -70,6 +84,7 @@ export class AnswerStage {
   }
 
   command(type: number): void {
+    if (type === COMMAND.STMT_CLOSE && this.#status !== null) this.#status &= ~SERVER_STATUS.CURSOR_EXISTS;
     if (type === COMMAND.STMT_CLOSE || type === COMMAND.STMT_SEND_LONG_DATA) return; // These get no answer.
     this.#stage = this.idle ? (BEGINS[type] ?? 'unclear') : 'unclear';
   }
@@ -79,14 +94,16 @@ export class AnswerStage {
     const marker = length === 0 ? OK : bytes[at]!;
     const stage = this.#stage;
     if (stage === 'login') {
-      if (marker === OK) this.#stage = 'idle';
+      if (marker === OK) this.#done(0);
     } else if (stage === 'columns') {
       this.#columnsLeft -= 1;
       if (this.#columnsLeft === 0) this.#columnsEnd(bytes, at);
     } else if (stage === 'packet') this.#stage = 'idle';
     else if (stage === 'idle' || stage === 'unclear') this.#stage = 'unclear';
-    else if (marker === ERR) this.#stage = endsConnection(bytes, at) ? 'unclear' : 'idle';
-    else if (stage === 'rows') {
+    else if (marker === ERR) {
+      this.#status = null;
+      this.#stage = endsConnection(bytes, at) ? 'unclear' : 'idle';
+    } else if (stage === 'rows') {
       if (marker < END) return;
       // A longer packet is a row that begins with a value of 16 MiB or more.
       if (length < (this.eofPackets ? EOF_BYTES_MAX : FULL))
@@ -109,11 +126,14 @@ export class AnswerStage {
   #columnsEnd(bytes: Buffer, at: number): void {
     // The rows of a cursor do not follow the columns. The client fetches them.
     const cursor = this.eofPackets && (eofStatus(bytes, at) & SERVER_STATUS.CURSOR_EXISTS) !== 0;
+    if (cursor) this.#status = eofStatus(bytes, at);
     this.#stage = this.#rowsFollow && !cursor ? 'rows' : 'idle';
   }
 
   #done(status: number): void {
     this.#stage = (status & SERVER_STATUS.MORE_RESULTS) === 0 ? 'idle' : 'first';
+    this.#status = status;
+    if (!this.idle) this.hadSeveralResults = true;
   }
 }
 

@@ -19,6 +19,7 @@ import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import type { Route } from '../routing/router.ts';
 import type { Backend } from '../routing/view.ts';
+import type { GateOptions } from './gate.ts';
 import { Splice } from './splice.ts';
 
 /**
@@ -196,7 +197,7 @@ export class ProxyConnection implements WireOwner {
     return this.#guarded;
   }
 
-  /** True if `cut` ended its session. */
+  /** True if the proxy ended its session. */
   get wasCut(): boolean {
     return this.#wasCut;
   }
@@ -219,6 +220,17 @@ export class ProxyConnection implements WireOwner {
       this.#client.end();
       this.#finish();
     }
+  }
+
+  /** A client that has not been greeted yet looks for another server instead. */
+  closeBetweenTransactions(reason: string, isOverdue: boolean, options: GateOptions): void {
+    if (this.#state === 'opening') this.#openFailed(reason);
+    else if (this.#state === 'spliced') this.#splice?.closeBetweenTransactions(reason, isOverdue, options);
+  }
+
+  /** Takes `closeBetweenTransactions` back, if that is still possible. */
+  keepOpen(): void {
+    this.#splice?.keepOpen();
   }
 
   /** Closes the connection in any state, without an error packet. */
@@ -469,6 +481,9 @@ export class ProxyConnection implements WireOwner {
       },
       over: () => this.#finish(),
       ended: (last) => this.#serverEnded(last),
+      closing: () => {
+        this.#wasCut = true;
+      },
       cut: (reason, farewell) => this.cut(reason, farewell),
     });
     this.#early = [];

@@ -11,6 +11,7 @@ import type { ProxyLimits } from '../net/limits.ts';
 import type { Logins } from '../net/logins.ts';
 import type { Networks } from '../net/networks.ts';
 import type { Wire } from '../net/wire.ts';
+import type { DrainablePort } from '../routing/drain-reporter.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import {
@@ -21,8 +22,10 @@ import {
   routeRead,
   routeWrite,
 } from '../routing/router.ts';
+import type { SessionStates } from '../routing/session-states.ts';
 import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
+import { NODE_STOPS, PortDrain } from './port-drain.ts';
 
 /** When many sessions are closed, only those reached within this time get an error packet, which doubles the cost. */
 const FAREWELL_MS = 80;
@@ -60,6 +63,7 @@ export type PortOptions = Readonly<{
   /** Shared by all ports of the worker. */
   logins: Logins;
   ids: ConnectionIds;
+  sessionStates: SessionStates;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
   limits: ProxyLimits;
@@ -74,7 +78,7 @@ export type PortOptions = Readonly<{
 }>;
 
 /** The read-write or the read-only port of one worker: a listener and its connections. */
-export class ProxyPort implements ConnectionHost {
+export class ProxyPort implements ConnectionHost, DrainablePort {
   readonly kind: 'rw' | 'ro';
   readonly clock: Clock;
   readonly limits: ProxyLimits;
@@ -88,6 +92,7 @@ export class ProxyPort implements ConnectionHost {
   readonly #masterServesReads: boolean;
   readonly #log: Logger;
   readonly #admission: Admission;
+  readonly #drain: PortDrain;
   readonly #connections = new Set<ProxyConnection>();
   /** In order of arrival. */
   readonly #waiting = new Set<ProxyConnection>();
@@ -120,6 +125,7 @@ export class ProxyPort implements ConnectionHost {
     this.fallback = options.fallback;
     this.#log = options.log;
     const { kind: port, limits, headersFrom, clock, log } = options;
+    this.#drain = new PortDrain(this.#connections, options.sessionStates, clock);
     this.#admission = new Admission({
       port,
       limits,
@@ -146,7 +152,21 @@ export class ProxyPort implements ConnectionHost {
       this.#cutLostReplicas();
       this.#cutLateReplicas();
     }
+    // This comes after the cuts, so that the end of a drain releases nothing to a former master.
+    this.#drain.setView(view);
     for (const connection of [...this.#waiting]) connection.retry();
+  }
+
+  drained(): Promise<void> {
+    return this.#drain.drained();
+  }
+
+  /** Takes no more clients. Resolves when all sessions are closed or, with `overdue`, when none waits for an answer. */
+  closeBetweenTransactions(overdue: boolean): Promise<void> {
+    void this.#admission.close();
+    const closed = this.#drain.stop(overdue);
+    for (const connection of [...this.#waiting]) connection.retry();
+    return closed;
   }
 
   #cutFormerMasters(): void {
@@ -220,18 +240,24 @@ export class ProxyPort implements ConnectionHost {
   // --- ConnectionHost
 
   get whyClosed(): string | undefined {
-    return this.#view.closed;
+    return this.#drain.isStopping ? NODE_STOPS : this.#view.closed;
   }
 
   route(avoid: ReadonlySet<number>, address: string): Route {
-    const write = (): Route => routeWrite(this.#view, this.clock.now(), this.clock.wall());
-    if (this.kind === 'rw') return write();
+    if (this.kind === 'rw') return this.#routeWrite();
     const sessionsOf = (node: number): number => this.#sessions.get(node)?.size ?? 0;
     const rank = this.limits.replicaByAddress === true ? rankByAddress(address) : sessionsOf;
-    const read = routeRead(this.#view, this.limits.lagMsMax, rank, avoid);
+    const replicas = this.#view.replicas.filter(({ node }) => this.#drain.whyClosing(node) === '');
+    const read = routeRead({ ...this.#view, replicas }, this.limits.lagMsMax, rank, avoid);
     if (read.kind === 'target' || !this.#masterServesReads) return read;
-    const last = write();
+    const last = this.#routeWrite();
     return last.kind === 'target' && !avoid.has(last.target.node) ? last : read;
+  }
+
+  #routeWrite(): Route {
+    const route = routeWrite(this.#view, this.clock.now(), this.clock.wall());
+    const reason = route.kind === 'target' ? this.#drain.whyClosing(route.target.node) : '';
+    return reason === '' ? route : { kind: 'wait', reason };
   }
 
   fallsBack(waitedEnough: boolean): boolean {

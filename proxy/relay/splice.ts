@@ -1,12 +1,15 @@
 // This file relays the bytes of one session between its client and its server.
 
 import type { Clock } from '../../base/ports.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeLoginTimeOut, encodeRefusal, encodeSessionOver } from '../net/client-error.ts';
 import { copyOf } from '../net/direct-io.ts';
 import type { Wire, WireOwner } from '../net/wire.ts';
 import { HeldReads } from '../routing/held-reads.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer, ReadHolder } from '../routing/read-confirmer.ts';
+import { Gate, type GatedSession, type GateOptions } from './gate.ts';
 import { PacketTracker } from './packet-tracker.ts';
 
 /**
@@ -16,6 +19,7 @@ import { PacketTracker } from './packet-tracker.ts';
 const OPAQUE_LOGIN_MS = 1_500;
 /** How long a server may go on answering a client that has closed its side. A client that is gone looks the same. */
 const HALF_CLOSED_MS = 60_000;
+const QUIT = encodePacket(Buffer.of(COMMAND.QUIT), 0);
 
 export type SpliceOptions = Readonly<{
   client: Wire;
@@ -34,6 +38,8 @@ export type SpliceOptions = Readonly<{
   over: () => void;
   /** Called when the server has ended and all its bytes are queued for the client. `last` should follow them. */
   ended: (last: Buffer | null) => void;
+  /** Called when the session is being closed between two transactions. `ended` follows. */
+  closing: () => void;
   cut: (reason: string, farewell: Buffer | null) => void;
 }>;
 
@@ -42,7 +48,7 @@ export type SpliceOptions = Readonly<{
  * one chunk is buffered in each direction. Only the beginning of each packet is inspected (packet-tracker.ts).
  *
  *   server ──read──► lease guard ──► [held until a majority confirms] ──► tracker ──► client
- *   client ──read──► tracker ──► server
+ *   client ──read──► [gate, during a drain] ──► tracker ──► server
  */
 export class Splice implements WireOwner, ReadHolder {
   readonly #options: SpliceOptions;
@@ -50,6 +56,8 @@ export class Splice implements WireOwner, ReadHolder {
   readonly #server: Wire;
   readonly #tracker = new PacketTracker();
   readonly #held: HeldReads | null;
+  #gate: Gate | null = null;
+  #sentAt = 0;
   #serverOver = false;
   #letIn = false;
   #cancelLogin: () => void;
@@ -73,7 +81,42 @@ export class Splice implements WireOwner, ReadHolder {
     // The bytes are copied, because what the kernel does not take at once must survive the next read into the buffer.
     const bytes = copyOf(this.#options.readBuffer, 0, length);
     if (wire === this.#server) this.#fromServer(bytes);
-    else this.#toServer(bytes);
+    else if (this.#gate === null) this.#toServer(bytes);
+    else {
+      this.#client.pause(); // It is resumed when the gate passes these bytes.
+      this.#gate.fromClient(bytes);
+    }
+  }
+
+  closeBetweenTransactions(reason: string, isOverdue: boolean, options: GateOptions): void {
+    const session: GatedSession = {
+      tracker: this.#tracker,
+      sentAt: () => this.#sentAt,
+      isFlushed: () => !this.#client.queued && this.#held?.empty !== false,
+      pass: (bytes) => {
+        this.#client.resume();
+        this.#toServer(bytes);
+      },
+      close: () => this.#closeIdle(reason),
+    };
+    this.#gate ??= new Gate(session, options);
+    this.#gate.setOverdue(isOverdue);
+  }
+
+  keepOpen(): void {
+    if (this.#gate?.lift()) this.#gate = null;
+  }
+
+  #closeIdle(reason: string): void {
+    this.#options.closing();
+    const last = this.#tracker.state === 'idle' ? this.#tracker.interject(encodeSessionOver(reason)) : null;
+    if (last === null) {
+      // A request or an answer may still be on its way. mysqld answers all that it has got before it closes its side.
+      this.#server.end();
+      return;
+    }
+    this.#server.write(QUIT);
+    this.#options.ended(this.#gate?.isHolding ? null : last);
   }
 
   onReadEnd(wire: Wire, reason: string): void {
@@ -90,14 +133,17 @@ export class Splice implements WireOwner, ReadHolder {
   }
 
   onDrained(wire: Wire): void {
-    if (wire === this.#server) this.#client.resume();
-    else if (this.#held?.full !== true) this.#server.resume();
+    if (wire === this.#server) {
+      if (this.#gate?.isHolding !== true) this.#client.resume();
+    } else if (this.#held?.full !== true) this.#server.resume();
+    this.#gate?.look();
   }
 
   #toServer(bytes: Buffer): void {
     this.#tracker.fromClient(bytes);
     // A server that accepts nothing more may have said why. So we read it to its end, and drop what the client sends.
     if (this.#server.write(bytes) === 'queued') this.#client.pause(); // `onDrained` resumes it.
+    this.#sentAt = this.#options.clock.now();
   }
 
   #fromServer(bytes: Buffer): void {
@@ -124,6 +170,7 @@ export class Splice implements WireOwner, ReadHolder {
     if (written === 'queued')
       this.#server.pause(); // `onDrained` resumes it.
     else if (written === 'failed') this.#options.over();
+    this.#gate?.answered();
   }
 
   /** Releases what a majority has confirmed, or ends the session if the epoch is over. */
@@ -189,6 +236,7 @@ export class Splice implements WireOwner, ReadHolder {
 
   /** Stops the splice's timers. The wires belong to the connection again. */
   close(): void {
+    this.#gate?.remove();
     this.#cancelLogin();
     this.#cancelHalfClosed();
     this.#cancelOpaque?.();

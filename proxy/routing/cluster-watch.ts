@@ -4,7 +4,7 @@ import { delay, LinkedAbort, untilSilent } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { LeaseTimes, NodeAddress } from '../../base/topology.ts';
-import type { BinlogsvrClient, View } from '../../proto/binlogsvr-types.ts';
+import type { BinlogsvrClient, DrainPhase, View } from '../../proto/binlogsvr-types.ts';
 import { sameAddress } from '../../proto/member-nodes.ts';
 import type { ClusterKnown } from './cluster-knowledge.ts';
 import { EpochConfirmer } from './epoch-confirmer.ts';
@@ -18,7 +18,7 @@ import {
   sameView,
 } from './master-view.ts';
 import type { Confirmation } from './read-confirmer.ts';
-import { type FromProxy, NO_VIEW, type ProxyView, type ToProxy } from './view.ts';
+import { type FromProxy, NO_VIEW, type ProxyView, type StatesQuestion, samePhase, type ToProxy } from './view.ts';
 
 const RESUBSCRIBE_MS_MIN = 100;
 const RESUBSCRIBE_MS_MAX = 1000;
@@ -29,6 +29,7 @@ const TICK_MS = 250;
 /** We ask again this soon while the elected node holds no lease yet, or does not answer. */
 const LEASE_RETRY_MS = 50;
 const POSITION_TRIES = 2;
+const DRAIN_CALL_MS = 1500;
 
 type Watch = Readonly<{ address: NodeAddress; client: BinlogsvrClient; end: () => Promise<void> }>;
 
@@ -39,6 +40,8 @@ export type ClusterWatchOptions = Readonly<{
   connect: (node: NodeAddress) => BinlogsvrClient;
   /** See ClusterKnown. */
   fallsBackToSuspects?: boolean;
+  /** The number of proxy workers. A master waits for them in a drain, unless there are none. */
+  workers?: number;
   lease: LeaseTimes;
   clock: Clock;
   log: Logger;
@@ -54,6 +57,9 @@ export class ClusterWatch implements AsyncDisposable {
   readonly #stop = new AbortController();
   readonly #listeners = new Set<(view: ProxyView) => void>();
   readonly #confirmer = new EpochConfirmer(() => this.#barrier());
+  readonly #workers: number;
+  /** How many workers have reported the current phase of a drain. */
+  #drainedWorkers = 0;
   #known: ClusterKnown;
   #view: ProxyView = NO_VIEW;
   #toldAt = 0;
@@ -67,6 +73,7 @@ export class ClusterWatch implements AsyncDisposable {
     this.#lease = options.lease;
     this.#clock = options.clock;
     this.#log = options.log;
+    this.#workers = options.workers ?? 0;
     // The clock rates of two hosts differ by far less than 1 %, and a takeover waits at least 10 % longer.
     const times = { ...MASTER_VIEW_TIMES, leaseMarginMs: options.lease.leaseMs / 100 };
     const { fallsBackToSuspects = false } = options;
@@ -93,9 +100,34 @@ export class ClusterWatch implements AsyncDisposable {
   }
 
   /** Answers a worker's request. Returns null for a message that is none. Never rejects. */
-  async answer({ kind, ticket }: FromProxy): Promise<ToProxy | null> {
+  async answer(message: FromProxy): Promise<ToProxy | null> {
+    if (message.kind === 'sessionStates') return await this.#sessionStates(message);
+    if (message.kind === 'drained') {
+      await this.#workerDrained(message.phase);
+      return null;
+    }
+    const { kind, ticket } = message;
     if (kind === 'confirm') return { kind: 'confirmed', ticket, ...(await this.confirmEpoch()) };
     return kind === 'position' ? { kind, ticket, gtidSet: await this.#logPosition() } : null;
+  }
+
+  async #sessionStates({ kind, ticket, node, ids }: StatesQuestion): Promise<ToProxy> {
+    const client = this.#watches.get(node)?.client;
+    const states = await client?.sessionStates?.(ids, DRAIN_CALL_MS).catch((error: unknown) => {
+      this.#log.debug('a node did not tell the state of its sessions', { node, reason: reasonOf(error) });
+    });
+    return { kind, ticket, states: states ?? [] };
+  }
+
+  async #workerDrained(phase: DrainPhase): Promise<void> {
+    const { drain } = this.#view;
+    if (drain === undefined || !samePhase(drain, phase)) return;
+    this.#drainedWorkers += 1;
+    if (this.#drainedWorkers < this.#workers) return;
+    const client = this.#watches.get(drain.from)?.client;
+    await client?.drained?.({ ...phase, node: this.#known.self }, DRAIN_CALL_MS).catch((error: unknown) => {
+      this.#log.warn('the master was not told that the proxies have drained', { reason: reasonOf(error) });
+    });
   }
 
   /**
@@ -169,10 +201,13 @@ export class ClusterWatch implements AsyncDisposable {
     let waitMs = RESUBSCRIBE_MS_MIN;
     let heard = false;
     const { silentMs } = this.#known.times;
+    const proxiesOf = this.#workers > 0 ? this.#known.self : 0;
     while (!signal.aborted) {
       let why = `nothing came for ${silentMs} ms`;
       try {
-        for await (const view of untilSilent(this.#clock, silentMs, signal, (until) => client.subscribe(until))) {
+        for await (const view of untilSilent(this.#clock, silentMs, signal, (until) =>
+          client.subscribe(until, proxiesOf),
+        )) {
           waitMs = RESUBSCRIBE_MS_MIN;
           if (view.node !== node.id) {
             why = `node ${view.node} answers at the address of node ${node.id} (${client.address})`;
@@ -269,6 +304,7 @@ export class ClusterWatch implements AsyncDisposable {
       if (next.readUntil > before.readUntil && now - this.#toldAt < LEASE_NEWS_MS) return;
     }
     this.#toldAt = now;
+    if (!samePhase(before.drain, next.drain)) this.#drainedWorkers = 0;
     this.#view = { seq: before.seq + 1, ...next };
     if (before.epoch !== next.epoch || before.master?.node !== next.master?.node) {
       const fields = { epoch: next.epoch, master: next.master?.node ?? null, reason: next.reason };

@@ -1,6 +1,7 @@
 // This file defines the view of the cluster by which the proxy workers route connections.
 
 import type { MonoMs } from '../../base/brands.ts';
+import type { SessionState } from '../../base/drain.ts';
 import type { DrainPhase } from '../../proto/binlogsvr-types.ts';
 
 /** The address at which the proxy connects to a node's mysqld. */
@@ -59,15 +60,23 @@ export type ProxyView = Readonly<{
   stopping?: readonly number[];
 }>;
 
-/** Messages from the supervisor to a worker. `confirmed` and `position` answer the request with the same ticket. */
+/** Messages from the supervisor to a worker. One with a ticket answers the request with the same ticket. */
 export type ToProxy =
   | Readonly<{ kind: 'view'; view: ProxyView }>
   | Readonly<{ kind: 'confirmed'; ticket: number; epoch: number; reason: string }>
   /** The GTID set of the log, or null if no majority answered. */
-  | Readonly<{ kind: 'position'; ticket: number; gtidSet: string | null }>;
+  | Readonly<{ kind: 'position'; ticket: number; gtidSet: string | null }>
+  /** The list is empty if the node did not answer. */
+  | Readonly<{ kind: 'sessionStates'; ticket: number; states: readonly SessionState[] }>;
 
-/** A worker's request for a quorum barrier: `confirm` asks for the newest epoch, `position` for the end of the log. */
-export type FromProxy = Readonly<{ kind: 'confirm' | 'position'; ticket: number }>;
+export type StatesQuestion = Readonly<{ kind: 'sessionStates'; ticket: number; node: number; ids: readonly number[] }>;
+
+/** Messages from a worker to the supervisor. */
+export type FromProxy =
+  /** A request for a quorum barrier: `confirm` asks for the newest epoch, `position` for the end of the log. */
+  | Readonly<{ kind: 'confirm' | 'position'; ticket: number }>
+  | StatesQuestion
+  | Readonly<{ kind: 'drained'; phase: DrainPhase }>;
 
 export const NO_VIEW: ProxyView = {
   seq: 0,

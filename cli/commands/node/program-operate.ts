@@ -1,4 +1,6 @@
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
+import { DRAIN_MS_MAX } from '../../../base/drain.ts';
+import { parseDuration } from '../../../node/config/input/units.ts';
 import { DEFAULT_DIR, integer, nodeNumber, withWhere } from '../../program-flags.ts';
 import type { ForceOptions } from '../member/force-quorum.ts';
 import type { RestartOptions } from './node-restart.ts';
@@ -9,29 +11,47 @@ import type { CheckOptions } from './upgrade-check.ts';
 
 /** Declares the commands that operate a running cluster: switchover, node restart, force-quorum and upgrade. */
 
+/** A bare number means seconds, as in --timeout. */
+function drainTime(text: string): number {
+  const ms = parseDuration(/^[\d.]+$/.test(text) ? `${text}s` : text);
+  if (ms === null || ms > DRAIN_MS_MAX) {
+    throw new InvalidArgumentError(`Give a duration from 0 to ${DRAIN_MS_MAX / 1000}s, such as 500ms or 5s.`);
+  }
+  return ms;
+}
+
 export function addSwitchoverCommand(program: Command): void {
   program
     .command('switchover')
-    .description('make another node the master; sessions on the old master are closed, and no commit is lost')
+    .description('make another node the master; open transactions may finish first, and no commit is lost')
     .argument(
       '[node]',
       'the next master (default: a preferred node, or else the eligible replica with the least lag)',
       nodeNumber,
     )
     .option('--json', 'print the result as JSON')
-    .option('--timeout <seconds>', 'give up after this long', integer, 10)
+    .option(
+      '--drain <duration>',
+      'how long open transactions may take (default: [proxy] drain_ms, which is 1s)',
+      drainTime,
+    )
+    .option('--yes', 'do not ask before a long statement is ended')
+    .option('--timeout <seconds>', 'give up after this long, not counting the drain', integer, 10)
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', "a node's configuration file, instead of --dir")
     .addHelpText(
       'after',
       `
-Writes continue until the next master has nearly caught up. If a step fails, the old master stays the master.
+Writes continue until the next master has nearly caught up. Then new transactions wait, and open ones may finish.
+Those that outlast --drain are ended and named. At a terminal, it asks first if a statement has run for over a second.
+If a step fails, the old master stays the master.
 The master carries out the switchover, so Ctrl-C only ends the waiting. --verbose shows how long each step took.
 Exit status: 0 if it is done, 1 if it was refused or undone, 3 if the result is not known yet (see phxsql status).
 
 Examples:
   phxsql switchover
   phxsql switchover 2 --timeout 5
+  phxsql switchover --drain 5s
 `,
     )
     .action(async (node: number | undefined, flags: SwitchoverOptions) =>

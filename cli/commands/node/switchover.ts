@@ -9,8 +9,16 @@ import { StatusCollector, type StatusSource } from '../../../node/status/status-
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { isVerbose, print, printJson, say, worded } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
+import { confirmLongStatements } from './long-statements.ts';
 
-export type SwitchoverOptions = Readonly<{ json?: true; timeout: number; dir: string; config?: string }>;
+export type SwitchoverOptions = Readonly<{
+  json?: true;
+  yes?: true;
+  drain?: number;
+  timeout: number;
+  dir: string;
+  config?: string;
+}>;
 
 const EXIT_UNKNOWN = 3;
 
@@ -18,7 +26,8 @@ const EXIT_UNKNOWN = 3;
 export async function switchover(to: number, flags: SwitchoverOptions): Promise<void> {
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
-  const result = await requestSwitchover(source, collector, to, flags.timeout * 1000, say);
+  await confirmLongStatements(source, collector, flags);
+  const result = await requestSwitchover(source, collector, to, flags.timeout * 1000, say, flags.drain);
   if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
   else await print(worded(describe(result)));

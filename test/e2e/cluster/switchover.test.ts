@@ -3,6 +3,7 @@ import type { SwitchoverResult } from '../../../node/status/request-switchover.t
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
+import { Transactions } from '../../support/workloads/transactions.ts';
 import { longestGap, Writers } from '../../support/workloads/writers.ts';
 
 describe('a planned switchover under a 4-thread insert load', () => {
@@ -47,7 +48,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     }
     expect(result.timeline).toMatchObject({ kind: 'switchover', from: result.from, to: result.to });
     console.log(
-      `write gap ${gapMs} ms`,
+      `write gap ${gapMs} ms, drain ${result.drain?.tookMs} ms`,
       JSON.stringify(result.timeline?.accounts.map(({ side, ms }) => ({ side, ms }))),
     );
     const shown = JSON.parse(await cluster.cli(['status', '--last-failover', '--json', '--timeout', '10']));
@@ -61,6 +62,19 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(await switchover(String(to))).toMatchObject({ result: 'done', to });
     await writers.firstAckAfter(Date.now(), 10_000);
     expect(writers.errors.slice(seen).filter((error) => !LOST.test(error))).toEqual([]);
+  });
+
+  test('lets open transactions finish, and goes on when the last one has', async () => {
+    const { nodes } = await cluster.healthy();
+    await using transactions = await Transactions.start(
+      cluster,
+      nodes.map(({ rw }) => rw),
+    );
+    const { result, drain } = await switchover('--drain', '30s');
+    expect({ result, drain }).toMatchObject({ result: 'done', drain: { limitMs: 30_000, ended: [], problem: '' } });
+    expect(drain?.tookMs).toBeLessThan(30_000);
+    await transactions.allCommit();
+    expect(transactions.interrupted).toEqual([]);
   });
 
   test('is refused to the master itself', async () => {

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { epochOf, type InstanceId, instanceId, monoMs, type NodeId, nodeId } from '../../../../base/brands.ts';
 import { type Clock, silentLogger } from '../../../../base/ports.ts';
+import { Drainer } from '../../../../binlogsvr/drain/drainer.ts';
 import { Candidacy } from '../../../../binlogsvr/election/candidacy.ts';
 import { Succession } from '../../../../binlogsvr/election/succession.ts';
 import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
@@ -61,6 +62,12 @@ class Trio {
   /** What node 1's agent does with an order. */
   onOrder: (to: NodeId, id: number) => void = (to) => this.transferred(to);
   readonly #at: Record<number, Succession> = {};
+  readonly drainer = new Drainer({
+    clock: this.clock,
+    clients: { drainMs: () => 1000, sessions: async () => [], addresses: async () => new Map() },
+    isUp: (node) => !this.cut.has(node),
+    changed: () => {},
+  });
   readonly service: Switchover;
 
   constructor() {
@@ -88,6 +95,7 @@ class Trio {
       peer: (node) => ({ connected: !this.cut.has(node), chosenUpTo: 9 }),
       agent: () => this.agents[1] as AgentReport | null,
       succession: this.succession,
+      drainer: this.drainer,
       orders: {
         orderSwitchover: (to, epoch, id) => {
           this.standing.orderSwitchover(to, epoch, id);
@@ -131,6 +139,7 @@ describe('a switchover', () => {
       ask: 0,
       master: 3,
       epoch: 4,
+      drain: { limitMs: 1000, tookMs: 0, ended: [], problem: '' },
     });
   });
 

@@ -1,0 +1,170 @@
+// Lets the master's open transactions finish before a switchover.
+
+import { delay } from '../../base/async.ts';
+import { monoMs } from '../../base/brands.ts';
+import { LAST_ANSWERS_MS, type SessionState } from '../../base/drain.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
+import { Conditions } from '../conditions.ts';
+import type { MysqldSession } from './mysqld-sessions.ts';
+
+/** Nothing announces the end of a transaction that passes through no proxy, so mysqld is asked this often. */
+const DIRECT_POLL_MS = 10;
+
+/** What the enclosing process knows about the clients of this node's mysqld. */
+export type Clients = Readonly<{
+  /** The setting `[proxy] drain_ms`. */
+  drainMs: () => number;
+  sessions: () => Promise<readonly MysqldSession[]>;
+  /** Asks the proxies of these nodes for the real addresses, by the id in the process list. It never rejects. */
+  addresses: (nodes: readonly number[]) => Promise<ReadonlyMap<number, string>>;
+}>;
+
+export type DrainerPort = Readonly<{
+  clock: Clock;
+  /** Without it, as in the simulator, there is nobody to wait for. */
+  clients: Clients | undefined;
+  isUp: (node: number) => boolean;
+  /** This node's view changed. */
+  changed: () => void;
+}>;
+
+/**
+ * Announces a drain in the master's view, and waits for the proxies and then for the sessions that bypass them.
+ *
+ *   announced ─► all proxies have reported ─► mysqld shows none of the transactions that were open ─► done
+ *        └─ limit ─► overdue: the proxies deliver the last answers ─► the remaining sessions are named ─► done
+ *
+ * It only delays the switchover. Safety never depends on what a proxy or mysqld says here.
+ */
+export class Drainer {
+  readonly #p: DrainerPort;
+  readonly #conditions = new Conditions();
+  /** One entry for each stream of views that a supervisor has open. */
+  readonly #subscribers = new Set<Readonly<{ node: number }>>();
+  readonly #drained = new Set<number>();
+  #announced: Drain | null = null;
+
+  constructor(port: DrainerPort) {
+    this.#p = port;
+  }
+
+  get announced(): Drain | null {
+    return this.#announced;
+  }
+
+  get configuredMs(): number {
+    return this.#p.clients?.drainMs() ?? 0;
+  }
+
+  /** Drains wait for the proxies of `node`, until the returned function is called. */
+  addProxies(node: number): () => void {
+    const subscriber = { node };
+    this.#subscribers.add(subscriber);
+    return () => {
+      this.#subscribers.delete(subscriber);
+      this.poke();
+    };
+  }
+
+  reported({ id, overdue, node }: Drained): void {
+    if (id !== this.#announced?.id || overdue !== this.#announced.overdue) return;
+    this.#drained.add(node);
+    this.poke();
+  }
+
+  poke(): void {
+    if (this.#announced !== null) this.#conditions.poke(this.#p.clock.now());
+  }
+
+  async statesOf(ids: readonly number[]): Promise<readonly SessionState[]> {
+    const states = new Map((await this.#p.clients?.sessions())?.map(({ id, state }) => [id, state]));
+    return ids.map((id) => states.get(id) ?? 'unknown');
+  }
+
+  async busySessions(): Promise<BusySessionsReply> {
+    const [busy, addresses] = await Promise.all([this.#busy(), this.#addresses()]);
+    return { sessions: named(busy, addresses), drainMs: this.configuredMs };
+  }
+
+  /** The proxies go on holding their clients until `end`. @throws PhxError CANCELLED when `signal` fires */
+  async drain(id: number, to: number, limitMs: number, signal: AbortSignal): Promise<DrainResult> {
+    const { clock } = this.#p;
+    // This opens the connection to mysqld while clients still write. A failure that lasts is reported below.
+    await this.#busy().catch(() => {});
+    const began = clock.now();
+    const deadline = began + limitMs;
+    const isDrained = await this.#announce({ id, to, overdue: false }, deadline, signal);
+    const [addresses] = isDrained
+      ? []
+      : await Promise.all([
+          this.#addresses(),
+          this.#announce({ id, to, overdue: true }, clock.now() + LAST_ANSWERS_MS, signal),
+        ]);
+    const rest = await this.#unfinished(deadline, signal).then(
+      (sessions) => ({ ended: named(sessions, addresses), problem: '' }),
+      (error: unknown) => ({ ended: [], problem: `mysqld did not list its sessions: ${reasonOf(error)}` }),
+    );
+    return { limitMs, tookMs: Math.round(clock.now() - began), ...rest };
+  }
+
+  end(): void {
+    this.#announced = null;
+    this.#p.changed();
+  }
+
+  /** Returns true if all proxies have reported by the deadline. */
+  #announce(drain: Drain, deadline: number, signal: AbortSignal): Promise<boolean> {
+    const { clock, changed } = this.#p;
+    if (!signal.aborted) {
+      this.#announced = drain;
+      this.#drained.clear();
+      changed();
+    }
+    const all = (): boolean => this.#proxies().every((node) => this.#drained.has(node));
+    // A timer may fire just before the clock shows its time.
+    const cancel = clock.after(Math.max(0, deadline - clock.now()), () => this.#conditions.poke(monoMs(deadline)));
+    return this.#conditions.wait(all, deadline, signal).finally(cancel);
+  }
+
+  /**
+   * Nothing keeps a session that bypasses the proxies from beginning its next transaction. So this waits only for those
+   * that are open now, and returns what the switchover will interrupt.
+   */
+  async #unfinished(deadline: number, signal: AbortSignal): Promise<readonly MysqldSession[]> {
+    const { clock } = this.#p;
+    let busy = await this.#busy();
+    let awaited = busy;
+    while (awaited.length > 0 && clock.now() < deadline) {
+      await delay(clock, DIRECT_POLL_MS, signal);
+      const before = new Map(awaited.map(({ id, transaction }) => [id, transaction]));
+      busy = await this.#busy();
+      awaited = busy.filter(({ id, transaction }) => {
+        const earlier = before.get(id);
+        return earlier !== undefined && (earlier === transaction || earlier === 0 || transaction === 0);
+      });
+    }
+    return [...new Set([...awaited, ...busy.filter(({ isInTransaction }) => isInTransaction)])];
+  }
+
+  #proxies(): readonly number[] {
+    return [...new Set([...this.#subscribers].map(({ node }) => node))].filter(this.#p.isUp);
+  }
+
+  async #busy(): Promise<readonly MysqldSession[]> {
+    return (await this.#p.clients?.sessions())?.filter(({ isBusy }) => isBusy) ?? [];
+  }
+
+  async #addresses(): Promise<ReadonlyMap<number, string> | undefined> {
+    return await this.#p.clients?.addresses(this.#proxies());
+  }
+}
+
+function named(sessions: readonly MysqldSession[], addresses?: ReadonlyMap<number, string>): readonly BusySession[] {
+  return sessions
+    .map(({ id, account, address, ageMs, statement, statementMs }) => {
+      return { id, account, address: addresses?.get(id) ?? address, ageMs, statement, statementMs };
+    })
+    .sort((a, b) => b.ageMs - a.ageMs);
+}

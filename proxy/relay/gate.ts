@@ -1,0 +1,160 @@
+// Finds the moment between two transactions at which a relayed session can be closed.
+
+import type { SessionState } from '../../base/drain.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { PacketTracker } from './packet-tracker.ts';
+
+/** Some commands get no answer, such as COM_STMT_CLOSE. After this time mysqld is taken to have read them. */
+const UNANSWERED_MS = 100;
+/** mysqld still shows a statement for a moment after its answer. The pause before the next question doubles. */
+const ASK_AGAIN_MS_MIN = 1;
+const ASK_AGAIN_MS_MAX = 100;
+
+/** What a gate needs from its splice. */
+export type GatedSession = Readonly<{
+  tracker: PacketTracker;
+  /** When the client's bytes were last passed to mysqld. */
+  sentAt: () => number;
+  /** True if the kernel has taken all that mysqld has sent to the client so far. */
+  isFlushed: () => boolean;
+  pass: (bytes: Buffer) => void;
+  close: () => void;
+}>;
+
+export type GateOptions = Readonly<{
+  clock: Clock;
+  /** Returns what mysqld says about the session at some moment after the call. It never rejects. */
+  ask: () => Promise<SessionState>;
+  /** Says whether a drain has to wait for the session. */
+  setBusy: (isBusy: boolean) => void;
+}>;
+
+/**
+ * A session has a gate only while it is to be closed. The gate holds the client's next bytes until it knows the
+ * session's state, from the packets if it can read them, and otherwise from mysqld.
+ *
+ *   idle            close the session, so that what is held never reaches mysqld
+ *   running         go on holding
+ *   open, unknown   pass the client's bytes until mysqld answers, and then look again
+ */
+export class Gate {
+  readonly #session: GatedSession;
+  readonly #options: GateOptions;
+  readonly #held: Buffer[] = [];
+  #state: 'watching' | 'closing' | 'removed' = 'watching';
+  #isOverdue = false;
+  /** What mysqld has said since the last bytes were passed in either direction. */
+  #reported: SessionState | null = null;
+  /** Counts the chunks that were passed, because each one outdates a question that is under way. */
+  #chunks = 0;
+  #isAsking = false;
+  #mayPass = false;
+  #askAgainMs = ASK_AGAIN_MS_MIN;
+  #cancelTimer: () => void = () => {};
+
+  constructor(session: GatedSession, options: GateOptions) {
+    this.#session = session;
+    this.#options = options;
+  }
+
+  get isHolding(): boolean {
+    return this.#held.length > 0;
+  }
+
+  /** An overdue gate passes nothing more, and only waits for the answer that is under way. */
+  setOverdue(isOverdue: boolean): void {
+    this.#isOverdue = isOverdue;
+    this.look();
+  }
+
+  fromClient(bytes: Buffer): void {
+    this.#held.push(bytes);
+    this.look();
+  }
+
+  /** Called after bytes of mysqld were passed to the client. */
+  answered(): void {
+    this.#mayPass = false;
+    this.#askAgainMs = ASK_AGAIN_MS_MIN;
+    this.#outdate();
+    this.look();
+  }
+
+  look(): void {
+    if (this.#state !== 'watching') return;
+    this.#cancelTimer();
+    const { tracker, isFlushed, close } = this.#session;
+    const state = this.#knownState();
+    if (state === 'idle' && isFlushed()) {
+      this.#state = 'closing';
+      this.#options.setBusy(true);
+      close();
+      return;
+    }
+    if (state !== null) this.#mayPass = state === 'open' || state === 'unknown';
+    if (this.#mayPass && !this.#isOverdue && this.isHolding) {
+      this.#release();
+      this.look();
+      return;
+    }
+    const hasItsAnswer = isFlushed() && (state === 'open' || (state === 'unknown' && tracker.answered));
+    this.#options.setBusy(tracker.loggedIn && !(this.#isOverdue && hasItsAnswer));
+    if (state === null) this.#ask();
+    else if (this.#reported === 'running' || this.#reported === 'unknown') this.#askLater();
+  }
+
+  /** Lets the session go on, and returns true, unless it is being closed already. */
+  lift(): boolean {
+    if (this.#state !== 'watching') return false;
+    this.remove();
+    this.#release();
+    return true;
+  }
+
+  remove(): void {
+    this.#state = 'removed';
+    this.#cancelTimer();
+    this.#options.setBusy(false);
+  }
+
+  /** Returns null if mysqld has to be asked. */
+  #knownState(): SessionState | null {
+    const { state, mayHoldLocks } = this.#session.tracker;
+    if (state === 'idle' && mayHoldLocks) return this.#reported === 'unknown' ? 'idle' : this.#reported;
+    return state ?? this.#reported;
+  }
+
+  #ask(): void {
+    if (this.#isAsking) return;
+    const { tracker, sentAt } = this.#session;
+    const { clock, ask } = this.#options;
+    // A session looks idle to mysqld while a request is still on its way. A client that sends more expects no answer.
+    const waitMs = tracker.answered || this.isHolding ? 0 : sentAt() + UNANSWERED_MS - clock.now();
+    if (waitMs > 0) {
+      this.#cancelTimer = clock.after(waitMs, () => this.look());
+      return;
+    }
+    const chunks = this.#chunks;
+    this.#isAsking = true;
+    void ask().then((state) => {
+      this.#isAsking = false;
+      if (chunks === this.#chunks) this.#reported = state;
+      this.look();
+    });
+  }
+
+  #askLater(): void {
+    this.#cancelTimer = this.#options.clock.after(this.#askAgainMs, () => this.#ask());
+    this.#askAgainMs = Math.min(2 * this.#askAgainMs, ASK_AGAIN_MS_MAX);
+  }
+
+  #release(): void {
+    this.#outdate();
+    for (const bytes of this.#held.splice(0)) this.#session.pass(bytes);
+  }
+
+  #outdate(): void {
+    this.#chunks += 1;
+    this.#reported = null;
+  }
+}

@@ -1,0 +1,86 @@
+// Decides which sessions of a relayed port must close between transactions, and tells when they have.
+
+import type { Clock } from '../../base/ports.ts';
+import type { SessionStates } from '../routing/session-states.ts';
+import { NO_VIEW, type ProxyView, samePhase } from '../routing/view.ts';
+import type { ProxyConnection } from './connection.ts';
+
+export const NODE_STOPS = 'this node is stopping';
+
+export class PortDrain {
+  readonly #connections: ReadonlySet<ProxyConnection>;
+  readonly #states: SessionStates;
+  readonly #clock: Clock;
+  /** A switchover waits only for the sessions on the master, because a reader elsewhere must not hold up writes. */
+  readonly #onMaster = new BusySessions();
+  readonly #onReplicas = new BusySessions();
+  #view: ProxyView = NO_VIEW;
+  #stop: Readonly<{ overdue: boolean }> | null = null;
+
+  constructor(connections: ReadonlySet<ProxyConnection>, states: SessionStates, clock: Clock) {
+    this.#connections = connections;
+    this.#states = states;
+    this.#clock = clock;
+  }
+
+  get isStopping(): boolean {
+    return this.#stop !== null;
+  }
+
+  setView(view: ProxyView): void {
+    const before = this.#view;
+    this.#view = view;
+    if (!samePhase(view.drain, before.drain) || view.stopping?.join() !== before.stopping?.join()) this.#setGates();
+  }
+
+  /** Returns why the sessions on a node must close and no new one may go there, or ''. */
+  whyClosing(node: number): string {
+    const { drain, stopping } = this.#view;
+    if (this.isStopping) return NODE_STOPS;
+    if (node === drain?.from || node === drain?.to) return `node ${drain.from} is switching over to node ${drain.to}`;
+    return stopping?.includes(node) ? `mysqld of node ${node} is stopping` : '';
+  }
+
+  drained(): Promise<void> {
+    return this.#onMaster.none();
+  }
+
+  /** Resolves when all sessions are closed or, with `overdue`, when none waits for an answer. */
+  async stop(overdue: boolean): Promise<void> {
+    this.#stop = { overdue };
+    this.#setGates();
+    await Promise.all([this.#onMaster.none(), this.#onReplicas.none()]);
+  }
+
+  #setGates(): void {
+    for (const connection of [...this.#connections]) {
+      const { node, guarded, session } = connection;
+      const reason = this.whyClosing(node);
+      if (reason === '') {
+        connection.keepOpen();
+        continue;
+      }
+      const isOverdue = this.#stop?.overdue === true || (guarded && this.#view.drain?.overdue === true);
+      connection.closeBetweenTransactions(reason, isOverdue, {
+        clock: this.#clock,
+        ask: async () => (session === null ? 'unknown' : this.#states.of(node, session.connectionId)),
+        setBusy: (isBusy) => (guarded ? this.#onMaster : this.#onReplicas).set(connection, isBusy),
+      });
+    }
+  }
+}
+
+class BusySessions {
+  readonly #busy = new Set<ProxyConnection>();
+  readonly #waiting: (() => void)[] = [];
+
+  set(connection: ProxyConnection, isBusy: boolean): void {
+    if (isBusy) this.#busy.add(connection);
+    else this.#busy.delete(connection);
+    if (this.#busy.size === 0) for (const resolve of this.#waiting.splice(0)) resolve();
+  }
+
+  async none(): Promise<void> {
+    if (this.#busy.size > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  }
+}

@@ -1,0 +1,60 @@
+// Lets a worker ask a mysqld about sessions whose packets it cannot read.
+
+import type { SessionState } from '../../base/drain.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { StatesQuestion } from './view.ts';
+
+/** The supervisor gives up before this, so the timeout only matters when a message is lost. */
+const RESPONSE_MS_MAX = 2000;
+
+type Asker = Readonly<{ id: number; resolve: (state: SessionState) => void }>;
+
+/**
+ * A question goes through the supervisor to the binlogsvr next to that mysqld. The sessions that ask in one turn of the
+ * event loop share it.
+ */
+export class SessionStates {
+  readonly #clock: Clock;
+  readonly #send: (question: StatesQuestion) => void;
+  readonly #byNode = new Map<number, Asker[]>();
+  readonly #byTicket = new Map<number, Readonly<{ askers: readonly Asker[]; cancel: () => void }>>();
+  #ticket = 0;
+
+  constructor(clock: Clock, send: (question: StatesQuestion) => void) {
+    this.#clock = clock;
+    this.#send = send;
+  }
+
+  of(node: number, id: number): Promise<SessionState> {
+    if (this.#byNode.size === 0) this.#clock.soon(() => this.#ask());
+    const askers = this.#byNode.get(node) ?? [];
+    this.#byNode.set(node, askers);
+    return new Promise((resolve) => askers.push({ id, resolve }));
+  }
+
+  answered(ticket: number, states: readonly SessionState[]): void {
+    const question = this.#byTicket.get(ticket);
+    if (question === undefined) return;
+    this.#byTicket.delete(ticket);
+    question.cancel();
+    for (const [index, { resolve }] of question.askers.entries()) resolve(states[index] ?? 'unknown');
+  }
+
+  close(): void {
+    this.#byNode.clear();
+    for (const ticket of this.#byTicket.keys()) this.answered(ticket, []);
+  }
+
+  #ask(): void {
+    for (const [node, askers] of this.#byNode) {
+      this.#ticket += 1;
+      const ticket = this.#ticket;
+      this.#byTicket.set(ticket, {
+        askers,
+        cancel: this.#clock.after(RESPONSE_MS_MAX, () => this.answered(ticket, [])),
+      });
+      this.#send({ kind: 'sessionStates', ticket, node, ids: askers.map(({ id }) => id) });
+    }
+    this.#byNode.clear();
+  }
+}

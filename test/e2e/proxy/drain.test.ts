@@ -1,0 +1,235 @@
+// Tests that the relayed ports close connections only between transactions, in front of a real mysqld.
+
+import { once } from 'node:events';
+import { PassThrough } from 'node:stream';
+import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { MysqldSessions } from '../../../binlogsvr/drain/mysqld-sessions.ts';
+import { askOwnMysqldOften } from '../../../node/main/own-mysqld.ts';
+import type { FromProxy } from '../../../proxy/routing/view.ts';
+import { mysqldSource } from '../../../sync/mysqld-source.ts';
+import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
+import { eventually } from '../../support/wait.ts';
+import { TestWorker, until } from '../../unit/proxy/fakes.ts';
+
+const TLS = { ssl: { rejectUnauthorized: false } };
+const INSERT = 'INSERT INTO t VALUES (1)';
+
+let server: TestMysqld;
+let sessions: MysqldSessions;
+let proxy: TestWorker;
+let reports = 0;
+let questions = 0;
+
+async function supervise(message: FromProxy): Promise<void> {
+  const { worker } = proxy;
+  if (message.kind === 'drained') reports += 1;
+  if (message.kind !== 'sessionStates') return;
+  const states = new Map((await sessions.list()).map(({ id, state }) => [id, state]));
+  worker.sessionStates.answered(
+    message.ticket,
+    message.ids.map((id) => states.get(id) ?? 'unknown'),
+  );
+  if (worker === proxy.worker) questions += 1;
+}
+
+beforeAll(async () => {
+  server = await startTestMysqld({ name: 'drained' });
+  await server.query(`SET GLOBAL rpl_semi_sync_source_enabled = OFF, GLOBAL read_only = 0, GLOBAL offline_mode = 0,
+    GLOBAL local_infile = 1; CREATE USER app IDENTIFIED BY 'secret'; GRANT ALL ON d.* TO app;
+    CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)`);
+  const { user = '', password = '', socketPath = '' } = server.connectionOptions();
+  sessions = new MysqldSessions(askOwnMysqldOften(mysqldSource({ user, password }), socketPath));
+  expect(await sessions.list()).toEqual([]);
+});
+afterAll(() => server?.[Symbol.asyncDispose]());
+beforeEach(async () => {
+  await server.query('DELETE FROM d.t');
+  proxy = await TestWorker.start({}, { send: (message) => void supervise(message) });
+  proxy.master(1, server.port, 1);
+  [reports, questions] = [0, 0];
+});
+afterEach(() => proxy.worker.close());
+
+async function dial(options: ConnectionOptions, port = proxy.worker.ports.rw): Promise<Connection> {
+  const login = { host: '127.0.0.1', port, database: 'd', user: 'app', password: 'secret', multipleStatements: true };
+  const connection = await createConnection({ ...login, ...options });
+  onTestFinished(() => connection.destroy());
+  return connection.on('error', () => {});
+}
+
+const drain = (overdue = false): void => proxy.set({ drain: { id: 1, from: 1, to: 2, overdue } });
+const undo = (): void => {
+  const { drain: _, ...view } = proxy.worker.stats.view;
+  proxy.worker.setView(view);
+};
+const drained = (): Promise<void> => until(() => reports > 0, 'the report');
+const rows = async (): Promise<number> => (await server.query('SELECT id FROM d.t')).length;
+const running = (): Promise<unknown> =>
+  eventually('a running statement', 10_000, async () => (await sessions.list()).some((each) => each.statementMs > 5));
+
+async function expectClosed(connection: Connection): Promise<void> {
+  await expect(connection.query('INSERT INTO t VALUES (99)')).rejects.toThrow();
+  await drained();
+  expect(await server.query('SELECT id FROM d.t WHERE id = 99')).toEqual([]);
+}
+
+describe.each([
+  ['plain', {}],
+  ['TLS', TLS],
+  ['compressed', { compress: true }],
+])('a %s session in a drain', (_, options) => {
+  it.each([
+    ['BEGIN', [INSERT, 'COMMIT']],
+    ['BEGIN', ['COMMIT AND CHAIN', 'BEGIN', INSERT, 'COMMIT']],
+    ['SET autocommit = 0; SELECT * FROM t', [INSERT, 'COMMIT']],
+    ['LOCK TABLES t WRITE', [INSERT, 'UNLOCK TABLES']],
+    ['/* app */ lock tables t write', [INSERT, 'UNLOCK TABLES']],
+    ['DO 1; LOCK TABLES t WRITE', [INSERT, 'UNLOCK TABLES']],
+    ["XA START 'x'", [INSERT, "XA END 'x'", "XA COMMIT 'x' ONE PHASE"]],
+    ["XA START 'x'", [INSERT, "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'"]],
+  ])('goes on from %s with %j, and is closed then', async (first, rest) => {
+    const connection = await dial(options);
+    onTestFinished(async () => void (await server.query("XA ROLLBACK 'x'").catch(() => {})));
+    await connection.query(first);
+    drain();
+    for (const sql of rest) {
+      expect(reports).toBe(0);
+      await connection.query(sql);
+    }
+    await expectClosed(connection);
+    expect(await rows()).toBe(1);
+  });
+
+  it('keeps a transaction that a failed statement has begun', async () => {
+    const connection = await dial(options);
+    await connection.query('SET autocommit = 0');
+    await expect(connection.query(`${INSERT}, (1)`)).rejects.toMatchObject({ errno: 1062 });
+    drain();
+    await connection.execute(INSERT);
+    connection.unprepare(INSERT);
+    await connection.commit();
+    await expectClosed(connection);
+  });
+
+  it.each([
+    'SET autocommit = 0',
+    'SELECT * FROM missing',
+    `${INSERT}, (1)`,
+    'TRUNCATE t',
+    'SHOW TABLES',
+    'BEGIN; ROLLBACK',
+  ])('is closed at once after %s', async (sql) => {
+    const connection = await dial(options);
+    await connection.query(sql).catch(() => {});
+    drain();
+    await expectClosed(connection);
+  });
+
+  it('is closed after a command that gets no answer', async () => {
+    const connection = await dial(options);
+    await connection.execute(INSERT);
+    const { fromClients } = proxy.worker.stats.rw.bytes;
+    connection.unprepare(INSERT);
+    await until(() => proxy.worker.stats.rw.bytes.fromClients > fromClients, 'the command');
+    drain();
+    await drained();
+    expect(proxy.worker.stats.rw.sessions).toEqual({});
+  });
+
+  it('gets the whole answer of a running statement, even if the drain is overdue', async () => {
+    const [holder, connection] = [await dial({}, server.port), await dial(options)];
+    await holder.query("DO GET_LOCK('go', 10)");
+    const answer = connection.query("SELECT GET_LOCK('go', 60) AS got, REPEAT('x', 3000000) AS text");
+    await running();
+    drain(true);
+    await running();
+    expect(reports).toBe(0);
+    await holder.end();
+    expect((await answer)[0]).toMatchObject([{ got: 1, text: expect.stringMatching(/^x{3000000}$/) }]);
+    await expectClosed(connection);
+  });
+
+  it('sends no COMMIT once the drain is overdue, and goes on if the switchover is undone', async () => {
+    const connection = await dial(options);
+    await connection.query(`BEGIN; ${INSERT}`);
+    drain(true);
+    const [commit, next] = [connection.commit(), dial(options)];
+    await drained();
+    await until(() => proxy.worker.stats.rw.waiting === 1, 'a waiting client');
+    expect(await sessions.list()).toContainEqual(expect.objectContaining({ id: connection.threadId, state: 'open' }));
+    undo();
+    await commit;
+    expect((await (await next).query('SELECT id FROM t'))[0]).toEqual([{ id: 1 }]);
+  });
+});
+
+it.each([{}, TLS])('lets a client finish sending a file, with %j', async (options) => {
+  const connection = await dial(options);
+  const file = new PassThrough();
+  const loaded = connection.query({ sql: "LOAD DATA LOCAL INFILE 'f' INTO TABLE t", infileStreamFactory: () => file });
+  await once(file, 'resume');
+  drain();
+  file.end('1\n2\n');
+  await loaded;
+  await expectClosed(connection);
+  expect(await rows()).toBe(2);
+});
+
+it('does not ask mysqld about a plain session with ordinary statements', async () => {
+  const connection = await dial({});
+  await connection.query(INSERT);
+  drain();
+  await expectClosed(connection);
+  expect(questions).toBe(0);
+});
+
+describe('with instruments of performance_schema disabled', () => {
+  const enable = (to: string, name: string): Promise<unknown> =>
+    server.query(`UPDATE performance_schema.setup_instruments SET ENABLED = '${to}' WHERE NAME = '${name}'`);
+  const disable = async (name: string): Promise<void> => {
+    onTestFinished(async () => void (await enable('YES', name)));
+    await enable('NO', name);
+  };
+
+  it('sees a transaction by its locks', async () => {
+    await disable('transaction');
+    const connection = await dial(TLS);
+    await connection.query(`BEGIN; ${INSERT}`);
+    drain();
+    await connection.commit();
+    await expectClosed(connection);
+  });
+
+  it('keeps a session until the limit if it can see neither', async () => {
+    await disable('transaction');
+    await disable('wait/lock/metadata/sql/mdl');
+    const connection = await dial(TLS);
+    await connection.query(`BEGIN; ${INSERT}`);
+    drain();
+    await connection.commit();
+    expect(reports).toBe(0);
+    drain(true);
+    await drained();
+  });
+});
+
+it('closes a reader on a stopping replica after its transaction', async () => {
+  proxy.replicas({ node: 3, port: server.port });
+  const connection = await dial(TLS, proxy.worker.ports.ro);
+  await connection.query('BEGIN');
+  proxy.set({ stopping: [3] });
+  await connection.query('SELECT * FROM t');
+  await connection.commit();
+  await expect(connection.ping()).rejects.toThrow();
+});
+
+it('takes no new client when its node stops, and lets a transaction finish', async () => {
+  const connection = await dial(TLS);
+  await connection.query(`BEGIN; ${INSERT}`);
+  const closed = proxy.worker.closeBetweenTransactions(600_000).then(() => proxy.worker.close());
+  await expect(dial({})).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+  await connection.commit();
+  await closed;
+  expect(await rows()).toBe(1);
+});
