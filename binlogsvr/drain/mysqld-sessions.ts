@@ -28,8 +28,10 @@ const SESSIONS_SQL = `
       AND NAME NOT LIKE 'thread/sql/replica%'
   UNION ALL SELECT 'transaction', THREAD_ID, JSON_ARRAY(EVENT_ID, TIMER_WAIT DIV 1000000000, AUTOCOMMIT)
     FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE'
-  UNION ALL SELECT 'statement', THREAD_ID, JSON_ARRAY(EVENT_ID, EVENT_NAME, TIMER_WAIT DIV 1000000000)
-    FROM performance_schema.events_statements_current WHERE END_EVENT_ID IS NULL AND NESTING_EVENT_LEVEL = 0
+  UNION ALL SELECT IF(END_EVENT_ID IS NULL, 'statement', 'xaEnd'), THREAD_ID,
+      JSON_ARRAY(EVENT_ID, EVENT_NAME, TIMER_WAIT DIV 1000000000)
+    FROM performance_schema.events_statements_current WHERE NESTING_EVENT_LEVEL = 0 AND (END_EVENT_ID IS NULL
+      OR EVENT_NAME IN ('statement/sql/xa_commit', 'statement/sql/xa_rollback') AND MYSQL_ERRNO = 0)
   UNION ALL SELECT 'lock', OWNER_THREAD_ID, JSON_ARRAY()
     FROM performance_schema.metadata_locks WHERE OBJECT_TYPE IN ('TABLE', 'GLOBAL')
   UNION ALL SELECT 'enabled', 0, JSON_ARRAY(NAME) FROM performance_schema.setup_consumers WHERE ENABLED = 'YES'
@@ -71,7 +73,7 @@ export class MysqldSessions {
   }
 }
 
-type ThreadRows = Partial<Record<'thread' | 'transaction' | 'statement' | 'lock', Row>>;
+type ThreadRows = Partial<Record<'thread' | 'transaction' | 'statement' | 'xaEnd' | 'lock', Row>>;
 
 function sessionsIn(rows: readonly Row[]): readonly MysqldSession[] {
   const threads = new Map<unknown, ThreadRows>();
@@ -86,7 +88,7 @@ function sessionsIn(rows: readonly Row[]): readonly MysqldSession[] {
 }
 
 function sessionOf(
-  { thread, transaction, statement, lock }: ThreadRows,
+  { thread, transaction, statement, xaEnd, lock }: ThreadRows,
   showsTransactions: boolean,
 ): MysqldSession | null {
   const [id, user, host, command, stage, seconds, instrumented, loadsFile] = thread ?? [];
@@ -94,7 +96,9 @@ function sessionOf(
   const [transactionId = 0, transactionMs, autocommit] = transaction ?? [];
   const [statementId = 0, eventName, elapsedMs] = statement ?? [];
   const isRunning = STATEMENT_COMMANDS.has(command);
-  const isInTransaction = command === 'Sleep' ? (transaction ?? lock) !== undefined : autocommit === 'NO';
+  // MySQL still shows a prepared XA transaction as active after its session has committed it.
+  const isActive = transaction !== undefined && xaEnd === undefined;
+  const isInTransaction = command === 'Sleep' ? isActive || lock !== undefined : autocommit === 'NO';
   const stateOf = (): SessionState => {
     if (command !== 'Sleep') return loadsFile || LOGIN_COMMANDS.has(command) ? 'unknown' : 'running';
     // A sleeping session has this stage from the first byte of a request until the last.

@@ -6,6 +6,8 @@ import type { PacketTracker } from './packet-tracker.ts';
 
 /** Some commands get no answer, such as COM_STMT_CLOSE. After this time mysqld is taken to have read them. */
 const UNANSWERED_MS = 100;
+/** mysql2 decompresses in the background, and drops an answer if the connection closes before it has finished. */
+const DECOMPRESS_MS = 250;
 /** mysqld still shows a statement for a moment after its answer. The pause before the next question doubles. */
 const ASK_AGAIN_MS_MIN = 1;
 const ASK_AGAIN_MS_MAX = 100;
@@ -47,6 +49,7 @@ export class Gate {
   #reported: SessionState | null = null;
   /** Counts the chunks that were passed, because each one outdates a question that is under way. */
   #chunks = 0;
+  #answeredAt = 0;
   #isAsking = false;
   #mayPass = false;
   #askAgainMs = ASK_AGAIN_MS_MIN;
@@ -74,6 +77,7 @@ export class Gate {
 
   /** Called after bytes of mysqld were passed to the client. */
   answered(): void {
+    this.#answeredAt = this.#options.clock.now();
     this.#mayPass = false;
     this.#askAgainMs = ASK_AGAIN_MS_MIN;
     this.#outdate();
@@ -126,10 +130,8 @@ export class Gate {
 
   #ask(): void {
     if (this.#isAsking) return;
-    const { tracker, sentAt } = this.#session;
     const { clock, ask } = this.#options;
-    // A session looks idle to mysqld while a request is still on its way. A client that sends more expects no answer.
-    const waitMs = tracker.answered || this.isHolding ? 0 : sentAt() + UNANSWERED_MS - clock.now();
+    const waitMs = this.#quietAt() - clock.now();
     if (waitMs > 0) {
       this.#cancelTimer = clock.after(waitMs, () => this.look());
       return;
@@ -141,6 +143,14 @@ export class Gate {
       if (chunks === this.#chunks) this.#reported = state;
       this.look();
     });
+  }
+
+  /** A session looks idle to mysqld while a request or an answer is on its way. Returns when that can be ruled out. */
+  #quietAt(): number {
+    const { tracker, sentAt } = this.#session;
+    if (this.isHolding) return 0; // A client that sends more is not waiting for an answer.
+    if (!tracker.answered) return sentAt() + UNANSWERED_MS;
+    return tracker.compressed ? Math.max(sentAt(), this.#answeredAt) + DECOMPRESS_MS : 0;
   }
 
   #askLater(): void {

@@ -7,9 +7,9 @@ import { AnswerStage, SEEN_BYTES } from './answer-stage.ts';
 import { PacketWalk } from './packet-walk.ts';
 
 const HEADER_BYTES = 4;
+const COMPRESSED = CAPABILITY.COMPRESS | CAPABILITY.ZSTD_COMPRESSION_ALGORITHM;
 /** With any of these capabilities, the bytes after the handshake are not packets that we can follow. */
-const OPAQUE =
-  CAPABILITY.SSL | CAPABILITY.COMPRESS | CAPABILITY.ZSTD_COMPRESSION_ALGORITHM | CAPABILITY.OPTIONAL_RESULTSET_METADATA;
+const OPAQUE = CAPABILITY.SSL | COMPRESSED | CAPABILITY.OPTIONAL_RESULTSET_METADATA;
 
 /** The header and the capability flags of the client's first packet. */
 const FLAGS_BYTES = 8;
@@ -38,6 +38,7 @@ const LOCKS_NOTHING = Uint8Array.from({ length: 256 }, (_, byte) =>
  */
 export class PacketTracker {
   #opaque = false;
+  #compressed = false;
   /**
    * The beginning of the client's first packet while that is incomplete. `#firstLeft` is -1 until its length is known.
    */
@@ -75,6 +76,10 @@ export class PacketTracker {
   /** True if the server has sent something since the client last did. */
   get answered(): boolean {
     return this.#answered;
+  }
+
+  get compressed(): boolean {
+    return this.#compressed;
   }
 
   get opaque(): boolean {
@@ -140,6 +145,7 @@ export class PacketTracker {
       const login = length >= LOGIN_BYTES_MIN && head[3] === 1 && (flags & CAPABILITY.PROTOCOL_41) !== 0;
       if (!login || (flags & OPAQUE) !== 0 || head.length > length) this.#opaque = true;
       if ((flags & CAPABILITY.SSL) !== 0) this.#answersMin = TLS_ANSWERS_MIN;
+      this.#compressed = (flags & COMPRESSED) !== 0;
       this.#stage.eofPackets = !hasCapability(flags, CAPABILITY.DEPRECATE_EOF);
       this.#firstLeft = Math.max(0, length - head.length);
     }

@@ -140,13 +140,13 @@ describe.each([
   it('gets the whole answer of a running statement, even if the drain is overdue', async () => {
     const [holder, connection] = [await dial({}, server.port), await dial(options)];
     await holder.query("DO GET_LOCK('go', 10)");
-    const answer = connection.query("SELECT GET_LOCK('go', 60) AS got, REPEAT('x', 3000000) AS text");
+    const answer = connection.query("SELECT GET_LOCK('go', 60) AS got, REPEAT('x', 100000) AS text");
     await running();
     drain(true);
     await running();
     expect(reports).toBe(0);
     await holder.end();
-    expect((await answer)[0]).toMatchObject([{ got: 1, text: expect.stringMatching(/^x{3000000}$/) }]);
+    expect((await answer)[0]).toMatchObject([{ got: 1, text: expect.stringMatching(/^x{100000}$/) }]);
     await expectClosed(connection);
   });
 

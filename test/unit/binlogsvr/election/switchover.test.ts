@@ -27,7 +27,7 @@ class Hand implements Clock {
   async run(ms: number): Promise<void> {
     const end = this.#now + ms;
     for (;;) {
-      for (let i = 0; i < 20; i += 1) await Promise.resolve();
+      for (let i = 0; i < 100; i += 1) await Promise.resolve();
       const next = this.#timers.filter(({ at }) => at <= end).sort((a, b) => a.at - b.at)[0];
       if (next === undefined) break;
       this.#timers = this.#timers.filter((each) => each !== next);
@@ -271,5 +271,49 @@ describe('the successor', () => {
     expect(await trio.of(work)).toBe(8);
     trio.transferred(3);
     expect(await trio.of(trio.succession.executedAll(nodeId(2), 3, 500))).toBe('WRONG_EPOCH');
+  });
+});
+
+describe('the drain of a switchover', () => {
+  /** Begins a switchover to node 2 that waits for the proxies of node 3. */
+  async function begin() {
+    trio.drainer.addProxies(3);
+    const outcome = trio.service.switchover(2, 10_000, 5000);
+    await trio.clock.run(100);
+    expect(trio.drainer.announced).toMatchObject({ to: 2, overdue: false });
+    return { outcome, id: trio.drainer.announced?.id ?? 0 };
+  }
+
+  test('ends with the last report, and ignores one about an earlier drain', async () => {
+    const { outcome, id } = await begin();
+    trio.drainer.reported({ id: id - 1, overdue: false, node: 3 });
+    await trio.clock.run(100);
+    trio.drainer.reported({ id, overdue: false, node: 3 });
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, drain: { tookMs: 200 } });
+    expect(trio.drainer.announced).toBeNull();
+  });
+
+  test('waits for a silent proxy until the limit, and then for the last answers', async () => {
+    const { outcome } = await begin();
+    await trio.clock.run(5000);
+    expect(trio.drainer.announced?.overdue).toBe(true);
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, drain: { tookMs: 5250 } });
+  });
+
+  test('does not wait for a node that is down', async () => {
+    const { outcome } = await begin();
+    trio.cut.add(3);
+    trio.drainer.poke();
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, drain: { tookMs: 100 } });
+  });
+
+  test.each([
+    ['node', () => trio.cut.add(2)],
+    ['agent', () => Object.assign(trio.agents, { 2: null })],
+  ])("is called off if the successor's %s dies", async (_, die) => {
+    const { outcome } = await begin();
+    die();
+    expect(await trio.of(outcome)).toMatchObject({ master: 1, reason: expect.stringContaining('called off') });
+    expect(trio.drainer.announced).toBeNull();
   });
 });
