@@ -73,6 +73,7 @@ export function candidacy(view: View): string {
   if (!voting) return 'its store does not vote';
   if (agent === null || !agentAlive) return 'its agent does not report';
   if (agent.role !== 'replica') return `it is ${agent.role}`;
+  if (agent.stopping) return 'it is stopping';
   if (agent.silent) return agent.reason;
   if (needsClone !== '') return needsClone;
   if (!agent.ioRunning || !agent.sqlRunning) return 'its replication is not running';

@@ -2,18 +2,19 @@ import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { certificateFiles, mysqlCertificateFiles, namesCount } from '../../proto/tls-files.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
-import type { FromProxy, ToProxy } from '../../proxy/routing/view.ts';
+import type { FromProxy, ProxyView, ToProxy } from '../../proxy/routing/view.ts';
 import { LogPosition } from '../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
 import type { SplitSettings } from '../../proxy/split/split-port.ts';
-import { type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../proxy/worker.ts';
+import { type ProxyStats, type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../proxy/worker.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { createLogger } from '../logger.ts';
 import { proxySamples } from '../metrics/of-proxy.ts';
 import { inheritedSlot } from '../process/proxy-workers.ts';
-import { STOP_MS } from '../process/stop-times.ts';
+import { othersServe, releaseClients } from '../process/release-clients.ts';
+import { CLIENTS_MS, STOP_MS } from '../process/stop-times.ts';
 import type { SessionsAnswer, SessionsQuestion } from '../process/worker-sessions.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
@@ -50,7 +51,16 @@ export async function runProxy(): Promise<void> {
     log,
   });
   running = worker;
-  onStop(STOP_MS.proxy, log, () => worker.close().finally(() => position.close()));
+  onStop(CLIENTS_MS.total + STOP_MS.proxy, log, async () => {
+    await releaseClients({
+      clients: () => clientsOf(worker.stats),
+      closeBetweenTransactions: (limitMs) => worker.closeBetweenTransactions(limitMs),
+      alone: untilAlone(worker.stats.view, config.node),
+      clock: systemClock,
+      log,
+    });
+    await worker.close().finally(() => position.close());
+  });
   // Views that arrived earlier were queued until this listener existed.
   process.on('message', (message: ToProxy | SessionsQuestion) => {
     if (message.kind === 'view') worker.setView(message.view);
@@ -60,6 +70,19 @@ export async function runProxy(): Promise<void> {
     else if (message.kind === 'listSessions') {
       request({ kind: 'sessions', round: message.round, sessions: worker.listSessions() });
     }
+  });
+}
+
+const clientsOf = ({ rw, ro, split }: ProxyStats): number =>
+  rw.connections + ro.connections + (split?.connections ?? 0);
+
+/** Resolves when `view` or a later one shows that no other node serves. */
+function untilAlone(view: ProxyView, self: number): Promise<void> {
+  return new Promise((resolve) => {
+    if (!othersServe(view, self)) resolve();
+    process.on('message', (message: ToProxy) => {
+      if (message.kind === 'view' && !othersServe(message.view, self)) resolve();
+    });
   });
 }
 

@@ -10,6 +10,10 @@ import type { LostReplica, ReplicaBackend } from './view.ts';
 export const servesReads = ({ agent, agentAlive, membership }: View): boolean =>
   agent !== null && agentAlive && agent.servingReads && agent.role !== 'master' && !membership?.maintenance;
 
+/** A replica that stops takes no new readers, but its agent gives the present ones time to finish. */
+const finishesReads = ({ agent, agentAlive }: View): boolean =>
+  agentAlive && agent?.stopping === true && agent.role === 'replica';
+
 export function isFresh(times: MasterViewTimes, node: NodeKnown, now: MonoMs): boolean {
   return node.view !== null && now <= freshUntil(times, node);
 }
@@ -59,7 +63,7 @@ export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostR
   const lost: LostReplica[] = [];
   for (const node of known.nodes) {
     if (node.view === null || node.servedAt === null || isElected(known, node)) continue;
-    const healthyAt = servesReads(node.view) ? freshUntil(times, node) : node.servedAt;
+    const healthyAt = servesReads(node.view) || finishesReads(node.view) ? freshUntil(times, node) : node.servedAt;
     const suspicion = whyAvoided(known, node.view, now);
     if (suspicion !== '') lost.push({ node: node.address.id, reason: suspicion });
     else if (now - healthyAt > times.replicaLostMs)

@@ -58,6 +58,14 @@ const facts = (more: Partial<HealthFacts>): HealthFacts => ({
 });
 const ofReplica = (more: Partial<HealthFacts> = {}) => facts({ view: masterView(2), status: asReplica(), ...more });
 
+it('A node that stops fails the checks that send it clients, but a master passes /primary until it has switched over.', () => {
+  const news = { ...running(), stopping: true };
+  const stopping = { passed: false, reason: 'the node is stopping' };
+  for (const node of [facts({ news }), ofReplica({ news })])
+    expect([ready(node), readOnly(node, 1000), replica(node, 1000)]).toEqual([stopping, stopping, stopping]);
+  expect(primary(facts({ news })).passed).toBe(true);
+});
+
 describe('/primary', () => {
   it('passes only on the node whose lease is confirmed', () => {
     expect(primary(facts({})).passed).toBe(true);
