@@ -42,6 +42,12 @@ export const serverSchema = z.strictObject({
     .array(resourceGroup)
     .default([])
     .describe('User resource groups to create when mysqld starts, such as "batch VCPU = 2-3 THREAD_PRIORITY = 10".'),
+  check_upgrade: z
+    .boolean()
+    .default(true)
+    .describe(
+      'A node that finds a newer MySQL series first tries it on a copy of its definitions, and does not start if objects would become unreadable. false: it upgrades its data without that trial.',
+    ),
   partial_revokes: z
     .boolean()
     .default(false)

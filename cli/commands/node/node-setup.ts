@@ -19,6 +19,7 @@ import { readText } from '../../../node/config/secret-file.ts';
 import { keepStartedFile } from '../../../node/config/started-file.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { bannerOf, takesProxyHeaders } from '../../../node/install/mysqld-probe.ts';
+import { requireSafeUpgrade } from '../../../node/install/series-guard.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../../../node/node-dir.ts';
 import type { RestartScope } from '../../../node/process/apply-request.ts';
 import { checkMounts, checkOwnName } from '../../../node/process/host-checks.ts';
@@ -48,6 +49,11 @@ export async function checkSetup(config: NodeConfig, log: Logger): Promise<NodeS
   if (config.proxy.sendsHeader) await requireProxyHeaders(install);
   await refuseHopelessSettings(config, install, log);
   return { ...read, install };
+}
+
+/** mysqld must have stopped. @throws PhxError if a newer MySQL series must not upgrade the data */
+export async function checkSeries({ config, install }: NodeSetup, log: Logger): Promise<void> {
+  if (install !== null) await requireSafeUpgrade(config, install, log);
 }
 
 /** Writes the files that the node's processes read when they start. */

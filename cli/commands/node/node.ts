@@ -14,7 +14,7 @@ import { preferMemoryToSpeed } from '../../../node/process/heap.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { endAllOf } from '../../local/manager.ts';
-import { checkSetup } from './node-setup.ts';
+import { checkSeries, checkSetup } from './node-setup.ts';
 import { RunningNode } from './running-node.ts';
 
 /** Runs the node until a signal stops it. `afterStop` runs when all its processes have ended. */
@@ -37,7 +37,9 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   await using lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
   // We hold the lock, so any process left here has lost its supervisor. A second mysqld must not start beside it.
   await endAllOf(config.dataDir, systemClock);
-  node = new RunningNode(await checkSetup(config, log), log);
+  const setup = await checkSetup(config, log);
+  await checkSeries(setup, log);
+  node = new RunningNode(setup, log);
   rotateLogs(join(config.dataDir, 'log'), systemClock, log, join(config.dataDir, 'store'));
   const signal = await stopRequest.promise;
   log.event('node', 'asked to stop', { signal });

@@ -23,7 +23,7 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { ClusterWatch } from '../../../proxy/routing/cluster-watch.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { endAllOf } from '../../local/manager.ts';
-import { checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
+import { checkSeries, checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
 
 /**
  * The supervisor's process outlives every `config apply`. So that command needs nobody to start the node again, and in
@@ -104,6 +104,7 @@ export class RunningNode {
     this.#log.event('node', 'asked to stop', { signal: APPLY_SIGNAL });
     await this.#supervisor.stop();
     await endAllOf(next.config.dataDir, systemClock);
+    await checkSeries(next, this.#log);
     if (this.#stopping) return;
     for (const shared of this.#proxies[0]?.inherits ?? []) closeSync(shared);
     this.#setup = next;

@@ -1,5 +1,6 @@
 /** Runs `phxsql upgrade check`: tries an upgrade of MySQL on a copy of the cluster's definitions and accounts. */
 
+import { existsSync } from 'node:fs';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { atLeast, type MysqlInstall, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
@@ -26,6 +27,7 @@ import type { NodeConfig } from '../../../node/config/config.ts';
 import { validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { probeNamed } from '../../../node/install/mysql-provision.ts';
 import { bannerOf } from '../../../node/install/mysqld-probe.ts';
+import { noteUpgradeCheck } from '../../../node/install/series-guard.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { localConfig } from '../../local/local-config.ts';
@@ -47,6 +49,9 @@ export async function checkUpgrade(flags: CheckOptions): Promise<void> {
   const old = readMysqlInstall(config);
   await requireUpgrade(old, next, config.node);
   const { objects, faults, warnings } = await tryUpgrade(config, old, next);
+  for (const dir of sourceOf(flags).nodeDirs.values()) {
+    if (existsSync(nodePaths(dir).datadir)) noteUpgradeCheck(dir, next.version, faults.length === 0);
+  }
   const lines = [
     ...faults.map((fault) => `error: ${oneLine(fault)}`),
     ...warnings.map((warning) => `warning: ${oneLine(warning)}`),

@@ -1,5 +1,5 @@
 /** Upgrades MySQL from 8.0 to 8.4 and to the default version under load, as UPGRADE.md says. The tests depend on their order. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -116,9 +116,20 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     await sql('DROP USER old');
   });
 
+  test('A node refuses to upgrade its data, and starts again with the old MySQL.', async () => {
+    const [first = 0] = await mastersLast();
+    install(first, newest);
+    expect(await cluster.refused('node', 'restart', String(first))).toMatch(
+      /would become unreadable: table shop.hashed/,
+    );
+    install(first, middle);
+    await cluster.cli(['node', 'start', String(first)]);
+  });
+
   test('A node that is upgraded all the same reports the table, and the upgrade stops there.', async () => {
     const [first = 0, second = 0] = await mastersLast();
     cluster.expectDifferences(/hashed/);
+    appendFileSync(join(cluster.nodeDir(first), 'node.toml'), '\n[server]\ncheck_upgrade = false\n');
     install(first, newest);
     expect(await cluster.refused('node', 'restart', String(first))).toMatch(
       /is back, but cannot read .*table shop.hashed/,
@@ -132,6 +143,8 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     await cluster.cli(['node', 'restart', String(first), '--new-data']);
     await sql('ALTER TABLE shop.hashed MODIFY h CHAR(32)');
     expect(await cluster.cli(check(newest))).toContain('opens all 2 objects');
+    // These nodes stand for other hosts, which do not know of the check.
+    for (const id of [2, 3]) rmSync(join(cluster.nodeDir(id), 'run', 'upgrade-checked'));
     await cluster.cli(['backup', 'create']);
   });
 

@@ -1,0 +1,61 @@
+// Keeps a newer MySQL series from upgrading a node's data for good if objects would become unreadable.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
+import type { Logger } from '../../base/ports.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
+import { countOf } from '../../base/text/wording.ts';
+import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
+import { seriesOfFile } from '../../mysqld/host/file-header.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import type { NodeConfig } from '../config/config.ts';
+
+const NAMED_MAX = 20;
+const OVERRIDE = 'To upgrade anyway, set `check_upgrade = false` under [server].';
+
+const passedFileOf = (dataDir: string): string => join(nodePaths(dataDir).runDir, 'upgrade-checked');
+
+/** Records the outcome of the latest check for this version, so that the node does not repeat one that has passed. */
+export function noteUpgradeCheck(dataDir: string, version: string, hasPassed: boolean): void {
+  writeAtomically(passedFileOf(dataDir), hasPassed ? version : '', 'durable');
+}
+
+/** mysqld must not be running. @throws PhxError MYSQL_UNSUITABLE, and then the data is unchanged */
+export async function requireSafeUpgrade(
+  config: Pick<NodeConfig, 'dataDir' | 'mysqld' | 'server' | 'checksUpgrade'>,
+  install: MysqlInstall,
+  log: Logger,
+): Promise<void> {
+  const { dataDir, mysqld, server } = config;
+  const { version } = install;
+  const { datadir, tmpDir, unwanted } = nodePaths(dataDir);
+  const old = seriesOfFile(join(datadir, 'mysql.ibd'));
+  if (old === null || compareSeries(seriesOf(version), old) <= 0) return;
+  const passed = passedFileOf(dataDir);
+  const hasPassed = existsSync(passed) && readFileSync(passed, 'utf8') === version;
+  if (hasPassed || config.checksUpgrade === false || existsSync(unwanted)) return;
+
+  log.event('mysqld', 'trying the upgrade of MySQL on a copy of the definitions', { from: old, to: version });
+  const { unreadableAfterUpgrade } = await import('../../mysqld/host/upgrade-trial.ts');
+  const refusal = (why: string, next: string): PhxError =>
+    new PhxError('MYSQL_UNSUITABLE', `The data was not upgraded to MySQL ${version}, because ${why}`, {
+      hint: `Start the node with MySQL ${old} again, and ${next}. ${OVERRIDE}`,
+    });
+  const trial = { install, datadir, scratch: join(tmpDir, 'upgrade-trial'), mysqld, server };
+  const unreadable = await unreadableAfterUpgrade(trial).catch((error: unknown) => {
+    throw refusal(
+      `a trial on a copy of its definitions failed: ${reasonOf(error)}`,
+      'stop it cleanly if it had crashed. Otherwise run `phxsql upgrade check` on it',
+    );
+  });
+  if (unreadable.length > 0) {
+    const names = unreadable.slice(0, NAMED_MAX).map(({ name, reason }) => `${name} (${reason})`);
+    throw refusal(
+      `${countOf(unreadable.length, 'object')} would become unreadable: ${names.join(', ')}.`,
+      'change what is named',
+    );
+  }
+  noteUpgradeCheck(dataDir, version, true);
+}
