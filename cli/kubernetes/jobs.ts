@@ -1,7 +1,7 @@
 /**
  * The jobs of the Helm chart. Each is safe to repeat.
  *
- *   prepare   Before Helm changes anything: checks the values, makes the Secrets, and removes voters whose pods will go.
+ *   prepare   Before Helm changes anything: runs the checks, makes the Secrets, and removes voters whose pods will go.
  *   finish    Afterwards: records that the cluster exists, gives new pods their votes, and creates the first account.
  *   renew     Once a week: renews the certificates that expire soon.
  *
@@ -10,28 +10,23 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseStopPoint } from '../../backup/archive/stop-point.ts';
-import { parseTargetUrl } from '../../backup/target/target-url.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import type { TlsFiles } from '../../base/topology.ts';
-import { parseNodeConfig } from '../../node/config/config.ts';
-import { requireNoFaults, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
-import { parseSecret, SECRET_LENGTH_MIN } from '../../node/config/secret-file.ts';
-import { findMysqld } from '../../node/install/mysql-provision.ts';
+import { parseSecret } from '../../node/config/secret-file.ts';
 import { StatusCollector, type StatusSource } from '../../node/status/status-collector.ts';
 import { RemoteMembers } from '../member/access.ts';
 import type { ReachOptions } from '../member/reach.ts';
 import { say } from '../output.ts';
 import { type Kubernetes, kubernetesOf } from './api.ts';
+import { checkHealth, checkStatefulSet, checkValues, isApplied } from './checks.ts';
 import { createAccount } from './first-account.ts';
-import { podConfig } from './pod-config.ts';
 import { addressOf, FOUNDERS, idsUpTo, type Release, type Request, readRequest } from './release.ts';
 import { grow, shrink, storeSize } from './resize.ts';
-import { provideCertificates, providePasswords, readKey } from './secrets.ts';
-import { nextState, stateName } from './state.ts';
+import { protectSecrets, provideCertificates, providePasswords, readKey, requireSecrets } from './secrets.ts';
+import { markVolumes, nextState, stateName } from './state.ts';
 
 const SHRINK_MS_MAX = 180_000;
 const STORE_MS_MAX = 10_000;
@@ -50,36 +45,32 @@ async function prepare(job: Job): Promise<void> {
   const { api, release, request } = job;
   const state = await nextState(api, release, request);
   const isNew = state['creates'] !== '';
-  await checkValues(job, isNew);
+  const running = await api.statefulSet();
+  await checkValues(release, request, isNew);
+  if (!isNew && !request.skipChecks) await requireSecrets(api, release, request, state);
+  if (running !== null && !isApplied(running, request) && !request.skipChecks) {
+    await checkStatefulSet(api, request);
+    if (!isNew)
+      await checkHealth(Math.min(running.replicas, request.size), optionsOf(await sourceOf(job), STORE_MS_MAX));
+  }
+
   await providePasswords(api, request, isNew);
   await provideCertificates(api, release, request.extraNames, systemClock.wall());
+  await protectSecrets(api, release, request);
   // The state comes last, because the pods and the other job wait for it.
   const name = stateName(release);
   const before = await api.read('configmaps', name);
   if (before === null) await api.create('configmaps', name, state);
   else if (before['creates'] !== '' && before['restore'] !== state['restore'])
     await api.update('configmaps', name, state);
-  const replicas = await api.replicas();
-  if (replicas === null || (isNew && replicas <= request.size)) return;
+  if (running === null || (isNew && running.replicas <= request.size)) return;
   const source = await sourceOf(job);
-  if (replicas > request.size) return shrink(request.size, optionsOf(source, SHRINK_MS_MAX));
+  if (running.replicas > request.size) return shrink(request.size, optionsOf(source, SHRINK_MS_MAX));
   // A pod with the volume of a removed node gets ready only if the log wants it. But an upgrade may also be meant to
   // mend a cluster that is down, so a failure must not stop it.
   await storeSize(request.size, optionsOf(source, STORE_MS_MAX)).catch((error: unknown) =>
     say(`The size will be stored after the upgrade, because that is not possible now: ${reasonOf(error)}`),
   );
-}
-
-/** A mistake in the values fails the upgrade before any pod is restarted. */
-async function checkValues({ release, request }: Job, isNew: boolean): Promise<void> {
-  const text = podConfig(release, 1, 'member');
-  const anyFile = (): string => 'x'.repeat(SECRET_LENGTH_MIN);
-  const { mysqld } = parseNodeConfig(text, 'settings', { secret: anyFile, readFile: anyFile });
-  if (!isNew) return; // A node that has served falls back to its last good settings if mysqld rejects new ones.
-  requireNoFaults(await validateWithMysqld(await findMysqld({ env: process.env, progress: say }), mysqld), say);
-  const { from, ...stop } = request.restore;
-  if (from !== '') parseTargetUrl(from);
-  parseStopPoint(Object.fromEntries(Object.entries(stop).filter(([, value]) => value !== '')));
 }
 
 async function finish(job: Job): Promise<void> {
@@ -92,7 +83,8 @@ async function finish(job: Job): Promise<void> {
   const master = (): Promise<number> => until('a master', async () => (await collector.collect()).master);
   await master();
   await api.update('configmaps', name, { creates: '' });
-  const replicas = await api.replicas();
+  await markVolumes(api);
+  const replicas = (await api.statefulSet())?.replicas ?? 0;
   if (replicas !== size) {
     throw new PhxError('MEMBER_REFUSED', `The StatefulSet has ${replicas} replicas and not ${size}, so this job ends.`);
   }

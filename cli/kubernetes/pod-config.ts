@@ -26,6 +26,7 @@ export function podConfig(release: Release, node: number, part: Part): string {
     node: nodeId(node),
     nodes: ids.map((id) => addressOf(release, id)),
     ...(part === 'member' ? { join: { kind: 'voter', election: 'neutral' } } : {}),
+    ...(release.listen === undefined ? {} : { listen: release.listen }),
     dataDir: DATA_DIR,
     secretFile: 'secret',
     rootPasswordFile: 'root.password',

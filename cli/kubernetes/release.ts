@@ -15,6 +15,7 @@ const releaseSchema = z.object({
   /** The Secret with the user's own certificate for MySQL clients, or ''. */
   tlsSecret: z.string(),
   hasBackupKey: z.boolean(),
+  listen: z.string().optional(),
   /** Tables of the node's configuration, [mysqld] included. */
   settings: z.record(z.string(), z.record(z.string(), z.unknown())),
 });
@@ -30,6 +31,11 @@ const requestSchema = z.object({
   user: z.string().regex(/^\w*$/),
   restore: restoreSchema,
   extraNames: z.array(z.string()),
+  /** Only the job `prepare` gets these two. The StatefulSet is the one that is about to be applied. */
+  skipChecks: z.boolean().optional(),
+  statefulSet: z
+    .object({ metadata: z.object({ annotations: z.record(z.string(), z.string()) }), spec: z.looseObject({}) })
+    .optional(),
   secrets: z.object({ cluster: secretSchema, root: secretSchema, user: secretSchema }),
 });
 

@@ -70,19 +70,27 @@ function nextToLeave(seen: Seen, size: number): number | null {
   return leaving.toSorted((a, b) => rank(a) - rank(b) || b - a)[0] ?? null;
 }
 
-async function requireHealthy(size: number, { access, clock }: ReachOptions): Promise<Seen> {
+/** Waits a little for nodes 1 to `size` to be healthy, and returns what is still wrong with them. */
+export async function healthOf(
+  size: number,
+  { access, clock }: ReachOptions,
+): Promise<Readonly<{ seen: Seen; faults: readonly string[] }>> {
   for (const end = clock.now() + HEALTHY_MS_MAX; ; await delay(clock, LOOK_MS)) {
     const seen = await access.look();
     const faults = idsUpTo(size).flatMap((node) => {
       const fault = faultOf(seen, node);
       return fault === '' ? [] : [`node ${node}: ${fault}`];
     });
-    if (faults.length === 0) return seen;
-    if (clock.now() < end) continue;
-    throw new PhxError('MEMBER_REFUSED', `No voter is removed while the others are unhealthy (${faults.join('; ')}).`, {
-      hint: 'Run `phxsql status` in a pod, mend what it reports, and run `helm upgrade` again.',
-    });
+    if (faults.length === 0 || clock.now() >= end) return { seen, faults };
   }
+}
+
+async function requireHealthy(size: number, options: ReachOptions): Promise<Seen> {
+  const { seen, faults } = await healthOf(size, options);
+  if (faults.length === 0) return seen;
+  throw new PhxError('MEMBER_REFUSED', `No voter is removed while the others are unhealthy (${faults.join('; ')}).`, {
+    hint: 'Run `phxsql status` in a pod, mend what it reports, and run `helm upgrade` again.',
+  });
 }
 
 function faultOf(seen: Seen, node: number): string {

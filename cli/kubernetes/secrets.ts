@@ -26,6 +26,23 @@ export async function readKey(api: Kubernetes, name: string, key: string): Promi
   });
 }
 
+/** New Secrets would not fit the data of a cluster that exists. @throws PhxError CONFIG_INVALID if one is missing */
+export async function requireSecrets(api: Kubernetes, { name }: Release, request: Request, state: Data): Promise<void> {
+  const { secrets, user } = request;
+  await readKey(api, secrets.cluster.name, 'secret');
+  await readKey(api, secrets.root.name, 'password');
+  await readKey(api, `${name}-ca`, 'tls.key');
+  if (user !== '' && state['account']?.endsWith(`/${user}`)) await readKey(api, secrets.user.name, 'password');
+}
+
+/** Protects the Secrets that an older chart has created from pruning. */
+export async function protectSecrets(api: Kubernetes, { name }: Release, { secrets }: Request): Promise<void> {
+  const generated = Object.values(secrets).flatMap((secret) => (secret.generate ? secret.name : []));
+  for (const secret of [...generated, `${name}-ca`, `${name}-tls`]) {
+    if ((await api.read('secrets', secret)) !== null) await api.update('secrets', secret, {});
+  }
+}
+
 /** `isNew` is false once a cluster has data. Its secret and root's password are then part of that data. */
 export async function providePasswords(api: Kubernetes, { secrets, user }: Request, isNew: boolean): Promise<void> {
   const provide = async ({ name, generate }: Request['secrets']['root'], key: string, fresh: string | null) => {

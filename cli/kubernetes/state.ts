@@ -19,8 +19,21 @@ export async function nextState(api: Kubernetes, release: Release, { restore }: 
   const { name } = release;
   const state = await api.read('configmaps', stateName(release));
   const wanted = { creates: restore.from === '' ? 'empty' : 'restored', restore: JSON.stringify(restore) };
-  if (state === null) return wanted;
-  const hasVolumes = (await Promise.all(idsUpTo(POD_NODES_MAX).map((node) => api.hasVolume(node)))).includes(true);
+  const volumes = await Promise.all(idsUpTo(POD_NODES_MAX).map((node) => api.volume(node)));
+  if (state === null) {
+    // Volumes alone prove nothing, because `kubectl apply` creates them before this job runs.
+    const hasData = volumes.includes('used') || ((await api.statefulSet())?.readyReplicas ?? 0) > 0;
+    if (!hasData) return wanted;
+    if (restore.from === '') return { ...wanted, creates: '' };
+    throw new PhxError(
+      'CONFIG_INVALID',
+      `The volumes of ${name} have data already, so nothing is restored into them.`,
+      {
+        hint: 'Remove restore.from to keep that data, or install the restore under another name.',
+      },
+    );
+  }
+  const hasVolumes = volumes.some((volume) => volume !== 'none');
   const { creates = '' } = state;
   // A restore that has failed may be corrected. Before any volume exists, everything may.
   if (creates !== '' && (creates === wanted.creates || !hasVolumes)) return wanted;
@@ -39,4 +52,11 @@ export async function nextState(api: Kubernetes, release: Release, { restore }: 
       hint: 'A restore makes a new cluster and never overwrites data. Install it under another name.',
     },
   );
+}
+
+/** The marks show that the cluster exists even if its state and its Secrets have been deleted. */
+export async function markVolumes(api: Kubernetes): Promise<void> {
+  for (const node of idsUpTo(POD_NODES_MAX)) {
+    if ((await api.volume(node)) === 'unmarked') await api.markVolumeUsed(node);
+  }
 }

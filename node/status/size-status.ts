@@ -12,8 +12,11 @@ const podOf = ({ rpc }: NodeState): string => rpc.host.split('.')[0] ?? '';
 export function scaledDownAdvice({ wantedVoters, nodes }: ClusterStatus): string | null {
   const last = nodes.find(({ id }) => id === wantedVoters);
   if (last === undefined || last.reachable || callFailureOf(last.reason).kind !== 'name') return null;
+  // If an earlier pod is missing while a later one runs, scaling is not the cause.
+  if (nodes.some(({ id, reachable }) => !reachable && nodes.some((later) => later.id > id && later.reachable)))
+    return null;
   const scale = `kubectl scale statefulset ${podOf(last).replace(/-\d+$/, '')} --replicas=${wantedVoters}`;
-  return `Pod ${podOf(last)} is not running, but it is still a voter. If the StatefulSet was scaled by hand, run \`${scale}\`. Change the size only with \`helm upgrade --set size=N\`.`;
+  return `Pod ${podOf(last)} is not running, but it is still a voter. Run \`kubectl describe pod ${podOf(last)}\` to see why. If the StatefulSet was scaled by hand, run \`${scale}\`. Change the size only with \`helm upgrade --set size=N\`.`;
 }
 
 /** Says what to do about an unreachable node, or returns null if it is not a pod of the chart. */

@@ -63,6 +63,22 @@ async function whileCordoned(namespace: Namespace, machine: string, work: () => 
   await work().finally(() => namespace.kubectl('uncordon', machine));
 }
 
+/** Keeps a pod Pending. The machines of the other nodes stay open for the jobs, and take no second node. */
+async function whileUnready(namespace: Namespace, pod: string, work: () => Promise<unknown>): Promise<void> {
+  const names = async (path: string, ...what: string[]): Promise<string[]> =>
+    (await namespace.kubectl('get', ...what, '-o', `jsonpath={.items[*]${path}}`)).split(' ');
+  const taken = await names('.spec.nodeName', 'pods', '-l', `${NODES},statefulset.kubernetes.io/pod-name!=${pod}`);
+  const open = await names('.metadata.name', 'nodes', '--field-selector=spec.unschedulable=false');
+  const free = open.filter((machine) => !taken.includes(machine));
+  await namespace.kubectl('cordon', ...free);
+  try {
+    await namespace.kubectl('delete', 'pod', pod);
+    await work();
+  } finally {
+    await namespace.kubectl('uncordon', ...free);
+  }
+}
+
 /** Only the release's pods are evicted, because the Kubernetes may be the user's own. */
 const drain = (namespace: Namespace, machine: string, timeout: string): Promise<string> =>
   namespace.kubectl('drain', machine, `--pod-selector=${NODES}`, '--delete-emptydir-data', `--timeout=${timeout}`);
@@ -125,6 +141,8 @@ export const UNDER_LOAD: Readonly<Record<string, Step>> = {
       const before = await pods();
       await upgrade(namespace, { size: 5 });
       await namespace.healthy(DB, 5);
+      await assert.rejects(upgrade(namespace, { size: 3, storage: { size: '32Gi' } }), /Kubernetes would refuse/);
+      assert.equal((await namespace.status(DB)).voters.total, 5);
       await namespace.phxsql(podOf(DB, 1), 'switchover', '5', '--timeout', '60');
       await upgrade(namespace, { size: 3 });
       await namespace.healthy(DB);
@@ -140,7 +158,10 @@ export const UNDER_LOAD: Readonly<Record<string, Step>> = {
       const replica = podOf(DB, master === podOf(DB, 2) ? 3 : 2);
       await whileCordoned(namespace, await machineOf(namespace, replica), async () => {
         await namespace.kubectl('delete', 'pod', replica);
-        await assert.rejects(upgrade(namespace, { size: 3 }), /No voter is removed while the others are unhealthy/);
+        await assert.rejects(
+          upgrade(namespace, { size: 3, skipChecks: true }),
+          /No voter is removed while the others are unhealthy/,
+        );
       });
       await namespace.healthy(DB, 5);
       assert.equal((await namespace.status(DB)).wantedVoters, 5);
@@ -153,6 +174,33 @@ export const UNDER_LOAD: Readonly<Record<string, Step>> = {
         assert.rejects(drain(namespace, machine, '8s'), /disruption budget/),
       );
       await upgrade(namespace, { size: 3 });
+    },
+  },
+  'unsafe-changes': {
+    kind: 'planned',
+    run: async (namespace) => {
+      const lastPod = (): Promise<string> => namespace.field(`pod/${podOf(DB, 3)}`, '.metadata.uid');
+      const before = await lastPod();
+      await assert.rejects(upgrade(namespace, { mysqld: { max_conections: 3000 } }), /did you mean max_connections/);
+      await assert.rejects(upgrade(namespace, { fullnameOverride: 'other' }), /would replace it with an empty one/);
+
+      const objects = [`secret/${DB}-cluster`, `secret/${DB}-root`, `configmap/${DB}-state`];
+      const saved = await namespace.kubectl('get', ...objects, '-o', 'json');
+      await namespace.kubectl('delete', ...objects);
+      await assert.rejects(upgrade(namespace, {}), /There is no Secret db-cluster/);
+      await namespace.apply(saved);
+
+      await whileUnready(namespace, podOf(DB, 1), async () => {
+        const refusal = /Nothing was changed, because restarting .*node 1/;
+        await assert.rejects(upgrade(namespace, { mysqld: { max_connections: 322 } }), refusal);
+        const cure = { skipChecks: true, service: { annotations: { cured: 'yes' } } };
+        await namespace.helm(['upgrade', DB, CHART, '--reuse-values'], cure);
+        assert.equal(await namespace.field(`service/${DB}-rw`, '.metadata.annotations.cured'), 'yes');
+        await assert.rejects(namespace.helm(['rollback', DB, '1']), refusal);
+      });
+      await namespace.healthy(DB);
+      await upgrade(namespace, { skipChecks: false });
+      assert.equal(await lastPod(), before, 'A refused change has restarted a pod.');
     },
   },
   upgrade: {

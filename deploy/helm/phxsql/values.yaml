@@ -3,10 +3,13 @@
 # The number of voters, 3 or 5. Change it only with `helm upgrade`, never with `kubectl scale`.
 size: 3
 
+# Lets an upgrade go on although a node is unhealthy or mysqld rejects an option. Use it if the upgrade is the cure.
+skipChecks: false
+
 image:
   # Build the image with `npm run image`, and push it to your own registry.
   repository: phxsql
-  # The default is the chart's appVersion.
+  # The default is the chart's appVersion. Put a tag such as "1.10" in quotes, because YAML would read it as 1.1.
   tag: ""
   pullPolicy: IfNotPresent
   # The names of Secrets with credentials for the registry.
@@ -27,7 +30,7 @@ storage:
 # Options for mysqld, such as `max_connections: 2000`. They override those that are sized from the memory limit.
 mysqld: {}
 
-# Further tables of a node's configuration (docs/CONFIG.md), such as `proxy: { workers: 2 }`.
+# Further tables of a node's configuration (docs/CONFIG.md), such as `proxy: { workers: 2 }`, and `listen: "::"`.
 settings: {}
 
 auth:
@@ -98,6 +101,12 @@ networkPolicy: true
 minReadySeconds: 30
 
 clusterDomain: cluster.local
+# The name of the cluster and its objects, in place of the release's. It cannot change later.
+fullnameOverride: ""
+# Leaves the user and group ids of the pods to the platform, as OpenShift requires.
+platformAssignsUser: false
+# These go on the pods of the nodes and of the jobs.
+podLabels: {}
 podAnnotations: {}
 # Further environment variables for the nodes.
 extraEnv: []

@@ -11,6 +11,7 @@ import { Role, RoleBinding } from 'kubernetes-models/rbac.authorization.k8s.io/v
 import { Service, ServiceAccount } from 'kubernetes-models/v1';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
+import { podConfig } from '../../../cli/kubernetes/pod-config.ts';
 import { addressOf, idsUpTo, readRelease, readRequest, serviceNames } from '../../../cli/kubernetes/release.ts';
 import { version } from '../../../node/entry.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
@@ -46,6 +47,9 @@ const EVERYTHING = {
 type Env = readonly Readonly<{ name: string; value?: string }>[];
 type Template = Readonly<{ spec: { containers: readonly [{ env: Env }] } }>;
 type Manifest = Readonly<{ kind: string; spec: Record<string, unknown> & { template: Template } }>;
+
+const envOf = ({ spec }: Template) =>
+  Object.fromEntries(spec.containers[0].env.map(({ name, value }) => [name, value]));
 
 /** PHXSQL_TEST_HELM names the program. Otherwise micromamba installs it from conda-forge into the cache, once. */
 function findHelm(): string {
@@ -110,8 +114,7 @@ describe.runIf(FULL)('the Helm chart', () => {
 
   test('gives the jobs their values, cert-manager all names, and Prometheus our rules', () => {
     const manifests = render(EVERYTHING);
-    const [container] = specOf(manifests, 'Job').template.spec.containers;
-    const env = Object.fromEntries(container.env.map(({ name, value }) => [name, value]));
+    const env = envOf(specOf(manifests, 'Job').template);
     const release = readRelease(env);
     expect(release.settings).toMatchObject({ mysqld: EVERYTHING.mysqld, backup: { target: 's3://backups/new' } });
     expect(readRequest(env)).toMatchObject({ size: 5, secrets: { root: { name: 'mine', generate: false } } });
@@ -125,7 +128,35 @@ describe.runIf(FULL)('the Helm chart', () => {
     expect(specOf(manifests, 'PrometheusRule'), 'Copy alerts.yml into the files of the chart.').toEqual(rules);
   });
 
+  test('takes the values that other charts have', () => {
+    const manifests = render({
+      enabled: true,
+      fullnameOverride: 'orders',
+      podLabels: { team: 'shop', 'app.kubernetes.io/name': 'other' },
+      image: { tag: 20261231 },
+      settings: { listen: '::' },
+      platformAssignsUser: true,
+    });
+    expect(JSON.stringify(manifests)).not.toMatch(/\bdb\b|runAsUser|runAsGroup|fsGroup\b/);
+    for (const kind of ['StatefulSet', 'Job']) {
+      const { template } = specOf(manifests, kind);
+      expect(template).toMatchObject({
+        metadata: { labels: { team: 'shop', 'app.kubernetes.io/name': 'phxsql' } },
+        spec: { containers: [{ image: 'phxsql:20261231' }] },
+      });
+      const release = readRelease(envOf(template));
+      expect(podConfig(release, 1, 'member')).toMatch(/cluster = "orders".*listen = "::"/s);
+    }
+  });
+
+  test('gives the first job the StatefulSet to try', () => {
+    const manifests = render(EVERYTHING);
+    const prepare = manifests.findLast(({ kind }) => kind === 'Job')!;
+    expect(readRequest(envOf(prepare.spec.template)).statefulSet?.spec).toEqual(specOf(manifests, 'StatefulSet'));
+  });
+
   test.each([
+    [{ image: { tag: 1.1 } }, 'tag'],
     [{ replicas: 5 }, 'replicas'],
     [{ size: 4 }, 'size'],
     [{ backup: { traget: 's3://backups/db' } }, 'traget'],

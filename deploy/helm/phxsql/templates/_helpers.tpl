@@ -1,8 +1,13 @@
 {{/* The pieces that several templates share. */}}
 
+{{/* The name of the cluster, with which the names of all its objects begin. */}}
+{{- define "phxsql.name" }}{{ .Values.fullnameOverride | default .Release.Name }}{{ end }}
+
+{{- define "phxsql.valuesHash" }}{{ list .Values .Chart.Version | toJson | sha256sum }}{{ end }}
+
 {{- define "phxsql.labels" -}}
 app.kubernetes.io/name: phxsql
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+app.kubernetes.io/instance: {{ include "phxsql.name" . | quote }}
 {{- end }}
 
 {{/* These select the pods of the nodes, but not those of the jobs. */}}
@@ -14,30 +19,31 @@ app.kubernetes.io/component: node
 {{/* Takes the root context and the ending of the object's name. */}}
 {{- define "phxsql.metadata" -}}
 {{- $root := index . 0 -}}
-name: {{ print $root.Release.Name (index . 1) | quote }}
+name: {{ print (include "phxsql.name" $root) (index . 1) | quote }}
 namespace: {{ $root.Release.Namespace | quote }}
 labels:
   {{- include "phxsql.labels" $root | nindent 2 }}
 {{- end }}
 
-{{- define "phxsql.rootSecret" }}{{ .Values.auth.rootSecret | default (print .Release.Name "-root") }}{{ end }}
-{{- define "phxsql.userSecret" }}{{ .Values.auth.userSecret | default (print .Release.Name "-user") }}{{ end }}
-{{- define "phxsql.clusterSecret" }}{{ .Values.auth.clusterSecret | default (print .Release.Name "-cluster") }}{{ end }}
+{{- define "phxsql.rootSecret" }}{{ .Values.auth.rootSecret | default (print (include "phxsql.name" .) "-root") }}{{ end }}
+{{- define "phxsql.userSecret" }}{{ .Values.auth.userSecret | default (print (include "phxsql.name" .) "-user") }}{{ end }}
+{{- define "phxsql.clusterSecret" }}{{ .Values.auth.clusterSecret | default (print (include "phxsql.name" .) "-cluster") }}{{ end }}
 
 {{/* The Secret with the user's own certificate for MySQL clients, or nothing. */}}
 {{- define "phxsql.tlsSecret" -}}
-{{ if .Values.tls.issuerRef }}{{ .Release.Name }}-certificate{{ else }}{{ .Values.tls.existingSecret }}{{ end }}
+{{ if .Values.tls.issuerRef }}{{ include "phxsql.name" . }}-certificate{{ else }}{{ .Values.tls.existingSecret }}{{ end }}
 {{- end }}
 
 {{/* The environment that cli/kubernetes/release.ts reads. It must not depend on the size, or scaling would restart pods. */}}
 {{- define "phxsql.releaseEnv" -}}
-{{- $settings := deepCopy .Values.settings }}
+{{- $settings := omit (deepCopy .Values.settings) "listen" }}
 {{- $_ := set $settings "mysqld" .Values.mysqld }}
 {{- with .Values.backup }}{{ if .target }}
 {{- $own := dict "target" .target "schedule" .schedule "retention_days" .retentionDays }}
 {{- $_ := set $settings "backup" (merge $own ($settings.backup | default dict)) }}
 {{- end }}{{ end }}
-{{- $release := dict "name" .Release.Name "namespace" .Release.Namespace "domain" .Values.clusterDomain "settings" $settings }}
+{{- $release := dict "name" (include "phxsql.name" .) "namespace" .Release.Namespace "domain" .Values.clusterDomain "settings" $settings }}
+{{- with .Values.settings.listen }}{{ $_ := set $release "listen" . }}{{ end }}
 {{- $_ := set $release "tlsSecret" (include "phxsql.tlsSecret" .) }}
 {{- $_ := set $release "hasBackupKey" (ne .Values.backup.keySecret "") -}}
 - name: CHART_RELEASE
@@ -50,9 +56,11 @@ labels:
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
+  {{- if not .Values.platformAssignsUser }}
   runAsUser: 3306
   runAsGroup: 3306
   fsGroup: 3306
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
 {{- with .Values.image.pullSecrets }}
@@ -73,7 +81,8 @@ priorityClassName: {{ quote . }}
 {{- end }}
 
 {{- define "phxsql.container" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- /* Without toJson, a large number would be printed with an exponent. */ -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion | toJson | trimAll "\"" }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
@@ -92,6 +101,10 @@ securityContext:
 {{- $_ := set $secrets "root" (dict "name" (include "phxsql.rootSecret" .) "generate" (not $auth.rootSecret)) }}
 {{- $_ := set $secrets "user" (dict "name" (include "phxsql.userSecret" .) "generate" (not $auth.userSecret)) }}
 {{- $request := dict "size" .Values.size "database" $auth.database "user" $auth.user "secrets" $secrets }}
+{{- if eq $task "prepare" }}
+{{- $_ := set $request "statefulSet" (include (print .Template.BasePath "/statefulset.yaml") . | fromYaml) }}
+{{- $_ := set $request "skipChecks" (.Values.skipChecks | default false) }}
+{{- end }}
 {{- $_ := set $request "restore" .Values.restore }}
 {{- $_ := set $request "extraNames" .Values.tls.extraNames -}}
 backoffLimit: 0
@@ -99,11 +112,11 @@ ttlSecondsAfterFinished: 600
 template:
   metadata:
     labels:
-      {{- include "phxsql.labels" . | nindent 6 }}
-      app.kubernetes.io/component: job
+      {{- $own := set (include "phxsql.labels" . | fromYaml) "app.kubernetes.io/component" "job" }}
+      {{- merge $own (.Values.podLabels | default dict) | toYaml | nindent 6 }}
   spec:
     {{- include "phxsql.pod" . | nindent 4 }}
-    serviceAccountName: {{ .Release.Name }}-jobs
+    serviceAccountName: {{ include "phxsql.name" . }}-jobs
     restartPolicy: Never
     containers:
       - name: {{ $task }}

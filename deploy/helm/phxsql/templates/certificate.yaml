@@ -1,6 +1,6 @@
 {{- /* Asks cert-manager for the certificate that MySQL clients see. The nodes verify each other's names in it too. */ -}}
 {{- with .Values.tls.issuerRef }}
-{{- $name := $.Release.Name }}
+{{- $name := include "phxsql.name" $ }}
 {{- $namespace := $.Release.Namespace }}
 {{- $suffix := print $namespace ".svc." $.Values.clusterDomain }}
 {{- $addresses := list }}

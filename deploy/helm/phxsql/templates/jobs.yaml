@@ -1,5 +1,5 @@
 {{- /* The jobs of cli/kubernetes/jobs.ts, and their permissions. All of those end at the release's namespace. */ -}}
-{{- $name := .Release.Name }}
+{{- $name := include "phxsql.name" . }}
 {{- define "phxsql.earlyHook" -}}
 annotations:
   helm.sh/hook: pre-install,pre-upgrade,pre-rollback
@@ -25,21 +25,22 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get]
-    resourceNames: {{ list (print $name "-ca") (include "phxsql.clusterSecret" .) (include "phxsql.rootSecret" .) (include "phxsql.userSecret" .) (include "phxsql.tlsSecret" .) | compact | toJson }}
+    resourceNames: {{ list (include "phxsql.clusterSecret" .) (include "phxsql.rootSecret" .) (include "phxsql.userSecret" .) (include "phxsql.tlsSecret" .) | compact | toJson }}
   - apiGroups: [""]
     resources: [secrets, configmaps]
     verbs: [get, patch]
-    resourceNames: [{{ $name }}-tls, {{ $name }}-state]
+    resourceNames: [{{ $name }}-tls, {{ $name }}-state, {{ $name }}-ca, {{ $name }}-cluster, {{ $name }}-root, {{ $name }}-user]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [get]
+    verbs: [get, patch]
     resourceNames:
       {{- range until 5 }}
       - data-{{ $name }}-{{ . }}
       {{- end }}
+  # The job only makes a dry run of the patch, for which Kubernetes has no separate permission.
   - apiGroups: [apps]
     resources: [statefulsets]
-    verbs: [get]
+    verbs: [get, patch]
     resourceNames: [{{ quote $name }}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -51,7 +52,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-jo
 subjects:
   - { kind: ServiceAccount, name: {{ $name }}-jobs, namespace: {{ quote .Release.Namespace }} }
 {{- /* `kubectl apply` cannot change a Job, so other values get another name. */}}
-{{- $hash := list .Values .Chart.Version | toJson | sha256sum | trunc 6 }}
+{{- $hash := include "phxsql.valuesHash" . | trunc 6 }}
 {{- range $task, $when := dict "prepare" "pre" "finish" "post" }}
 ---
 apiVersion: batch/v1

@@ -16,7 +16,7 @@ spec:
       # The alert rules and the dashboard need these three labels.
       relabelings:
         - { targetLabel: job, replacement: phxsql }
-        - { targetLabel: cluster, replacement: "{{ $.Release.Namespace }}/{{ $.Release.Name }}" }
+        - { targetLabel: cluster, replacement: "{{ $.Release.Namespace }}/{{ include "phxsql.name" $ }}" }
         - { targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
 {{- if .rules }}
 ---

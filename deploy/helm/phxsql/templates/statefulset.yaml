@@ -1,6 +1,15 @@
 {{- /* The nodes. Pod NAME-0 is node 1. */ -}}
-{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" .Release.Name) }}
-{{- fail "The name of the release must begin with a letter, and have at most 40 letters, digits and hyphens." }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" (include "phxsql.name" .)) }}
+{{- fail "The name of the release, or fullnameOverride, must begin with a letter, and have at most 40 letters, digits and hyphens." }}
+{{- end }}
+{{- if .Release.IsUpgrade }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $ofRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
+{{- $chart := dig "annotations" "phxsql/chart" (dig "labels" "app.kubernetes.io/name" "" .metadata) .metadata }}
+{{- if and $ofRelease (eq $chart $.Chart.Name) (ne .metadata.name (include "phxsql.name" $)) }}
+{{- fail (print "The cluster is called " .metadata.name ". Another fullnameOverride would replace it with an empty one.") }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- if and .Values.tls.existingSecret .Values.tls.issuerRef }}
 {{- fail "Set only one of tls.existingSecret and tls.issuerRef." }}
@@ -14,19 +23,15 @@
 {{- end }}
 {{- end }}
 {{- $placement := .Values.placement }}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  {{- include "phxsql.metadata" (list . "-node") | nindent 2 }}
-  annotations: {{ toJson .Values.serviceAccountAnnotations }}
-automountServiceAccountToken: false
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "phxsql.metadata" (list . "") | nindent 2 }}
+  annotations:
+    phxsql/chart: {{ quote .Chart.Name }}
+    phxsql/values: {{ include "phxsql.valuesHash" . | quote }}
 spec:
-  serviceName: {{ .Release.Name }}-nodes
+  serviceName: {{ include "phxsql.name" . }}-nodes
   replicas: {{ .Values.size }}
   # No node gets ready without a majority, so the pods cannot start one after another.
   podManagementPolicy: Parallel
@@ -38,11 +43,11 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "phxsql.nodeLabels" . | nindent 8 }}
+        {{- merge (include "phxsql.nodeLabels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations: {{ toJson (merge (dict "kubectl.kubernetes.io/default-container" "node") .Values.podAnnotations) }}
     spec:
       {{- include "phxsql.pod" . | nindent 6 }}
-      serviceAccountName: {{ .Release.Name }}-node
+      serviceAccountName: {{ include "phxsql.name" . }}-node
       terminationGracePeriodSeconds: 60
       {{- if ne $placement.hosts "none" }}
       {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "phxsql.nodeLabels" . | fromYaml)) }}
@@ -139,7 +144,7 @@ spec:
           projected:
             defaultMode: 288 # 0440
             sources:
-              - secret: { name: {{ .Release.Name }}-tls }
+              - secret: { name: {{ include "phxsql.name" . }}-tls }
               - secret:
                   name: {{ include "phxsql.clusterSecret" . | quote }}
                   items: [{ key: secret, path: secret }]
@@ -160,7 +165,7 @@ spec:
                   items: [{ key: key, path: backup.key }]
               {{- end }}
         - name: state
-          configMap: { name: {{ .Release.Name }}-state }
+          configMap: { name: {{ include "phxsql.name" . }}-state }
         - name: config
           emptyDir: { medium: Memory, sizeLimit: 4Mi }
         - name: cache
@@ -176,21 +181,3 @@ spec:
         {{- end }}
         resources:
           requests: { storage: {{ .Values.storage.size }} }
----
-# The budget names the voters' pods and counts them itself, so a bare `kubectl scale` cannot loosen it.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  {{- include "phxsql.metadata" (list . "") | nindent 2 }}
-spec:
-  minAvailable: {{ sub .Values.size 1 }}
-  selector:
-    matchLabels:
-      {{- include "phxsql.nodeLabels" . | nindent 6 }}
-    matchExpressions:
-      - key: statefulset.kubernetes.io/pod-name
-        operator: In
-        values:
-          {{- range until (int .Values.size) }}
-          - {{ $.Release.Name }}-{{ . }}
-          {{- end }}

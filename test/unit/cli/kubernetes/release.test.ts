@@ -5,8 +5,8 @@ import { describe, expect, it } from 'vitest';
 import type { Data, Kubernetes } from '../../../../cli/kubernetes/api.ts';
 import { type Part, podConfig } from '../../../../cli/kubernetes/pod-config.ts';
 import { nodeOfPod, type Release, type Request } from '../../../../cli/kubernetes/release.ts';
-import { provideCertificates, providePasswords } from '../../../../cli/kubernetes/secrets.ts';
-import { nextState } from '../../../../cli/kubernetes/state.ts';
+import { provideCertificates, providePasswords, requireSecrets } from '../../../../cli/kubernetes/secrets.ts';
+import { markVolumes, nextState } from '../../../../cli/kubernetes/state.ts';
 import { parseNodeConfig } from '../../../../node/config/config.ts';
 import { hostMemoryBytes } from '../../../../node/config/server-schema.ts';
 import { DAY_MS } from '../../../../node/pki/authority.ts';
@@ -24,6 +24,7 @@ const REQUEST: Request = {
 const restoring = (from: string): Request => ({ ...REQUEST, restore: { ...REQUEST.restore, from } });
 
 function fakeApi(objects: Record<string, Data>, hasVolumes = true): Kubernetes {
+  const used = new Set<number>();
   return {
     read: async (_, name) => objects[name] ?? null,
     create: async (_, name, data) => {
@@ -33,8 +34,10 @@ function fakeApi(objects: Record<string, Data>, hasVolumes = true): Kubernetes {
     update: async (_, name, data) => {
       objects[name] = { ...objects[name], ...data };
     },
-    replicas: async () => 3,
-    hasVolume: async () => hasVolumes,
+    statefulSet: async () => ({ replicas: 3, readyReplicas: 0, annotations: {} }),
+    tryStatefulSet: async () => {},
+    volume: async (node) => (used.has(node) ? 'used' : hasVolumes ? 'unmarked' : 'none'),
+    markVolumeUsed: async (node) => void used.add(node),
   };
 }
 
@@ -54,6 +57,14 @@ describe('the Secrets', () => {
     expect({ ...later, 'db-tls': null }).toEqual({ ...first, 'db-tls': null });
     expect(later['db-tls']?.['node-5.pem']).not.toBe(first['db-tls']?.['node-5.pem']);
     expect(later['db-tls']?.['ca.crt']).toBe(first['db-tls']?.['ca.crt']);
+  });
+
+  it.each(['db-cluster', 'db-root', 'db-ca', 'db-user'])('must include %s once the cluster exists', async (name) => {
+    const objects: Record<string, Data> = { ...(await provide({})), 'db-user': { password: 'x' } };
+    const check = () => requireSecrets(fakeApi(objects), RELEASE, { ...REQUEST, user: 'app' }, { account: 'shop/app' });
+    await check();
+    delete objects[name];
+    await expect(check()).rejects.toThrow(`There is no Secret ${name}`);
   });
 
   it('let a client in any namespace verify every Service', async () => {
@@ -85,6 +96,16 @@ describe('the state of a release', () => {
     expect(await next(done, restoring('s3://b/old'))).toEqual(done);
     expect(await next(done, REQUEST)).toEqual(done);
     await expect(next(done, restoring('s3://b/old'), false)).rejects.toThrow('its volumes are gone');
+  });
+
+  it('allows no creation after it was deleted, if the volumes are marked or pods are ready', async () => {
+    const marked = fakeApi({});
+    await markVolumes(marked);
+    const serving = { ...fakeApi({}), statefulSet: async () => ({ replicas: 3, readyReplicas: 2, annotations: {} }) };
+    for (const api of [marked, serving]) {
+      expect(await nextState(api, RELEASE, REQUEST)).toMatchObject({ creates: '' });
+      await expect(nextState(api, RELEASE, restoring('s3://b/old'))).rejects.toThrow('have data already');
+    }
   });
 
   it('lets a failed restore be corrected, but refuses a restore into a cluster that exists', async () => {
