@@ -1,6 +1,7 @@
 /** The SQL for the replication channel through which the master of a standby cluster follows its source. */
 import { describeApplierError } from '../../base/text/applier-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { parseApplierError } from '../../mysqld/applier/applier-errors.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
@@ -114,7 +115,7 @@ export function connectStatements(
 
 /** A transaction on these tables alone is logged as an empty one. The filter ends with the channel. */
 function filterStatements({ ignoredTables = [] }: Source): readonly string[] {
-  const names = ignoredTables.map((name) => `mysql.\`${name.replaceAll('`', '``')}\``);
+  const names = ignoredTables.map((name) => `mysql.${quotedName(name)}`);
   return names.length === 0
     ? []
     : [`CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (${names.join(', ')}) ${FOR_CHANNEL}`];

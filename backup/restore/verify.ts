@@ -3,6 +3,7 @@
 import { reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { countOf } from '../../base/text/wording.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { findEncrypted } from '../../mysqld/objects/encrypted-tables.ts';
@@ -41,7 +42,7 @@ async function checkTables(
   server: OfflineServer,
   { signal, say }: Watched,
 ): Promise<Pick<Verified, 'tables' | 'problems'>> {
-  const quoted = (name: unknown): string => `\`${String(name).replaceAll('`', '``')}\``;
+  const quoted = (name: unknown): string => quotedName(String(name));
   const tables = (await server.query(TABLES_SQL)).map(({ s, t }) => `${quoted(s)}.${quoted(t)}`);
   say?.(`Checking ${countOf(tables.length, 'table')}.`);
   const problems: TableProblem[] = [];

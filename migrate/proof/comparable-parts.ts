@@ -1,7 +1,8 @@
 /** Removes from a table's definition what a correct copy changes, and what MySQL only words differently. */
 import type { Subject } from '../../base/check/check-state.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { type Definition, normalised } from '../../node/check/definition.ts';
-import { fullName, quoteName } from '../../node/check/table.ts';
+import { fullName } from '../../node/check/table.ts';
 
 /** What a copy under another name has changed on purpose. */
 export type Renaming = Readonly<{
@@ -21,7 +22,7 @@ export function comparableParts(parts: Definition, createTable: string, context:
   const comparable: [string, string][] = [];
   for (const [part, facts] of parts) {
     const [, kind = '', name = ''] = /^(.*?)(?: (`.*))?$/s.exec(part) ?? [];
-    if (kind === 'foreign key' && !isCopy && own?.leftOut.map(quoteName).includes(name)) continue;
+    if (kind === 'foreign key' && !isCopy && own?.leftOut.map(quotedName).includes(name)) continue;
     const label = labelOf(kind, name, context);
     if (kind === 'foreign key') comparable.push([label, foreignKeyText(facts, isCopy ? all : [])]);
     else comparable.push([label, kind === 'column' ? columnText(name, facts, createTable) : facts]);
@@ -46,8 +47,8 @@ export function shownParts(createTable: string, context: Context): Definition {
 /** Names a part as the origin does. `name` is quoted. */
 function labelOf(kind: string, name: string, { isCopy, own }: Context): string {
   const isConstraint = kind === 'foreign key' || kind === 'check';
-  const renamed = isCopy && isConstraint ? own?.renamed.find(({ to }) => quoteName(to) === name) : undefined;
-  return `${kind} ${renamed === undefined ? name : quoteName(renamed.from)}`.trimEnd();
+  const renamed = isCopy && isConstraint ? own?.renamed.find(({ to }) => quotedName(to) === name) : undefined;
+  return `${kind} ${renamed === undefined ? name : quotedName(renamed.from)}`.trimEnd();
 }
 
 function columnText(name: string, facts: string, createTable: string): string {

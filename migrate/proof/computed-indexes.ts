@@ -3,8 +3,10 @@
  * wrote each row, so they can differ although the rows and the definitions are equal. SQL cannot read those entries.
  * So both servers look up the values of a sample of the rows.
  */
+
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { fullName, keyOf, keyText, keyTexts, quoteName, type Table } from '../../node/check/table.ts';
+import { fullName, keyOf, keyText, keyTexts, type Table } from '../../node/check/table.ts';
 import { SHOWN_MODE } from '../copy/definitions.ts';
 import { elementsOf } from '../import/columns.ts';
 import { shown } from '../import/tokens.ts';
@@ -53,7 +55,7 @@ export async function compareIndex(
   rows: number,
 ): Promise<Finding | 'equal' | 'unused'> {
   const [sample = []] = await pair[0].read(table, [sampleSql(table, parts, rows)]);
-  const count = `SELECT COUNT(*) AS n FROM ${fullName(table)} FORCE INDEX (${quoteName(name)})`;
+  const count = `SELECT COUNT(*) AS n FROM ${fullName(table)} FORCE INDEX (${quotedName(name)})`;
   const rowsByLookup = Map.groupBy(
     sample,
     (row) => `${count} WHERE ${parts.map((part, i) => conditionOf(part, String(row[`part${i}`]))).join(' AND ')}`,
@@ -70,7 +72,7 @@ export async function compareIndex(
   if (at < 0) return 'equal';
   const [row = {}] = rowsByLookup.get(lookups[at] as string) ?? [];
   const key = table.key.length === 0 ? null : keyText(table, keyOf(table, row));
-  const index = `index ${quoteName(name)} on ${columns.map(quoteName).join(', ')}`;
+  const index = `index ${quotedName(name)} on ${columns.map(quotedName).join(', ')}`;
   const value = key === null ? "one row's value" : `the value at key ${key}`;
   return { what: `${index} finds ${found[at]} rows instead of ${expected[at]} for ${value}`, columns, key };
 }

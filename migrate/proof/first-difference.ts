@@ -1,8 +1,9 @@
 /** Narrows a chunk that differs down to its first row that differs, and to the columns of that row. */
 import { countOf } from '../../base/text/wording.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { rowDifference } from '../../node/check/compare.ts';
 import type { Chunk } from '../../node/check/comparison.ts';
-import { keyText, quoteName } from '../../node/check/table.ts';
+import { keyText } from '../../node/check/table.ts';
 import { onBoth, type Pair } from './proof-reader.ts';
 
 /** `key` is null if the table has no usable primary key, or if the difference is not in a row. */
@@ -31,7 +32,7 @@ export async function firstDifference(pair: Pair, { table, range }: Chunk, how =
     if (await differs(pair, { table: { ...table, columns: [column] }, range: upToFirst })) columns.push(column.name);
   }
   if (columns.length === 0) return { what: `values have changed places between rows ${where}`, columns, key };
-  const names = columns.map(quoteName).join(', ');
+  const names = columns.map(quotedName).join(', ');
   const subject = columns.length === 1 ? `column ${names} has` : `columns ${names} have`;
   return { what: `${subject} ${how} ${where}`, columns, key };
 }

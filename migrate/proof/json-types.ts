@@ -1,6 +1,8 @@
 /** Compares the types of the values inside JSON documents, which their text does not show. */
+
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { Chunk } from '../../node/check/comparison.ts';
-import { type ColumnRow, fullName, quoteName } from '../../node/check/table.ts';
+import { type ColumnRow, fullName } from '../../node/check/table.ts';
 import type { ProofReader } from './proof-reader.ts';
 
 /**
@@ -14,7 +16,7 @@ export function jsonTypesIn({ table, range }: Chunk, changes: 'all' | 'unequal')
       : `JSON_TYPE(${value}) IN ('DATE', 'TIME', 'DATETIME', 'TIMESTAMP', 'BLOB', 'BIT', 'OPAQUE')`;
   const columns = table.columns.flatMap((column): readonly ColumnRow[] => {
     if (column.type !== 'json') return [];
-    const document = `${quoteName(table.name)}.${quoteName(column.name)}`;
+    const document = `${quotedName(table.name)}.${quotedName(column.name)}`;
     const sumAt = (path: string): string => `(SELECT SUM(CRC32(CONCAT(n, ${typeOf('v')})))
       FROM JSON_TABLE(${document}, '${path}' COLUMNS (n FOR ORDINALITY, v JSON PATH '$')) AS phxsql_values)`;
     const sql = `CRC32(CONCAT_WS(',', ${typeOf(document)}, ${sumAt('$**.*')}, ${sumAt('$**[*]')}))`;

@@ -4,9 +4,10 @@ import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { Definition } from '../../node/check/definition.ts';
 import { NodeReader, READER_CONNECTION } from '../../node/check/node-reader.ts';
-import { fullName, quoteName, type Table } from '../../node/check/table.ts';
+import { fullName, type Table } from '../../node/check/table.ts';
 import type { TableName } from '../copy/rows.ts';
 import { shown } from '../import/tokens.ts';
 import { type Context, comparableParts, type Renaming, shownParts } from './comparable-parts.ts';
@@ -102,7 +103,7 @@ export class ProofReader extends NodeReader implements Disposable {
   override read(subject: Subject, statements: readonly string[]): ReturnType<NodeReader['read']> {
     const own = this.#own(subject);
     if (own === subject) return super.read(subject, statements);
-    const from = `FROM ${fullName(own)} AS ${quoteName(subject.name)}`;
+    const from = `FROM ${fullName(own)} AS ${quotedName(subject.name)}`;
     return super.read(
       own,
       statements.map((sql) => sql.replaceAll(`FROM ${fullName(subject)}`, () => from)),

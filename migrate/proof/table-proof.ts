@@ -3,11 +3,12 @@ import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { type Chunk, Comparison, type Mismatch } from '../../node/check/comparison.ts';
 import { type Definition, differingParts } from '../../node/check/definition.ts';
 import { Obstacle } from '../../node/check/node-reader.ts';
 import type { Snapshot } from '../../node/check/readers.ts';
-import { quoteName, type Table } from '../../node/check/table.ts';
+import type { Table } from '../../node/check/table.ts';
 import { compareIndex, computedIndexes } from './computed-indexes.ts';
 import { differs, type Finding, firstDifference } from './first-difference.ts';
 import { isFoundByValues, jsonTypesIn } from './json-types.ts';
@@ -148,7 +149,7 @@ class TableProof {
     const { rows } = this.#comparison;
     const [origin] = await pair(false);
     for (const index of computedIndexes(await origin.createTable(table))) {
-      const entries = `the entries in index ${quoteName(index.name)}`;
+      const entries = `the entries in index ${quotedName(index.name)}`;
       try {
         let result = await compareIndex(await pair(false), table, index, rows);
         if (typeof result === 'object') result = await compareIndex(await pair(true), table, index, rows);

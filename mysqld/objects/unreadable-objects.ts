@@ -1,5 +1,6 @@
 /** Opens the tables, views and stored programs of a server, to find those that its MySQL cannot use after an upgrade. */
 import { reasonOf } from '../../base/errors.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { Query } from '../accounts/accounts.ts';
 import { sqlErrno } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
@@ -19,7 +20,7 @@ export type StoredObject = Readonly<{ name: string; sql: string }>;
 export type Unreadable = StoredObject & Readonly<{ errno: number; reason: string }>;
 
 export async function listObjects(query: Query): Promise<readonly StoredObject[]> {
-  const quoted = (name: unknown): string => `\`${String(name).replaceAll('`', '``')}\``;
+  const quoted = (name: unknown): string => quotedName(String(name));
   return (await query(OBJECTS_SQL)).map(({ kind, s, n }) => {
     const id = `${quoted(s)}.${quoted(n)}`;
     // Even with LIMIT 0, a SELECT may run the query of a view.

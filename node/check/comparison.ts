@@ -9,6 +9,7 @@ import {
 } from '../../base/check/check-state.ts';
 import type { Clock } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { ChunkSize } from './chunk-size.ts';
 import { groupsOf, rowDifference } from './compare.ts';
 import { type Definition, differingParts } from './definition.ts';
@@ -26,16 +27,7 @@ import {
 import { ER_PACKET_OVERFLOWED, type NodeReader, Obstacle, workMeter } from './node-reader.ts';
 import { Readability } from './readability.ts';
 import type { Snapshot } from './readers.ts';
-import {
-  fullName,
-  isKeyOf,
-  type KeyRange,
-  type KeyValue,
-  keyText,
-  quoteName,
-  signatureOf,
-  type Table,
-} from './table.ts';
+import { fullName, isKeyOf, type KeyRange, type KeyValue, keyText, signatureOf, type Table } from './table.ts';
 
 /** A FULLTEXT index is given up for this time if its table was written during so many searches. */
 const BUSY_SEARCHES_MAX = 3;
@@ -411,7 +403,7 @@ async function search(
   const what = (right: number, wrong: number): string => {
     const [ours, theirs] = [found.get(right), found.get(wrong)];
     const [expected, got] = [ours?.matches?.['n'], theirs?.matches?.['n']];
-    const name = quoteName(index.name);
+    const name = quotedName(index.name);
     if (ours?.missed.includes(STOPWORDS) !== theirs?.missed.includes(STOPWORDS))
       return `its definition differs: stopwords of index ${name}`;
     return expected === got

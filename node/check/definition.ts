@@ -4,8 +4,9 @@
  * They come from information_schema. SHOW CREATE TABLE would report differences that are none: it has the next
  * AUTO_INCREMENT value, and it repeats a collation or not depending on how the table was created.
  */
+
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { FulltextIndex } from './fulltext.ts';
-import { quoteName } from './table.ts';
 
 /** Maps a part of a table, such as "index `by_name`", or the name of a stored object, to its description. */
 export type Definition = ReadonlyMap<string, string>;
@@ -80,7 +81,7 @@ export function definitionOf(rows: readonly Row[]): Map<string, string> {
   const parts = new Map<string, string>();
   for (const { kind, name, facts } of rows) {
     if (name === null) continue;
-    const part = name === '' ? String(kind) : `${kind} ${quoteName(String(name))}`;
+    const part = name === '' ? String(kind) : `${kind} ${quotedName(String(name))}`;
     parts.set(part, `${parts.get(part) ?? ''}${normalised(String(facts))}`);
   }
   return parts;

@@ -2,7 +2,9 @@
  * The searches with which FULLTEXT indexes are compared. An index cannot be read as a table can, and MySQL does not
  * show which stopwords it was built with. So every node searches for the same words, taken from some of the rows.
  */
-import { checksumSql, fullName, quoteName, type Table } from './table.ts';
+
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { checksumSql, fullName, type Table } from './table.ts';
 
 export type FulltextIndex = Readonly<{ name: string; columns: readonly string[] }>;
 
@@ -27,7 +29,7 @@ export const countSql = (table: Table): string =>
  * is not random, because a difference that one pass has found must not vanish in the next.
  */
 export function sampleSql(table: Table, { columns }: FulltextIndex, rows: number): readonly string[] {
-  const text = `CONCAT_WS(' ', ${columns.map(quoteName).join(', ')})`;
+  const text = `CONCAT_WS(' ', ${columns.map(quotedName).join(', ')})`;
   const select = `SELECT LEFT(${text}, ${SAMPLE_CHARS}) AS text FROM ${fullName(table)}`;
   const first = `${select} LIMIT ${SAMPLE_ROWS}`;
   if (rows <= SAMPLE_ROWS || rows > SEARCHED_ROWS_MAX) return [first];
@@ -60,7 +62,7 @@ export function wordsOf(texts: readonly string[]): Words {
 
 /** A word holds only letters, digits and underscores, so it needs no escaping and is no operator. */
 const match = ({ columns }: FulltextIndex, words: readonly string[]): string =>
-  `MATCH (${columns.map(quoteName).join(', ')}) AGAINST ('${words.join(' ')}' IN BOOLEAN MODE)`;
+  `MATCH (${columns.map(quotedName).join(', ')}) AGAINST ('${words.join(' ')}' IN BOOLEAN MODE)`;
 
 /**
  * With a LIMIT and the default parser, InnoDB stops after so many entries of the index. It counts entries of deleted

@@ -4,6 +4,8 @@
  * A chunk is described by its number of rows and the sum of the first 60 bits of their hashes. A sum does not depend on
  * the order of the rows, and equal rows do not cancel out as in an XOR.
  */
+
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { rowHash } from './row-hash.ts';
 
 /** A virtual column is computed by the reader, so it is left out. A stored one can differ between nodes. */
@@ -59,9 +61,8 @@ const DESCENDING = '<';
 /** A row without a hash counts as this, which makes any sum negative. */
 const NO_HASH = `-1${'0'.repeat(35)}`;
 
-export const quoteName = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
 export const fullName = ({ schema, name }: Pick<Table, 'schema' | 'name'>): string =>
-  `${quoteName(schema)}.${quoteName(name)}`;
+  `${quotedName(schema)}.${quotedName(name)}`;
 
 /** `primary` lists the primary key's columns in order. `part` is the length of a prefix, or null. */
 export function tableOf(
@@ -117,7 +118,7 @@ export function keyText({ key }: Pick<Table, 'key'>, value: KeyValue): string {
 }
 
 const hashOf = ({ columns }: Table): string =>
-  rowHash(columns.filter(({ virtual }) => !virtual).map(({ name, type, sql = quoteName(name) }) => ({ sql, type })));
+  rowHash(columns.filter(({ virtual }) => !virtual).map(({ name, type, sql = quotedName(name) }) => ({ sql, type })));
 
 const shortHashOf = (table: Table): string => `CAST(CONV(LEFT(${hashOf(table)}, 15), 16, 10) AS UNSIGNED)`;
 const totalsOf = (hash: string): string => `COUNT(*) AS n, COALESCE(SUM(IFNULL(${hash}, ${NO_HASH})), 0) AS sum`;
@@ -125,7 +126,7 @@ const totalsOf = (hash: string): string => `COUNT(*) AS n, COALESCE(SUM(IFNULL($
 /** In any other order than that of the index, MySQL would sort the rest of the table for each chunk. */
 const orderOf = (table: Table): string =>
   table.key
-    .map(({ name, isDescending }) => `${quoteName(table.name)}.${quoteName(name)}${isDescending ? ' DESC' : ''}`)
+    .map(({ name, isDescending }) => `${quotedName(table.name)}.${quotedName(name)}${isDescending ? ' DESC' : ''}`)
     .join(', ');
 
 const hint = ({ key }: Table): string => (key.length === 0 ? '' : ' FORCE INDEX (PRIMARY)');
@@ -134,7 +135,7 @@ const hint = ({ key }: Table): string => (key.length === 0 ? '' : ' FORCE INDEX 
 export function keyTexts({ key }: Table): string {
   return key
     .map(({ name, kind, charset }, i) => {
-      const column = quoteName(name);
+      const column = quotedName(name);
       if (kind === 'number' || kind === 'time') return `CAST(${column} AS CHAR) AS k${i}`;
       if (charset === null || charset.startsWith('utf8')) return `HEX(${column}) AS k${i}`;
       return `HEX(CONVERT(${column} USING utf8mb4)) AS k${i}, HEX(${column}) AS own${i}`;
@@ -194,7 +195,7 @@ function whereOf({ key }: Table, { after, upTo }: KeyRange): string {
  */
 function sideOf(key: readonly KeyColumn[], value: KeyValue, side: 'after' | 'up to'): string {
   const compared = (column: KeyColumn, i: number, operator: string): string =>
-    `${quoteName(column.name)} ${operator} ${literal(column, value[i] ?? '')}`;
+    `${quotedName(column.name)} ${operator} ${literal(column, value[i] ?? '')}`;
   const alternatives = key.map((column, i) => {
     const operator = (side === 'after') === column.isDescending ? '<' : '>';
     const orEqual = side === 'up to' && i === key.length - 1 ? '=' : '';

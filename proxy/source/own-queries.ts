@@ -9,6 +9,7 @@ import { type QueryResult, ResultReader } from '../../mysql/protocol/result-read
 import { encodeQueryFor } from '../../mysql/protocol/statement.ts';
 import { DUMP_VARIABLES } from '../../mysql/source/relay-interface.ts';
 import type { Table } from '../../mysql/source/table.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { BackendSession } from '../split/connections/backend-session.ts';
 import { select, waitForGtids } from '../split/connections/own-sql.ts';
 import { Reply } from '../split/connections/reply.ts';
@@ -48,7 +49,7 @@ export async function dumpVariablesOn(server: BackendSession): Promise<Map<strin
 export async function grantsOn(server: BackendSession): Promise<Table> {
   const account = await server.value('CURRENT_USER()');
   const at = (account ?? '').lastIndexOf('@');
-  const name = [account?.slice(0, at), account?.slice(at + 1)].map((part) => `\`${part?.replaceAll('`', '``')}\``);
+  const name = [account?.slice(0, at), account?.slice(at + 1)].map((part) => quotedName(part ?? ''));
   const result = await server.inUtf8('character_set_results', () => longQuery(server, 'SHOW GRANTS'));
   const rows = result.kind === 'rows' ? result.rows.map(([grant]) => [grant ?? '']) : [];
   const own = `GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO ${name.join('@')}`;

@@ -1,6 +1,7 @@
 // Rewrites a statement so that a mysqld answers with the dump port's values of some system variables.
 
 import type { SourceVariables } from '../../mysql/source/relay-interface.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { isSign, isWord, type Token } from '../split/sql/lexer.ts';
 
 /** Replaces the bytes of a statement from `from` up to `to`. */
@@ -59,7 +60,7 @@ function nameEdits(sql: Buffer, tokens: readonly Token[], edits: readonly Edit[]
     const name = sql.toString('latin1', first.from, Math.min(last.to, first.from + NAME_BYTES_MAX));
     // The end of a comment or half a character would break the statement.
     if (/\*\/|[^ -~]/.test(name)) return [];
-    return [{ from: last.to, to: last.to, text: Buffer.from(` AS \`${name.replaceAll('`', '``')}\``) }];
+    return [{ from: last.to, to: last.to, text: Buffer.from(` AS ${quotedName(name)}`) }];
   });
 }
 

@@ -8,6 +8,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { addressText, nodeList } from '../../../base/text/wording.ts';
 import { LOG_VERSION_OF } from '../../../binlogsvr/state/log-version.ts';
+import { quotedName } from '../../../mysql/sql/quoted-name.ts';
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { GRANT_MODE_SQL, grantModeIn } from '../../../mysqld/accounts/partial-revokes.ts';
 import { AGENT_SQL_MODE, sqlText } from '../../../mysqld/sql-text.ts';
@@ -94,7 +95,7 @@ export async function addCdc(name: string, flags: CdcAddOptions): Promise<void> 
   }
   const { enabled } = grantModeIn(await query(GRANT_MODE_SQL));
   const account = accountSql({ name, host: '%' });
-  const scopes = databases?.map((each) => `\`${grantedName(each, enabled).replaceAll('`', '``')}\`.*`) ?? ['*.*'];
+  const scopes = databases?.map((each) => `${quotedName(grantedName(each, enabled))}.*`) ?? ['*.*'];
   await query(`CREATE ROLE IF NOT EXISTS ${ROLE}`);
   await query(`CREATE USER ${account} IDENTIFIED BY ${sqlText(password)} DEFAULT ROLE ${ROLE} PASSWORD EXPIRE NEVER`);
   try {

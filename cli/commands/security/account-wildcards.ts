@@ -5,6 +5,7 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
+import { quotedName } from '../../../mysql/sql/quoted-name.ts';
 import { type Query, WRITES_ON_MYSQL } from '../../../mysqld/accounts/accounts.ts';
 import {
   CREATE_WILDCARD_MARKER,
@@ -46,7 +47,7 @@ const isOurs = ({ schema, privileges }: Revoke): boolean =>
 
 /** A grant on the schema removes a partial revoke. */
 const liftStatement = ({ account, schema, privileges }: Revoke): string =>
-  `GRANT ${privileges.join(', ')} ON \`${schema.replaceAll('`', '``')}\`.* TO ${account}`;
+  `GRANT ${privileges.join(', ')} ON ${quotedName(schema)}.* TO ${account}`;
 
 export async function enableWildcards(flags: WildcardsOptions): Promise<void> {
   using master = await openMasterSession(sourceOf(flags), ACTION);
