@@ -1,6 +1,6 @@
 /**
- * Makes the gRPC services of the .proto files, for clients and servers alike. @grpc/proto-loader does the same, but it
- * also builds a descriptor of every message, which costs each process 0.1 s at its start.
+ * Makes the gRPC clients, and the peers' service with its own codec. binlogsvr's server uses @grpc/proto-loader
+ * (server-definition.ts). That also builds a descriptor of every message, which would cost each command 0.1 s.
  */
 
 import { type MethodDefinition, makeClientConstructor, type ServiceClientConstructor } from '@grpc/grpc-js';

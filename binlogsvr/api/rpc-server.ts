@@ -31,10 +31,10 @@ import type {
   TailTransaction,
   View,
 } from '../../proto/binlogsvr-types.ts';
-import { serviceClass } from '../../proto/loader.ts';
 import type { Answer, Answered, Asked, Question } from '../../proto/request-stream.ts';
 import { type Callers, type IncomingCall, objectionTo } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
+import { serverDefinition } from '../../proto/server-definition.ts';
 import type { NodeServices } from '../node-services.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
 import type { StoreName } from '../state/store-name.ts';
@@ -158,7 +158,7 @@ export function registerRpc(
       if (objection === null) serve(call);
       else call.emit('error', toServiceError(objection));
     };
-  const { service } = serviceClass('Binlogsvr');
+  const service = serverDefinition('Binlogsvr');
   const subscribe = service['Subscribe'] as MethodDefinition<unknown, View>;
   const views = { ...subscribe, responseSerialize: cacheLast(subscribe.responseSerialize) };
   server.addService({ ...service, Subscribe: views } as ServiceDefinition, {
@@ -223,7 +223,7 @@ export function registerRpc(
     },
     subscribe: streaming('members', (call: ViewStream) => serveViews(call, services)),
   });
-  server.addService(serviceClass('Admin').service, {
+  server.addService(serverDefinition('Admin'), {
     status: unary('members', () => services.status()),
     events: unary('members', async ({ since, max }: { since: number; max: number }) => ({
       lines: await toolsOf(tools).events(since, max),

@@ -5,6 +5,7 @@ import { loadSync } from '@grpc/proto-loader';
 import { expect, test } from 'vitest';
 import { serviceClass } from '../../../proto/loader.ts';
 import { AS_OBJECTS, pathOfProto } from '../../../proto/messages.ts';
+import { serverDefinition } from '../../../proto/server-definition.ts';
 
 const routesOf = (service: ServiceDefinition) =>
   Object.entries(service).map(([method, { path, originalName, requestStream, responseStream }]) => {
@@ -18,9 +19,7 @@ const defaultsOf = (service: ServiceDefinition) =>
   ]);
 
 test.each(['Binlogsvr', 'Admin'] as const)('%s has the methods and the defaults that proto-loader gives it', (name) => {
-  const reference = loadSync(pathOfProto('binlogsvr.proto'), AS_OBJECTS)[
-    `phxsql.binlogsvr.${name}`
-  ] as ServiceDefinition;
+  const reference = serverDefinition(name);
   expect(routesOf(serviceClass(name).service)).toEqual(routesOf(reference));
   expect(defaultsOf(serviceClass(name).service)).toEqual(defaultsOf(reference));
 });
