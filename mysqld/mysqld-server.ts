@@ -88,7 +88,7 @@ export interface StandbyHost {
   seal(password: string): string;
   /** `isCurrent` is false if it was sealed with a secret that is being replaced. Throws CONFIG_INVALID. */
   unseal(sealed: string): Readonly<{ password: string; isCurrent: boolean }>;
-  /** The durable note of what mysqld had executed before it began to follow the source (standby/source-tail.ts). */
+  /** The durable note of what mysqld had executed before it began to follow the source (recovery/source-tail.ts). */
   fromLog(): Promise<GtidSet | null>;
   noteFromLog(gtids: string): Promise<void>;
   forgetFromLog(): Promise<void>;

@@ -42,6 +42,17 @@ it.each(PAGES)('%s names only source files that exist', (file) => {
   expect(paths.filter((path) => !SOURCES.some((source) => `/${source}`.endsWith(`/${path}`)))).toEqual([]);
 });
 
+it('comments name only source files that exist', () => {
+  const endings = new Set(SOURCES.flatMap((file) => file.split('/').map((_, i, parts) => parts.slice(i).join('/'))));
+  const named = SOURCES.flatMap((file) => {
+    const comments = read(file).match(/(?:^\s*(?:\/\/|\/?\*)| \/\/ ).*/gm) ?? [];
+    const names = comments.join('\n').match(/(?<![\w*.-])(?:[\w-]+\/)*\w[\w.-]*\.ts\b/g) ?? [];
+    return names.map((name) => ({ file, name }));
+  });
+  expect(named.length).toBeGreaterThan(100);
+  expect(named.filter(({ name }) => !endings.has(name))).toEqual([]);
+});
+
 it('messages, comments, help texts and alert rules point only to pages and headings that exist', () => {
   const searched = FILES.filter((file) => !file.endsWith('.md') && !file.startsWith('test/e2e/documents/'));
   const found = searched.flatMap((file) => read(file).match(/docs\/[A-Z]+\.md(#[a-z0-9-]+)?/g) ?? []);

@@ -33,7 +33,7 @@ export type AgentOptions = Readonly<{
   nodes: readonly NodeAddress[];
   /** The GTIDs that a cluster bootstrapped by this node starts with. Only an adopted server has any. */
   bootstrapSet?: string;
-  /** What a cluster bootstrapped by this node follows as a standby (standby/source.ts). */
+  /** What a cluster bootstrapped by this node follows as a standby (mysqld/standby-source.ts). */
   bootstrapSource?: string;
   client: AgentStore;
   server: MysqldServer;

@@ -1,5 +1,5 @@
 /**
- * Keeps partial_revokes at the value that the data asks for (mysqld/partial-revokes.ts), on every node. Where that is
+ * Keeps partial_revokes at the value that the data asks for (accounts/partial-revokes.ts), on every node. Where that is
  * OFF, the master also repairs the service accounts after somebody has written the grant tables.
  */
 import { reasonOf } from '../../base/errors.ts';

@@ -9,7 +9,7 @@ export type Adopted = Readonly<{
   gtidSet: string;
   serverUuid: string;
   version: string;
-  /** What the cluster follows, if it begins as a standby (standby/source.ts). */
+  /** What the cluster follows, if it begins as a standby (mysqld/standby-source.ts). */
   source?: string;
 }>;
 
