@@ -20,6 +20,8 @@ export type BackupReport = Readonly<{
   backupEveryMs: number | null;
   /** The archive has a gap after the newest backup, so a restore cannot reach the present. */
   gapAfterBackup: boolean;
+  /** The nodes that have used the directory that this node sees. It is absent for S3, and until the first visit. */
+  visitors?: readonly number[] | undefined;
   backupRunning: boolean;
   /** Why this node's last scheduled backup failed. It is '' once there is a newer backup. */
   backupError: string;

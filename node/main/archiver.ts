@@ -10,8 +10,10 @@ import { requireHistoryOfArchive, requireHistoryOfBackup } from '../../backup/ar
 import { ScheduledBackups } from '../../backup/archive/scheduled-backups.ts';
 import { listBackups } from '../../backup/catalog.ts';
 import { scheduledRetention } from '../../backup/retention.ts';
+import { DirectoryTarget } from '../../backup/target/directory-target.ts';
 import { readKeyFile } from '../../backup/target/encryption.ts';
 import { openTarget } from '../../backup/target/open-target.ts';
+import { visit } from '../../backup/target/visitors.ts';
 import { delay } from '../../base/async.ts';
 import type { BackupMessage, BackupReport } from '../../base/backup-report.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -79,6 +81,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
   // The key is read at each use, so that a missing file is reported in the status and can be put right.
   const archive = async (): Promise<Archive> => ({ target, key: keyFile === null ? null : await readKeyFile(keyFile) });
   const dumpPort = { host: local, port: self.dump, security };
+  let visitors: readonly number[] | undefined;
   const archiver = new Archiver({
     clock,
     log,
@@ -94,6 +97,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       // Once the archive has begun, it reaches as far as every backup.
       const newest = head.lastFile === '' ? (await listBackups(target, signal)).complete.at(-1) : undefined;
       await requireHistoryOfBackup(await archive(), head, newest?.history?.commits ?? {}, log, false);
+      if (target instanceof DirectoryTarget) visitors = await visit(target, self.id, signal);
     },
     archive: async (view, options) => archiveLog(await archive(), { ...dumpPort, view }, options),
     hold: async (view, gtidSet) => {
@@ -133,6 +137,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       lastBackupMysql: backups.newest?.mysqlVersion,
       backupEveryMs: schedule?.everyMs ?? null,
       gapAfterBackup: backups.gapAfterBackup,
+      visitors,
       backupRunning: backups.running,
       backupError: backups.error,
     }),

@@ -49,7 +49,7 @@ export function backupStatusOf(replies: ReadonlyMap<number, Reply>): BackupStatu
     lastBackupAgeMs,
     runningOn: reports.find(({ backupRunning }) => backupRunning)?.node ?? null,
     lacksSeries: lackingSeries(replies, reports),
-    warnings: [...archiveWarnings(best, all), ...backupWarnings(newest, lastBackupAgeMs, all)],
+    warnings: [...sharingWarnings(all), ...archiveWarnings(best, all), ...backupWarnings(newest, lastBackupAgeMs, all)],
   };
 }
 
@@ -63,6 +63,16 @@ function lackingSeries(replies: ReadonlyMap<number, Reply>, reports: readonly No
   return series !== '' && backedUp.length > 0 && backedUp.every((each) => compareSeries(each, series) < 0)
     ? series
     : null;
+}
+
+function sharingWarnings(all: readonly NodeReport[]): string[] {
+  const misses = (a: NodeReport, b: NodeReport): boolean => a.visitors?.includes(b.node) === false;
+  const apart = all.filter((a) => all.some((b) => misses(a, b) && misses(b, a)));
+  if (apart[0] === undefined) return [];
+  const nodes = nodeList(apart.map(({ node }) => node));
+  return [
+    `${apart[0].target} is not the same directory on ${nodes}, so each may hold only a part of the backups; mount one shared file system there, or use S3`,
+  ];
 }
 
 function archiveWarnings({ archiveLagMs, maxLagMs }: NodeReport, all: readonly NodeReport[]): string[] {

@@ -1,4 +1,9 @@
+import { mkdtempDisposable } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { DirectoryTarget } from '../../../../backup/target/directory-target.ts';
+import { visit } from '../../../../backup/target/visitors.ts';
 import type { BackupReport } from '../../../../base/backup-report.ts';
 import { type BackupStatus, backupStatusOf, backupText } from '../../../../node/status/backup-status.ts';
 import { up } from '../../../support/fakes/status-replies.ts';
@@ -39,6 +44,18 @@ describe('the backup status', () => {
       'The last backup in /mnt/backup is 12 h 0 min old (2026-01-31 02:00:00Z), and the archive is 1.5 s behind.',
       [],
     ]);
+  });
+
+  it('warns only if the nodes do not share their directory', async () => {
+    await using home = await mkdtempDisposable(join(tmpdir(), 'phx-visitors-'));
+    const warningsWith = async (...folders: string[]) => {
+      const seen = await Promise.all(
+        folders.map((folder, i) => visit(new DirectoryTarget(join(home.path, folder)), i + 1)),
+      );
+      return statusOf(...seen.map((visitors) => ({ visitors })), {}).warnings;
+    };
+    expect(await warningsWith('shared', 'shared', 'shared')).toEqual([]);
+    expect(await warningsWith('a', 'b')).toEqual([expect.stringContaining('not the same directory on nodes 1 and 2')]);
   });
 
   it.each<[string, OfNode[]]>([
