@@ -120,7 +120,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     },
     {
       pid: process.pid,
-      address: self,
+      address: { ...self, split: self.split ?? 0 },
       version: options.version ?? '',
       configChecksum: Buffer.from(options.configChecksum).toString('hex'),
       certificates: () => certificateStatus(security.tls, clock.wall()),

@@ -223,7 +223,7 @@ export type NodeStatus = Message<
     consumers?: readonly ConsumerStatus[];
     holds?: readonly LogHoldStatus[];
     check?: CheckReport | null;
-    address?: Wire.OwnAddress | null;
+    address?: Message<Wire.OwnAddress, 'split'> | null;
   }
 >;
 

@@ -750,6 +750,10 @@ export interface OwnAddress {
   'dump': (number);
   'mysql': (number);
   'http': (number);
+  /**
+   * The log does not hold this port. It is 0 if the node has none, or runs an older release.
+   */
+  'split': (number);
 }
 
 export interface Pause {

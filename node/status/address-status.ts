@@ -20,6 +20,12 @@ export function atOwnAddresses(
   });
 }
 
+/** The log lacks the statement-aware port, and so does a configuration that was written before the node was added. */
+export function withOwnSplitPort(node: NodeAddress, reply: Reply | undefined): NodeAddress {
+  const split = reply !== undefined && 'status' in reply ? reply.status.address?.split : 0;
+  return split ? { ...node, split } : node;
+}
+
 /** Returns a clause about a node that is not where the log says, or may not be. It is '' for any other node. */
 export function addressNote(
   id: NodeId,

@@ -7,7 +7,7 @@ import { type NodeAddress, rpcAddress, type Security } from '../../base/topology
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../process/pids-file.ts';
-import { atOwnAddresses } from './address-status.ts';
+import { atOwnAddresses, withOwnSplitPort } from './address-status.ts';
 import type { Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
 import { distantAnswerMs, isLate, isWorthRepeating } from './unasked.ts';
@@ -129,7 +129,9 @@ export class StatusCollector {
     const { nodes: configured, self } = this.#source;
     const members = membersIn(replies);
     if (members.length === 0) return this.#nodes;
-    const nodes = [...nodesOf(atOwnAddresses(members, replies), configured)].sort((a, b) => a.id - b.id);
+    const nodes = nodesOf(atOwnAddresses(members, replies), configured)
+      .map((node) => withOwnSplitPort(node, replies.get(node.id)))
+      .sort((a, b) => a.id - b.id);
     const own = configured.find(({ id }) => id === self && !nodes.some((node) => node.id === id));
     return own === undefined ? nodes : [...nodes, own];
   }
