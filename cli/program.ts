@@ -26,6 +26,7 @@ import { addCaCommands } from './commands/security/program-ca.ts';
 import { addSecretCommands } from './commands/security/program-secret.ts';
 import { addShardsCommands } from './commands/shards/program-shards.ts';
 import { addStandbyCommands } from './commands/standby/program-standby.ts';
+import { takeDefaultConfig } from './default-config.ts';
 import { recordGivenFlags, warnOfIgnoredFlags } from './ignored-flags.ts';
 import { setVerbose } from './output.ts';
 import { addTimeouts, noteIfChanging } from './program-common.ts';
@@ -72,13 +73,14 @@ Exit status:
   70   a bug in phxsql
   130  interrupted
 
-A command without --config and --dir uses the configuration file that PHXSQL_CONFIG names, if it is set.
+A command without --config and --dir uses the configuration file that PHXSQL_CONFIG names. Without that variable it
+uses the cluster in ./.phxsql, or else the node of /etc/phxsql/node.toml.
 A flag that has no effect gets a warning on stderr, and the command goes on.
 Colours are used only on a terminal. NO_COLOR turns them off.
 `,
     );
   program.hook('preAction', async (_, command) => {
-    takeConfigFromEnvironment(command);
+    takeDefaultConfig(command);
     const { verbose, json } = command.optsWithGlobals<{ verbose?: true; json?: true }>();
     setVerbose(verbose === true || json === true);
     warnOfIgnoredFlags(command);
@@ -111,15 +113,6 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addTimeouts(program);
   recordGivenFlags(program);
   return program;
-}
-
-/** On a machine with one node, such as a container, PHXSQL_CONFIG makes that node the default for every command. */
-function takeConfigFromEnvironment(command: Command): void {
-  const file = process.env.PHXSQL_CONFIG;
-  if (file === undefined || file === '' || command.name() === 'init') return;
-  if (!command.options.some((option) => option.attributeName() === 'config')) return;
-  if (command.getOptionValue('config') !== undefined || command.getOptionValueSource('dir') === 'cli') return;
-  command.setOptionValueWithSource('config', file, 'env');
 }
 
 function addClusterCommands(program: Command): void {
