@@ -100,6 +100,7 @@ export const RULES = {
   'stateful-reads-look-views-up': 'a session with state does not trust what was learnt about a name before',
   'views-are-looked-up-for-each-read': 'no read goes to a replica by what was learnt about a view before',
   'hidden-lock-ends-with-its-master': 'a session for which a trigger or view may hold a lock ends with its master',
+  'read-that-may-write-is-not-repeated': 'a read of a view that may write is not repeated on the next master',
   // KILL.
   'connection-ids-are-distinct': 'no two servers give clients the same connection id',
   // Batched apply.

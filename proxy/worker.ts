@@ -95,7 +95,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
     this.#ro = new ProxyPort({ kind: 'ro', ...common, fallback: this.#fallback });
     this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split });
-    this.#reporter = new DrainReporter([this.#rw, this.#ro], (phase) => send({ kind: 'drained', phase }));
+    this.#reporter = new DrainReporter(this.#allPorts, (phase) => send({ kind: 'drained', phase }));
   }
 
   async listen(listen: ProxyWorkerOptions['listen']): Promise<void> {
@@ -115,8 +115,12 @@ export class ProxyWorker implements AsyncDisposable {
     return { rw: this.#rwPort, ro: this.#roPort, split: this.#splitPort };
   }
 
+  get #allPorts(): readonly (ProxyPort | SplitPort)[] {
+    return [this.#rw, this.#ro, this.#split, this.#fallback].filter((port) => port !== null);
+  }
+
   listSessions(): ProxySession[] {
-    return [this.#rw, this.#ro, this.#split, this.#fallback].flatMap((port) => port?.listSessions() ?? []);
+    return this.#allPorts.flatMap((port) => port.listSessions());
   }
 
   get stats(): ProxyStats {
@@ -162,9 +166,8 @@ export class ProxyWorker implements AsyncDisposable {
    * the answers that are under way. `close` then ends the connections that are left.
    */
   async closeBetweenTransactions(limitMs: number): Promise<void> {
-    const ports = [this.#rw, this.#ro];
     const closesWithin = (ms: number, overdue: boolean): Promise<boolean> => {
-      const closed = Promise.all(ports.map((port) => port.closeBetweenTransactions(overdue)));
+      const closed = Promise.all(this.#allPorts.map((port) => port.closeBetweenTransactions(overdue)));
       return withDeadline(this.#clock, ms, 'close the connections', closed).then(
         () => true,
         () => false,

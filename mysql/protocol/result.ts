@@ -121,15 +121,15 @@ export function encodeResultSet(
   columns: readonly string[],
   rows: readonly (readonly (string | null)[])[],
   firstSequence: number,
-  options: Readonly<{ deprecateEof: boolean }>,
+  { deprecateEof, status = SERVER_STATUS.AUTOCOMMIT }: Readonly<{ deprecateEof: boolean; status?: number }>,
 ): Buffer {
   return encodePackets(
     [
       encodeLenenc(columns.length),
       ...columns.map(encodeColumn),
-      ...(options.deprecateEof ? [] : [encodeEof()]),
+      ...(deprecateEof ? [] : [encodeEof(status)]),
       ...rows.map(encodeTextRow),
-      options.deprecateEof ? encodeOk({}, EOF) : encodeEof(),
+      deprecateEof ? encodeOk({ status }, EOF) : encodeEof(status),
     ],
     firstSequence,
   );

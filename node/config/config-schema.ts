@@ -239,6 +239,10 @@ export const splitSchema = z.strictObject({
     .default(DEFAULT_SPLIT_LIMITS.connectionsMax)
     .describe('The limit for each worker. A further connection is treated as for max_connections in [proxy].')
     .register(RELOADABLE),
+  reads: z
+    .enum(['replicas', 'master'])
+    .default('replicas')
+    .describe('Where reads outside transactions run. Sessions survive a change of master with either value.'),
   consistency: z
     .enum(['session', 'node', 'global'])
     .default('node')

@@ -217,6 +217,7 @@ function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, f
     },
     settings: {
       requireTls: split.require_tls,
+      reads: split.reads,
       access: split.access,
       rates: split.limits.map((limit) => ({
         database: limit.database,

@@ -29,6 +29,10 @@ export function sessionHost(port: SplitPort, pinned: () => Backend | null): Spli
   return {
     ...port,
     replicaHealthyMs: 0,
+    // A switchover does not wait for the dump port, and a snapshot on a replica must not wait for a switchover.
+    drain: null,
+    successor: null,
+    stopping: false,
     get view(): ProxyView {
       const master = pinned();
       return master === null ? port.view : { ...port.view, epoch: SNAPSHOT_EPOCH, master };

@@ -3,7 +3,7 @@
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodeErr } from '../../mysql/protocol/result.ts';
-import { queryTextAt } from '../../mysql/protocol/statement.ts';
+import { encodeQueryFor, queryTextAt } from '../../mysql/protocol/statement.ts';
 import type { BackendSession } from './connections/backend-session.ts';
 import type { Command } from './connections/client-channel.ts';
 import { QUERY_INTERRUPTED } from './connections/server-connection.ts';
@@ -13,6 +13,7 @@ import { type CommandSession, PreparedCommands, type SessionParts } from './prep
 import { isSessionId, killSession, sessionIdOf } from './servers/kill.ts';
 import { classify, classifyLong, type Statement, UNREAD_STATEMENT, WITHOUT_SQL } from './sql/classify.ts';
 import type { KillRequest } from './sql/kill-statement.ts';
+import { isShowWarnings, noWarnings, withSavedCount } from './state/last-results.ts';
 import { type Job, unchanged } from './statement/relay.ts';
 
 /** The commands of replication clients, which have to use the dump port (I7). */
@@ -65,9 +66,27 @@ export class Commands implements CommandSession {
       text = null; // The query attributes cannot be parsed here, so the master will judge the command.
     }
     const statement = text === null ? UNREAD_STATEMENT : this.classify(text, command);
+    const saved = statement.follows && text !== null ? this.#answerFromSaved(text, command) : null;
+    if (saved !== null) return saved;
     const { kill } = statement;
     if (kill !== null && kill.id !== null) return this.kill(kill.what, kill.id, statement, unchanged(command));
     return this.limited(statement, command) ?? this.#parts.runner.run(statement, 'results', unchanged(command));
+  }
+
+  /** Answers a question about a statement that ran just before a switchover. Returns null if it cannot. */
+  #answerFromSaved(text: Buffer, command: Command): Promise<void> | null {
+    const { channel, servers } = this.#parts;
+    const { lastStatement, status } = servers.state;
+    const { saved } = lastStatement;
+    if (saved === null || command.long !== null) return null;
+    const sql = text.toString('latin1');
+    const query = withSavedCount(sql, saved);
+    if (query !== null) return this.#query({ ...command, payload: encodeQueryFor(query, this.hasAttributes) });
+    const packets = isShowWarnings(sql) ? (saved.warnings ?? noWarnings(this.#capabilities, status)) : null;
+    if (packets === null) return null;
+    lastStatement.showedSavedWarnings();
+    channel.write(packets);
+    return Promise.resolve();
   }
 
   classify(text: Buffer, command: Command): Statement {

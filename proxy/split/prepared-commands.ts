@@ -45,6 +45,7 @@ const STATEMENT_COMMAND_BYTES: ReadonlyMap<number, number> = new Map([
   [COMMAND.STMT_FETCH, 9],
 ]);
 
+const LONG_DATA_LOST = 'the server that held data of this statement is gone: send it again';
 const MALFORMED = encodeErr({ errno: 1835, sqlState: 'HY000', message: 'Malformed communication packet.' });
 
 export class PreparedCommands {
@@ -115,12 +116,7 @@ export class PreparedCommands {
     if (statement === undefined) return this.#refuseUnknown(command);
     if (statement.longDataLost) {
       statement.longDataLost = false;
-      return this.#runner.answers.error(
-        command,
-        1210,
-        'HY000',
-        'the server that held data of this statement is gone: send it again',
-      );
+      return this.#runner.answers.error(command, 1210, 'HY000', LONG_DATA_LOST);
     }
     const limited = this.#session.limited(statement.meaning, command);
     if (limited !== null) return limited;
@@ -157,6 +153,11 @@ export class PreparedCommands {
     const job: Job = {
       command,
       outgoing: (backend) => {
+        // The data may have been lost while the execution waited in a drain.
+        if (statement.longDataLost) {
+          statement.longDataLost = false;
+          throw new PhxError('UNAVAILABLE', LONG_DATA_LOST);
+        }
         const home = statement.homes.get(backend);
         if (home !== undefined) return outgoingTo(home);
         return this.#prepared.homeOn(backend, statement, this.#servers.state.textContext).then(outgoingTo);

@@ -18,7 +18,7 @@ import { type Greeted, greet, greetAgain } from './login/greet.ts';
 import { inLoginSlot, type LoginCheck, logInAtServer } from './login/session-login.ts';
 import { passesReadOnlyGate } from './read-only/gate.ts';
 import { Servers } from './servers/servers.ts';
-import { SessionOver } from './servers/session-opener.ts';
+import { NODE_STOPS, SessionOver } from './servers/session-opener.ts';
 import { PreparedStatements } from './state/prepared.ts';
 import { SessionState } from './state/session-state.ts';
 import { noteUnlockedTables } from './statement/note-state.ts';
@@ -52,6 +52,8 @@ export class SplitSession {
   /** The account's servers, which are already set while the login at the first one is in progress. */
   #servers: Servers | null = null;
   #stage: 'idle' | 'in a command' | 'over' = 'idle';
+  /** A node that stops no longer waits for the end of the transaction. */
+  #overdue = false;
   #cutFrom: number | null = null;
   /** The node that the session used at the last view. */
   #lastNode = 0;
@@ -93,6 +95,24 @@ export class SplitSession {
     this.#account?.servers.onView();
   }
 
+  /** A client that is still logging in has nothing on the master, and tries the next one if it loses this one. */
+  drained(): Promise<void> {
+    return this.#account?.servers.master.drain.drained() ?? Promise.resolve();
+  }
+
+  /** Closes the connection now if that interrupts nothing. While the port is stopping, each command ends with this. */
+  closeIfIdle(overdue = false): void {
+    this.#overdue ||= overdue;
+    if (this.#stage !== 'idle' || this.#channel.drained() !== null) return;
+    const servers = this.#account?.servers;
+    // A driver that cannot connect tries its next host, whereas a first statement would fail.
+    if (servers === undefined) this.close();
+    else if (this.#overdue || (!servers.master.hasOpenWork && !servers.replica.hasCursor)) {
+      this.#stage = 'over';
+      this.#channel.end(encodeSessionOver(NODE_STOPS));
+    }
+  }
+
   leaseLost(reason: string): void {
     this.#account?.servers.master.session?.connection.fail(reason);
   }
@@ -131,14 +151,18 @@ export class SplitSession {
 
   async #serveAll(): Promise<void> {
     while (this.#stage !== 'over' && this.#account !== null) {
+      this.#account.servers.master.drain.release();
       // A client that sends commands without reading has only one answer buffered here.
       const drained = this.#channel.drained();
       if (drained !== null) await drained;
+      if (this.#host.stopping) this.closeIfIdle();
       const received = await this.#channel.command();
       if (received === null || received.payload[0] === COMMAND.QUIT) return;
       this.#enter('in a command');
       const account = this.#account;
       const { servers, runner, commands } = account;
+      const leaving = servers.master.drain.claim();
+      if (leaving !== null) await leaving;
       const allowed =
         !this.#host.readOnly || (await passesReadOnlyGate(received, commands.hasAttributes, servers, runner.answers));
       const command = this.#guest === null ? received : await this.#guest.filter(received, servers, this.#prepared);
@@ -176,6 +200,7 @@ export class SplitSession {
     const prepared = this.#prepared;
     const servers = new Servers(this.#host, greeted.identity, new SessionState(greeted.database), {
       forget: (backend) => prepared.forget(backend),
+      isPendingOn: (backend) => prepared.isPendingOn(backend),
       over: (reason, farewell) => this.#over(reason, farewell),
     });
     servers.state.tracking.listens = hasCapability(greeted.capabilities, CAPABILITY.SESSION_TRACK);

@@ -8,10 +8,11 @@ import { Admission, type AdmissionStats, type Admitted } from '../net/admission.
 import { ConnectionIds } from '../net/connection-ids.ts';
 import type { Logins } from '../net/logins.ts';
 import type { Networks } from '../net/networks.ts';
+import type { DrainablePort } from '../routing/drain-reporter.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing/router.ts';
-import { NO_VIEW, type ProxyView } from '../routing/view.ts';
+import { type Backend, NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { AccountLookup } from './accounts/account-lookup.ts';
 import { SavedLogins } from './accounts/saved-logins.ts';
 import { ClientChannel } from './connections/client-channel.ts';
@@ -42,6 +43,8 @@ export type SplitSettings = Readonly<{
   rates: readonly DatabaseLimit[];
   /** The stored functions that only read, in upper case, with or without their schema. */
   functions: KnownFunctions;
+  /** Where reads outside transactions run. */
+  reads: 'replicas' | 'master';
 }>;
 
 export const DEFAULT_SPLIT_SETTINGS: SplitSettings = {
@@ -53,6 +56,7 @@ export const DEFAULT_SPLIT_SETTINGS: SplitSettings = {
   access: [],
   rates: [],
   functions: new Set(),
+  reads: 'replicas',
 };
 
 export type SplitStats = Readonly<{
@@ -103,7 +107,7 @@ export function backendHostOf(
 }
 
 /** The listener of the statement-aware port and its sessions. */
-export class SplitPort implements SplitHost {
+export class SplitPort implements SplitHost, DrainablePort {
   readonly clock: Clock;
   readonly log: Logger;
   readonly limits: SplitLimits;
@@ -120,6 +124,7 @@ export class SplitPort implements SplitHost {
   readonly requireTls: boolean;
   readonly floor: ReadFloor;
   readonly readOnly: boolean;
+  readonly readsOnMaster: boolean;
   readonly random = randomBytes;
   readonly #admission: Admission;
   /** Each session with its client's TCP socket, below any TLS. */
@@ -129,6 +134,8 @@ export class SplitPort implements SplitHost {
   /** The replicas that are paused, and until when. */
   readonly #paused = new Map<number, number>();
   #view: ProxyView = NO_VIEW;
+  #successor: Backend | null = null;
+  #stopping = false;
   #replicaHealthySince: number | null = null;
   readonly #cut: Record<number, number> = {};
   /** The totals of closed connections. */
@@ -152,6 +159,7 @@ export class SplitPort implements SplitHost {
     this.requireTls = settings.requireTls;
     this.floor = options.floor ?? noFloor();
     this.readOnly = options.readOnly ?? false;
+    this.readsOnMaster = settings.reads === 'master' && !this.readOnly;
     const { headersFrom, log } = options;
     this.#admission = new Admission({
       port: 'split',
@@ -174,6 +182,9 @@ export class SplitPort implements SplitHost {
 
   setView(view: ProxyView): void {
     this.#view = view;
+    const { drain, master, replicas } = view;
+    if (drain !== undefined) this.#successor = replicas.find(({ node }) => node === drain.to) ?? this.#successor;
+    else if (master !== null) this.#successor = null;
     if (hasHealthyReplica(view, this.limits.lagMsMax)) this.#replicaHealthySince ??= this.clock.now();
     else this.#replicaHealthySince = null;
     for (const session of [...this.#sessions.keys()]) session.onView();
@@ -187,7 +198,23 @@ export class SplitPort implements SplitHost {
     for (const session of [...this.#sessions.keys()]) session.leaseLost(reason);
   }
 
+  async drained(): Promise<void> {
+    await Promise.all([...this.#sessions.keys()].map((session) => session.drained()));
+  }
+
   // --- SplitHost
+
+  get drain(): ProxyDrain | null {
+    return this.#view.drain ?? null;
+  }
+
+  get successor(): Backend | null {
+    return this.#successor;
+  }
+
+  get stopping(): boolean {
+    return this.#stopping;
+  }
 
   get replicaHealthyMs(): number {
     return this.#replicaHealthySince === null ? 0 : this.clock.now() - this.#replicaHealthySince;
@@ -278,6 +305,19 @@ export class SplitPort implements SplitHost {
         ),
       },
     };
+  }
+
+  /**
+   * Stops listening, and closes each connection once it is idle outside a transaction, or if `overdue` once it is
+   * idle at all. Resolves when none is left.
+   */
+  async closeBetweenTransactions(overdue: boolean): Promise<void> {
+    this.#stopping = true;
+    void this.#admission.close();
+    const ended = [...this.#sessions.values()].map(({ channel }) => channel.whenSent());
+    for (const session of [...this.#sessions.keys()]) session.closeIfIdle(overdue);
+    for (const wake of [...this.#waiting]) wake();
+    await Promise.all(ended);
   }
 
   /** Stops listening and ends every connection. */

@@ -1,6 +1,7 @@
 /** A client's connection to the statement-aware port, with TLS, compression and back-pressure. */
 
 import type { Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import { setImmediate as loopTurn } from 'node:timers/promises';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { PhxError } from '../../../base/errors.ts';
@@ -357,6 +358,11 @@ export class ClientChannel {
     this.#socket.once('close', cancel);
     this.#ended = true;
     this.#wakeUp();
+  }
+
+  /** Resolves once the connection is gone, or `end` has been called and the kernel has taken the last byte. */
+  whenSent(): Promise<void> {
+    return finished(this.#socket, { readable: false }).catch(() => {});
   }
 
   destroy(): void {

@@ -130,8 +130,9 @@ export class ServerConnection implements ReadHolder {
   readonly target: Backend;
   /**
    * 0 for a replica. For a master, the epoch in which it was chosen. Its answers are void once that epoch is over (I5).
+   * It changes only when a session that was opened on a successor is taken into use (EarlySession).
    */
-  readonly epoch: number;
+  epoch: number;
   readonly greeting: Handshake;
   secure: boolean;
   /** The OK packet with which the server accepted the login. */

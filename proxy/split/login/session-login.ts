@@ -9,7 +9,7 @@ import { encodeEarlyError } from '../../net/client-error.ts';
 import { LOGIN_ERROR, LoginRefused, portError } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { ClientChannel } from '../connections/client-channel.ts';
-import { ServerRefused } from '../connections/server-connection.ts';
+import { QUERY_INTERRUPTED, ServerRefused } from '../connections/server-connection.ts';
 import type { Servers } from '../servers/servers.ts';
 import { SessionOver } from '../servers/session-opener.ts';
 import type { LoginHost } from './authenticate.ts';
@@ -24,7 +24,11 @@ export interface LoginCheck {
 }
 
 /** A server says these while it hands over its role or stops. The next master takes the login. */
-const SERVER_IS_LEAVING: ReadonlySet<number> = new Set([LOGIN_ERROR.SHUTDOWN, LOGIN_ERROR.OFFLINE_MODE]);
+const SERVER_IS_LEAVING: ReadonlySet<number> = new Set([
+  LOGIN_ERROR.SHUTDOWN,
+  LOGIN_ERROR.OFFLINE_MODE,
+  QUERY_INTERRUPTED,
+]);
 const CERTIFICATE_HINT =
   ' (phxsql: if this account requires a client certificate, use the read-write or the read-only port. ' +
   'The statement-aware port cannot pass a certificate on.)';

@@ -2,7 +2,7 @@
 
 import type { Clock } from '../../../base/ports.ts';
 import type { Route } from '../../routing/router.ts';
-import type { ProxyView } from '../../routing/view.ts';
+import type { Backend, ProxyDrain, ProxyView } from '../../routing/view.ts';
 import type { AccountLookup } from '../accounts/account-lookup.ts';
 import type { SavedLogins } from '../accounts/saved-logins.ts';
 import type { BackendHost } from '../connections/server-connection.ts';
@@ -43,6 +43,14 @@ export interface ServersHost {
   /** For how long a healthy replica has been available without a break, in milliseconds. */
   readonly replicaHealthyMs: number;
   readonly view: ProxyView;
+  /** The drain that the sessions take part in, if any. */
+  readonly drain: ProxyDrain | null;
+  /** The node that a switchover is making master, from its drain until there is a master again. */
+  readonly successor: Backend | null;
+  /** The node is stopping, so each client is closed between two transactions. */
+  readonly stopping: boolean;
+  /** `[split] reads` is "master". */
+  readonly readsOnMaster: boolean;
   routeMaster(): Route;
   routeReplica(): Route;
   /** Waits for the next view, but for `ms` at most. */

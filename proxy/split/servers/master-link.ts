@@ -5,11 +5,14 @@ import type { Backend } from '../../routing/view.ts';
 import { isPassing } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
+import type { ReadPosition } from '../consistency/read-position.ts';
 import type { SessionState } from '../state/session-state.ts';
+import { EarlySession } from './early-session.ts';
 import type { ServersHost } from './host.ts';
 import { ReadOnlyMaster } from './read-only-master.ts';
 import type { ReplicaLink } from './replica-link.ts';
-import { type SessionOpener, SessionOver } from './session-opener.ts';
+import { type DrainedLink, SessionDrain } from './session-drain.ts';
+import { NODE_STOPS, type SessionOpener, SessionOver } from './session-opener.ts';
 
 /**
  * A master that closes an idle session without a word has either died or run KILL. If it is still master of the same
@@ -26,20 +29,30 @@ type State =
 export type MasterEvents = Readonly<{
   /** A server session is gone. */
   forget: (backend: BackendSession) => void;
+  /** Whether a prepared statement has a cursor or long data there. */
+  isPendingOn: (backend: BackendSession) => boolean;
   /** The client's session has to end. `farewell` is the server's own last error, if it sent one. */
   over: (reason: string, farewell: Buffer | null) => void;
 }>;
 
-type Parts = Readonly<{ host: ServersHost; client: SessionState; opener: SessionOpener; replica: ReplicaLink }>;
+type Parts = Readonly<{
+  host: ServersHost;
+  client: SessionState;
+  opener: SessionOpener;
+  replica: ReplicaLink;
+  position: ReadPosition;
+}>;
 
 const RETRY_MS = 100;
 const CHECK_FOR_KILL_MS = 500;
 /** The errors that a retry cannot fix. */
 const LASTING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['MYSQL_AUTH', 'MYSQL_PROTOCOL', 'TOO_LARGE']);
 
-export class MasterLink {
+export class MasterLink implements DrainedLink {
   /** This is set for a connection of the read-only port. */
   readonly readOnly: ReadOnlyMaster | null;
+  readonly drain: SessionDrain;
+  readonly #early = new EarlySession();
   readonly #parts: Parts;
   readonly #on: MasterEvents;
   #state: State = { kind: 'none' };
@@ -47,6 +60,7 @@ export class MasterLink {
   constructor(parts: Parts, on: MasterEvents) {
     this.#parts = parts;
     this.#on = on;
+    this.drain = new SessionDrain(parts.host, parts.client, this);
     this.readOnly = parts.host.readOnly ? new ReadOnlyMaster(parts.host, parts.client, on.over) : null;
   }
 
@@ -58,18 +72,45 @@ export class MasterLink {
     return this.#state.kind === 'perhaps killed';
   }
 
-  /** Returns the open session, or waits for a master to open one. Rejects with NO_MASTER or SessionOver. */
+  get hasOpenWork(): boolean {
+    const { session } = this;
+    return session !== null && (this.#parts.client.hasOpenWork || this.#on.isPendingOn(session));
+  }
+
+  /** The open session, unless a drain holds the client's commands back. */
+  get usable(): BackendSession | null {
+    return this.drain.holds ? null : this.session;
+  }
+
+  /** Returns a session that may get a command, after any drain or election. Rejects with NO_MASTER or SessionOver. */
   async ready(): Promise<BackendSession> {
+    try {
+      return await this.#waitForSession();
+    } finally {
+      this.#early.close();
+    }
+  }
+
+  async #waitForSession(): Promise<BackendSession> {
     const { host, opener } = this.#parts;
-    const deadline = host.clock.now() + host.limits.writeWaitMs;
+    let deadline = host.clock.now() + host.limits.writeWaitMs;
     for (;;) {
-      if (this.session !== null) return this.session;
+      if (this.usable !== null) return this.usable;
       if (opener.closed) throw new SessionOver('the client is gone');
       if (host.view.closed !== undefined) throw new SessionOver(host.view.closed);
+      this.#beginEarlySession();
+      if (this.drain.holds) {
+        await this.#waitInDrain();
+        // A drain has a limit of its own, which may be longer.
+        deadline = host.clock.now() + host.limits.writeWaitMs;
+        continue;
+      }
       const route = host.routeMaster();
+      if (route.kind === 'wait' && host.stopping && host.successor === null) throw new SessionOver(NODE_STOPS);
       const leftMs = deadline - host.clock.now();
       const opened = route.kind === 'wait' ? route.reason : await this.#open(route.target, route.epoch);
-      if (typeof opened !== 'string') return opened;
+      // A drain may have begun during the login.
+      if (typeof opened !== 'string') continue;
       if (leftMs <= 0) {
         throw new PhxError('NO_MASTER', `no master within ${Math.round(host.limits.writeWaitMs)} ms: ${opened}`);
       }
@@ -77,16 +118,51 @@ export class MasterLink {
     }
   }
 
+  /** Lets the session leave the master, or else waits for the next view. Rejects with SessionOver. */
+  async #waitInDrain(): Promise<void> {
+    const { host, client } = this.#parts;
+    const before = this.session;
+    this.drain.release();
+    if (!this.drain.leaving) await host.nextView(host.limits.writeWaitMs);
+    await this.drain.claim();
+    if (before !== null && this.session === null && client.lostWithMaster !== '') {
+      throw new SessionOver(`${before.lost}, and ${client.lostWithMaster}`);
+    }
+  }
+
+  /** The client waits in a command, so its state cannot change before the session is used. */
+  #beginEarlySession(): void {
+    const { host, client, opener, position } = this.#parts;
+    const { successor } = host;
+    if (successor === null || this.session !== null || !client.begun) return;
+    this.#early.begin(successor, async () => {
+      const session = await opener.open(successor, 0, true);
+      try {
+        await opener.restore(session);
+        // A server that has reached the client's position has every trigger and view that the client can have run.
+        const hasReached = position.master === 'reported' && session.executed.covers(position.seen);
+        if (hasReached) await this.#checkLocksOn(successor, true);
+        return session;
+      } catch (error) {
+        session.connection.close();
+        throw error;
+      }
+    });
+  }
+
   /** Returns the new session, or why it failed this time. Rejects with SessionOver. */
   async #open(target: Backend, epoch: number): Promise<BackendSession | string> {
     const { opener } = this.#parts;
-    let session: BackendSession | null = null;
+    const early = await this.#early.take(target, epoch);
+    let session = early;
     try {
       await this.#checkLocksOn(target, true);
-      session = await opener.open(target, epoch);
+      session ??= await opener.open(target, epoch);
       if (this.#wasClosedIn(epoch)) throw new SessionOver(`node ${target.node} had ended the session`);
-      await opener.restore(session);
+      if (early === null) await opener.restore(session);
       await this.readOnly?.open(session);
+      if (opener.closed) throw new SessionOver('the client is gone');
+      if (session.lost !== null) return session.lost;
       this.adopt(session);
       return session;
     } catch (error) {
@@ -104,6 +180,7 @@ export class MasterLink {
     session.connection.onLost = (reason, farewell, byServer) =>
       this.#lostWhileIdle(session, reason, farewell, byServer);
     this.#state = { kind: 'open', session };
+    this.#parts.client.savedInsertId = null;
   }
 
   /** Gives up a session that was lost during a command. The caller decides what to tell the client. */
@@ -111,6 +188,7 @@ export class MasterLink {
     if (this.session !== session) return;
     this.#state = { kind: 'none' };
     this.#on.forget(session);
+    this.drain.advance();
   }
 
   /** Does the same after a query of the port. Throws SessionOver if the client cannot go on with the next master. */
@@ -165,7 +243,8 @@ export class MasterLink {
   async checkLocks(): Promise<void> {
     const { host } = this.#parts;
     const master = host.routeMaster();
-    const route = master.kind === 'target' ? master : host.routeReplica();
+    // A master that drains may refuse the query at any moment.
+    const route = master.kind === 'target' && host.drain === null ? master : host.routeReplica();
     if (route.kind === 'wait') return;
     await this.#checkLocksOn(route.target, route === master).catch((error: unknown) => {
       if (!(error instanceof PhxError)) throw error;
@@ -190,5 +269,6 @@ export class MasterLink {
   close(): void {
     this.session?.connection.close();
     this.#state = { kind: 'none' };
+    this.drain.advance();
   }
 }

@@ -20,23 +20,24 @@ type State =
   | Readonly<{ kind: 'open'; session: BackendSession }>
   | Readonly<{ kind: 'refused'; until: number }>;
 
+type ReplicaEvents = Readonly<{
+  forget: (replica: BackendSession) => void;
+  /** Whether a prepared statement has a cursor there. */
+  isPendingOn: (replica: BackendSession) => boolean;
+}>;
+
 export class ReplicaLink {
   readonly #host: ServersHost;
   readonly #client: SessionState;
   readonly #opener: SessionOpener;
-  readonly #onDropped: (replica: BackendSession) => void;
+  readonly #on: ReplicaEvents;
   #state: State = { kind: 'none' };
 
-  constructor(
-    host: ServersHost,
-    client: SessionState,
-    opener: SessionOpener,
-    onDropped: (replica: BackendSession) => void,
-  ) {
+  constructor(host: ServersHost, client: SessionState, opener: SessionOpener, on: ReplicaEvents) {
     this.#host = host;
     this.#client = client;
     this.#opener = opener;
-    this.#onDropped = onDropped;
+    this.#on = on;
   }
 
   get session(): BackendSession | null {
@@ -46,7 +47,7 @@ export class ReplicaLink {
   /** The open session, if its replica is healthy and lags at most `lagMsMax`. */
   healthy(lagMsMax = this.#host.limits.lagMsMax): BackendSession | null {
     const { session } = this;
-    if (session === null || session.lost !== null) return null;
+    if (session === null || session.lost !== null || this.#host.readsOnMaster) return null;
     const { elected, replicas } = this.#host.view;
     const { node } = session.target;
     return node !== elected && replicas.some((each) => each.node === node && each.lagMs <= lagMsMax) ? session : null;
@@ -57,6 +58,7 @@ export class ReplicaLink {
     const open = this.healthy();
     // DROP DATABASE can leave the client without a database, and no command brings another session into that state.
     if (open !== null && (this.#client.database !== '' || open.database === '')) return open;
+    if (this.hasCursor) return null;
     this.drop();
     if (this.#state.kind === 'refused' && this.#host.clock.now() < this.#state.until) return null;
     const route = this.#host.routeReplica();
@@ -112,8 +114,18 @@ export class ReplicaLink {
     const { session } = this;
     if (session === null) return;
     this.#state = { kind: 'none' };
-    this.#onDropped(session);
+    this.#on.forget(session);
     session.connection.close();
+  }
+
+  get hasCursor(): boolean {
+    return this.session?.lost === null && this.#on.isPendingOn(this.session);
+  }
+
+  /** Whether the client may still fetch rows or warnings that only this session has. */
+  get #hasResults(): boolean {
+    const { lastStatement } = this.#client;
+    return this.hasCursor || (lastStatement.warningCount > 0 && lastStatement.serverFor(true) === this.session);
   }
 
   /** Ends the session if the port's new view forbids it. */
@@ -122,7 +134,8 @@ export class ReplicaLink {
     if (session === null) return;
     const lost = this.#host.view.lostReplicas.find(({ node }) => node === session.target.node);
     // A read in progress there is repeated elsewhere, because that machine may never answer.
-    if (lost !== undefined) session.connection.fail(lost.reason);
-    else if (!session.connection.busy && this.healthy() === null) this.drop();
+    // A replica that is about to stop does answer, and waits for its reads.
+    if (lost !== undefined && !this.#host.view.stopping?.includes(lost.node)) session.connection.fail(lost.reason);
+    else if (!session.connection.busy && this.healthy() === null && !this.#hasResults) this.drop();
   }
 }

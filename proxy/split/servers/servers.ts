@@ -36,8 +36,9 @@ export class Servers implements Killer {
       state.forget(backend);
       on.forget(backend);
     };
-    this.replica = new ReplicaLink(host, state, opener, forget);
-    this.master = new MasterLink({ host, client: state, opener, replica: this.replica }, { ...on, forget });
+    this.replica = new ReplicaLink(host, state, opener, { ...on, forget });
+    const { replica, position } = this;
+    this.master = new MasterLink({ host, client: state, opener, replica, position }, { ...on, forget });
   }
 
   get closed(): boolean {
@@ -63,6 +64,7 @@ export class Servers implements Killer {
   /** Ends the server sessions that the port's new view forbids. */
   onView(): void {
     this.master.onView();
+    this.master.drain.advance();
     this.replica.onView();
   }
 

@@ -28,6 +28,8 @@ export type Identity = {
 /** Thrown when a client's session cannot go on. The client is told the reason, and its connection is closed. */
 export class SessionOver extends Error {}
 
+export const NODE_STOPS = 'this node is stopping; connect to another one';
+
 const FINISH_LOGIN_MS = 1000;
 
 export class SessionOpener {
@@ -61,8 +63,8 @@ export class SessionOpener {
   }
 
   /** Opens a further session with the saved password. `epoch` is 0 for a replica. Rejects with a PhxError or SessionOver. */
-  async open(target: Backend, epoch: number): Promise<BackendSession> {
-    const backend = await this.#dial(target, epoch);
+  async open(target: Backend, epoch: number, isMaster: boolean = epoch > 0): Promise<BackendSession> {
+    const backend = await this.#dial(target, epoch, isMaster);
     try {
       const refused = await this.#logIn(backend, false);
       if (refused !== null) throw new ServerRefused(`log in at node ${target.node}`, refused);
@@ -77,7 +79,7 @@ export class SessionOpener {
   async visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
     const { credentials, capabilities, charset } = this.#identity;
     const { [SESSION_ATTRIBUTE]: _, ...attributes } = this.#identity.attributes;
-    const backend = await this.#dial(target, 0);
+    const backend = await this.#dial(target, 0, false);
     try {
       const refused = await this.#host.savedLogins.attempt(target.node, credentials, () =>
         backend.login({ credentials, capabilities, charset, attributes, database: '' }),
@@ -89,10 +91,11 @@ export class SessionOpener {
     }
   }
 
-  async #dial(target: Backend, epoch: number): Promise<BackendSession> {
+  async #dial(target: Backend, epoch: number, isMaster: boolean): Promise<BackendSession> {
     const { savedLogins, backend } = this.#host;
     await savedLogins.check(target, this.#identity);
-    return new BackendSession(await ServerConnection.dialForClient(target, epoch, backend, this.#identity.client));
+    const connection = await ServerConnection.dialForClient(target, epoch, backend, this.#identity.client);
+    return new BackendSession(connection, isMaster);
   }
 
   async #logIn(backend: BackendSession, clientsOwnLogin: boolean): Promise<Buffer | null> {
@@ -145,7 +148,7 @@ export class SessionOpener {
 
   /** Sets the variables that the client has changed since its login. */
   async restore(backend: BackendSession): Promise<void> {
-    const restore = this.#state.restoreStatement(backend.autocommit);
+    const restore = this.#state.restoreStatement(backend.autocommit, backend.isMaster);
     if (restore !== null) await backend.query(restore);
     backend.noteCopied(this.#state.version);
   }

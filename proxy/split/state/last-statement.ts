@@ -1,6 +1,7 @@
 // Remembers which server holds the warnings and row counts of a session's last statement.
 
 import type { BackendSession } from '../connections/backend-session.ts';
+import type { LastResults } from './last-results.ts';
 
 export class LastStatement {
   #ranOn: BackendSession | 'nowhere' | 'a lost server' = 'nowhere';
@@ -11,6 +12,9 @@ export class LastStatement {
   #warningCount = 0;
   /** The server whose OK packets repeat that count by themselves. */
   #countedBy: BackendSession | null = null;
+  #saved: LastResults | null = null;
+  /** The last statement asked for the warnings of an earlier one. They are still there, but it did not count them. */
+  listedWarnings = false;
 
   /** The server that knows what a statement asks about its predecessor. */
   serverFor(asksWarnings: boolean): BackendSession | 'nowhere' | 'a lost server' {
@@ -21,17 +25,37 @@ export class LastStatement {
     return this.#warningCount;
   }
 
+  get mayHaveWarnings(): boolean {
+    return this.#warningCount > 0 || this.listedWarnings;
+  }
+
+  /** The results of the last statement, if they were saved when the session left its server. */
+  get saved(): LastResults | null {
+    return this.#saved;
+  }
+
+  keep(master: BackendSession, results: LastResults): void {
+    if (this.#ranOn === master && this.serverFor(true) === master && this.#ownError === null) this.#saved = results;
+  }
+
+  /** The port has answered SHOW WARNINGS from the saved results. Like any result set, that replaces the row count. */
+  showedSavedWarnings(): void {
+    if (this.#saved !== null) this.#saved = { ...this.#saved, rowCount: '-1' };
+  }
+
   isCountedBy(backend: BackendSession): boolean {
     return backend === this.#countedBy;
   }
 
   ranOn(backend: BackendSession): void {
     this.#ranOn = backend;
+    this.#saved = null;
     this.#preparedOn = null;
   }
 
   preparedOn(backend: BackendSession): void {
     this.#preparedOn = backend;
+    this.#saved = null;
   }
 
   counted(warnings: number): void {
@@ -45,6 +69,7 @@ export class LastStatement {
   /** The port itself has answered a command with this ERR packet. */
   refused(err: Buffer): void {
     this.#ownError = err;
+    this.#saved = null;
     this.#countedBy = null;
     this.#warningCount = 1;
   }
@@ -61,6 +86,7 @@ export class LastStatement {
   }
 
   reset(): void {
+    this.#saved = null;
     if (this.#ranOn === 'a lost server') this.#ranOn = 'nowhere';
     this.#preparedOn = null;
     this.#ownError = null;

@@ -85,6 +85,11 @@ export class PreparedStatements {
       backend.connection.send(encodeStatementCommand(COMMAND.STMT_CLOSE, home.id));
   }
 
+  /** Whether `backend` holds an open cursor, or long data for an execution that is still to come. */
+  isPendingOn(backend: BackendSession): boolean {
+    return this.#byId.values().some(({ cursor, longData }) => cursor === backend || longData === backend);
+  }
+
   /** Forgets what a lost server session held. */
   forget(backend: BackendSession): void {
     for (const statement of this.#byId.values()) {

@@ -9,6 +9,7 @@ import type { Statement } from '../sql/classify.ts';
 import type { TextMode } from '../sql/lexer.ts';
 import { ClientTracking } from './client-tracking.ts';
 import { EngineSubstitution } from './engine-substitution.ts';
+import type { LastResults } from './last-results.ts';
 import { LastStatement } from './last-statement.ts';
 import { LostLocks } from './lost-locks.ts';
 import { LostVariables } from './lost-variables.ts';
@@ -50,6 +51,8 @@ export class SessionState {
   collation: 'reported' | 'guessed' | 'unknown' = 'reported';
   /** Where the value of LAST_INSERT_ID() is. */
   insertId: 'none' | 'on the master' | 'lost' = 'none';
+  /** The value of LAST_INSERT_ID() between leaving one master and having a session on the next. */
+  savedInsertId: string | null = null;
   readonly tracking = new ClientTracking();
   readonly lastStatement = new LastStatement();
   readonly lostLocks = new LostLocks();
@@ -107,6 +110,11 @@ export class SessionState {
     if (this.tablesLocked) return 'tables are locked';
     if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
     return this.whyOnlyMaster;
+  }
+
+  /** The client is in the middle of something that it is going to end, and that no other master could continue. */
+  get hasOpenWork(): boolean {
+    return this.inTransaction || this.tablesLocked || this.characteristics !== '' || this.hasOnlyNamedLocks;
   }
 
   /** Why the session would end with its master, or '' if it could go on with the next one. */
@@ -197,18 +205,25 @@ export class SessionState {
     this.#whyEndsWithMaster ||= whyEndsWithMaster;
   }
 
+  /** The session is about to leave `master`, and takes these results along. */
+  keep(master: BackendSession, results: LastResults): void {
+    this.savedInsertId = results.insertId;
+    this.lastStatement.keep(master, results);
+  }
+
   /** Notes what was lost with a server session. */
   forget(backend: BackendSession): void {
     this.lastStatement.forget(backend);
     if (!backend.isMaster) return;
     this.lostVariables.masterLost();
     this.lostLocks.masterLost();
-    if (this.insertId === 'on the master') this.insertId = 'lost';
+    if (this.insertId === 'on the master' && this.savedInsertId === null) this.insertId = 'lost';
   }
 
   /** The client has sent COM_RESET_CONNECTION, so it no longer relies on anything that a lost master could take away. */
   beforeReset(): void {
     this.insertId = 'none';
+    this.savedInsertId = null;
     for (const part of [this.lastStatement, this.lostVariables, this.lostLocks, this.engines, this.tracking])
       part.reset();
   }
@@ -237,7 +252,7 @@ export class SessionState {
    * The statement that sets the session's variables on another server, or null if none is needed. `autocommit` is that
    * server's current value.
    */
-  restoreStatement(autocommit: boolean): string | null {
+  restoreStatement(autocommit: boolean, isMaster = false): string | null {
     const byNames = this.#resultsCollation !== '';
     const settings = [...this.#variables]
       .filter(([name]) => !byNames || name !== 'character_set_results')
@@ -245,6 +260,7 @@ export class SessionState {
       .sort(([a], [b]) => Number(a === 'collation_connection') - Number(b === 'collation_connection'))
       .map(([name, value]) => settingOf(name, value));
     if (this.autocommit !== autocommit) settings.push(`autocommit=${Number(this.autocommit)}`);
+    if (isMaster && (this.savedInsertId ?? '0') !== '0') settings.push(`last_insert_id=${this.savedInsertId}`);
     if (byNames) {
       const names = `NAMES '${this.#variables.get('character_set_results')}' COLLATE '${this.#resultsCollation}'`;
       return `SET ${[names, ...settings].join(', ')}`;
@@ -255,7 +271,9 @@ export class SessionState {
   #set(name: string, value: string): void {
     this.#read(name, value);
     if (name === 'autocommit' || name === 'statement_id' || name.startsWith('session_track_')) return;
-    if (!RESTORED.has(name) || /['\\]/.test(value)) {
+    // Rails and Django switch sql_auto_is_null off in each session.
+    const restored = RESTORED.has(name) || (name === 'sql_auto_is_null' && value === 'OFF');
+    if (!restored || /['\\]/.test(value)) {
       this.leave(`the variable ${name}`, `the variable ${name}`);
       return;
     }

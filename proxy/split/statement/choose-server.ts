@@ -26,25 +26,33 @@ export const NEEDS_TWO_SERVERS =
 
 /** A long command is streamed and cannot be repeated, so it always goes to the master. */
 export function chooseServer(servers: Servers, statement: Statement, command: Command): Choice {
-  const { state } = servers;
-  if (statement.usesInsertId && state.insertId === 'lost') {
-    return { kind: 'error', why: 'LAST_INSERT_ID() of this session was lost with its master' };
-  }
+  const { host, state } = servers;
+  const why = whatIsLost(servers, statement);
+  if (why !== '') return { kind: 'error', why };
   if (statement.follows) {
     const previous = state.lastStatement.serverFor(statement.asksWarnings);
-    if (previous === 'a lost server')
-      return { kind: 'error', why: 'the server that ran the previous statement is gone' };
-    if (previous !== 'nowhere' && !previous.isMaster) return followReplica(servers, statement, previous);
+    if (typeof previous === 'object' && !previous.isMaster) return followReplica(servers, statement, previous);
   }
+  // A successor keeps this port's sessions when it begins to take writes, which a read-only connection must not use.
+  if (host.readsOnMaster || (host.readOnly && host.successor !== null)) return MASTER;
   const isRead = command.long === null && statement.route === 'read';
   return isRead && state.readsAtMaster === '' && !isSystemSchema(state.database) ? REPLICA : MASTER;
+}
+
+/** Returns the error for a statement that asks for something that was lost with a server, and otherwise ''. */
+export function whatIsLost({ state }: Servers, { usesInsertId, follows, asksWarnings }: Statement): string {
+  if (usesInsertId && state.insertId === 'lost') return 'LAST_INSERT_ID() of this session was lost with its master';
+  const isGone = follows && state.lastStatement.serverFor(asksWarnings) === 'a lost server';
+  return isGone ? 'the server that ran the previous statement is gone' : '';
 }
 
 function followReplica(servers: Servers, statement: Statement, replica: BackendSession): Choice {
   // Looking a view up now would replace the warnings and row counts that the statement asks for.
   const known = servers.host.views.known(statement.tables, { ...readerOf(servers), trusts: Watermark.NONE });
   const reach = known ?? (servers.state.whyEndsWithMaster === '' ? REACH.ROWS : REACH.SESSION);
-  if (statement.route === 'follow' && !needsMaster(servers, statement, reach))
+  // A server that is only kept for its warnings or a cursor may be master by now.
+  const mayRead = statement.tables.length === 0 || servers.replica.healthy() === replica;
+  if (statement.route === 'follow' && mayRead && !needsMaster(servers, statement, reach))
     return { kind: 'previous replica', replica };
   return { kind: 'error', why: NEEDS_TWO_SERVERS };
 }
@@ -77,6 +85,18 @@ export function knownReach(servers: Servers, { tables }: Statement): Reach | nul
 /** `replica` must have reached the read's position, so that it has the newest definitions. Rejects as a query does. */
 export function lookUpReach(servers: Servers, { tables }: Statement, replica: BackendSession): Promise<Reach> {
   return servers.host.views.lookUp(tables, readerOf(servers), replica);
+}
+
+/**
+ * Whether a read whose master was lost may have committed a write, through a view that calls a stored function.
+ * `master` is the next one. Rejects as a query does.
+ */
+export async function mayHaveWritten(servers: Servers, statement: Statement, master: BackendSession): Promise<boolean> {
+  if (statement.tables.length === 0 || !servers.state.autocommit) return false;
+  const reach = await lookUpReach(servers, statement, master);
+  // MySQL reports the hints of the lookup as a change of the session, which must not count as the client's.
+  await master.report();
+  return reach === REACH.SESSION && ruleHolds('read-that-may-write-is-not-repeated');
 }
 
 /** Whether a read can reach state that only the master has, through its own functions or through views. */

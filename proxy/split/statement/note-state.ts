@@ -88,6 +88,7 @@ export class AnswerNotes {
     const { lastStatement } = this.#servers.state;
     notePosition(this.#servers, this.#backend, this.#listed && !failed);
     if (this.#keepsWarnings && !failed) return;
+    lastStatement.listedWarnings = this.#statement?.asksWarnings === true;
     // GET DIAGNOSTICS keeps the warnings, but not the count that the next OK packet repeats.
     lastStatement.countedBy(this.#backend.rowCountCleared ? null : this.#backend);
     if (failed) lastStatement.counted(1);

@@ -20,9 +20,11 @@ import {
   chooseServer,
   knownReach,
   lookUpReach,
+  mayHaveWritten,
   NEEDS_TWO_SERVERS,
   needsMaster,
   openReplica,
+  whatIsLost,
 } from './choose-server.ts';
 import { keepsWarnings, mayAskCollation, noteNamedLocks, noteServer, noteText } from './note-state.ts';
 import { OwnAnswers } from './own-answers.ts';
@@ -106,7 +108,14 @@ export class Runner {
         if (replica === null) break;
         reach ??= await lookUpReach(servers, statement, replica);
         if (needsMaster(servers, statement, reach)) break;
-        outcome = await this.relay.run(replica, shape, statement, job);
+        // However long the read takes, a drain of the master need not wait for it.
+        servers.master.drain.release();
+        try {
+          outcome = await this.relay.run(replica, shape, statement, job);
+        } finally {
+          const leaving = servers.master.drain.claim();
+          if (leaving !== null) await leaving;
+        }
       } catch (error) {
         if (wasInterrupted(error)) return this.answers.refuse(job.command, error.err);
         if (replica !== null && replica.lost !== null) {
@@ -183,13 +192,18 @@ export class Runner {
     const { state } = servers;
     const { command } = job;
     let substitutesEngine = false;
+    let repeats = false;
     for (;;) {
       let master: BackendSession | null = null;
       let outcome: Outcome;
       const { lostWithMaster } = state;
       try {
         this.endIfDue();
-        master = servers.master.session ?? (await servers.master.ready());
+        master = servers.master.usable ?? (await servers.master.ready());
+        // The previous master may have been lost only while the command waited.
+        const lost = whatIsLost(servers, statement);
+        if (lost !== '') return this.answers.error(command, 1105, 'HY000', lost);
+        if (repeats && (await mayHaveWritten(servers, statement, master))) return this.#channel.destroy();
         if (mustSettle(state, statement)) await settle(state, master, keepsWarnings(command));
         if (statement.tracking.length > 0) await handOverTracking(state, master, statement.tracking);
         // A query of ours would clear the warnings or row counts that a statement asks for if it `follows`.
@@ -217,6 +231,7 @@ export class Runner {
         if (!statement.replayable || lostWithMaster !== '' || command.long !== null) return this.#channel.destroy();
         if (reply.passed) return this.answers.cutOff(reply, outcome.reason);
         this.#serversLost += 1;
+        repeats = true;
         if (this.#serversLost < SERVERS_LOST_MAX) continue;
         const again = `${this.#serversLost} servers were lost while they ran this statement`;
         return this.answers.error(command, 1053, '08S01', `${outcome.reason}; ${again}`);
@@ -311,6 +326,8 @@ export class Runner {
     else replica.drop();
     if (backend.isMaster && state.lostWithMaster !== '') this.#channel.destroy();
     else if (outcome.reply.passed) this.answers.cutOff(outcome.reply, outcome.reason);
+    // A ping or the reset of a statement needs no server, because the client's session goes on.
+    else if (shape === 'ok') this.answers.ok();
     else await this.answers.error(job.command, 1053, '08S01', outcome.reason);
   }
 

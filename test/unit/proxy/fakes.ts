@@ -199,6 +199,12 @@ export class TestWorker {
     this.set({ epoch, elected: node, closedEpoch: epoch - 1, master, reason: '', ...leaseFor(leaseMs) });
   }
 
+  endDrain(): void {
+    const { drain: _, ...view } = this.#view;
+    this.#view = view;
+    this.set({});
+  }
+
   fenced(epoch: number): void {
     const reason = `epoch ${epoch} is fenced; waiting for an election`;
     this.set({ epoch, elected: 0, closedEpoch: epoch, master: null, reason, ...leaseFor(-1) });

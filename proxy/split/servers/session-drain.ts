@@ -1,0 +1,110 @@
+// Takes one client's session off a master that is about to switch over.
+
+import { reasonOf } from '../../../base/errors.ts';
+import type { BackendSession } from '../connections/backend-session.ts';
+import { askLastResults } from '../state/last-results.ts';
+import { settle } from '../state/master-reports.ts';
+import type { SessionState } from '../state/session-state.ts';
+import type { ServersHost } from './host.ts';
+
+/** What the drain needs from the MasterLink. */
+export interface DrainedLink {
+  readonly session: BackendSession | null;
+  /** Whether the session holds something that the client's next commands will finish, such as a transaction. */
+  readonly hasOpenWork: boolean;
+  lostInUse(session: BackendSession): void;
+}
+
+/**
+ * During a drain, a session on the master is treated by what it holds:
+ *
+ *   open work                 Its commands pass until the work has ended or the drain is overdue.
+ *   state that cannot move    Its commands wait. It ends with the master, or goes on if the switchover is undone.
+ *   neither                   It leaves the master. Its commands wait, and then open a session on whoever is master.
+ *
+ * A command that waits has not been sent anywhere, so it cannot run twice. Leaving takes queries in the session, so
+ * whoever may use that session does so between `claim` and `release`.
+ */
+export class SessionDrain {
+  readonly #host: ServersHost;
+  readonly #client: SessionState;
+  readonly #link: DrainedLink;
+  /** The login has the first claim. */
+  #claimed = true;
+  #leaving: Promise<void> | null = null;
+  #onDrained: (() => void) | null = null;
+
+  constructor(host: ServersHost, client: SessionState, link: DrainedLink) {
+    this.#host = host;
+    this.#client = client;
+    this.#link = link;
+  }
+
+  /** Whether a command for the master has to wait. */
+  get holds(): boolean {
+    const { drain } = this.#host;
+    return drain !== null && (drain.overdue || !this.#link.hasOpenWork);
+  }
+
+  get leaving(): boolean {
+    return this.#leaving !== null;
+  }
+
+  /** Returns a promise to wait for if the session is just leaving its master. */
+  claim(): Promise<void> | null {
+    this.#claimed = true;
+    return this.#leaving;
+  }
+
+  release(): void {
+    this.#claimed = false;
+    this.advance();
+  }
+
+  /** Resolves once the drain need not wait for this session. A later call replaces an earlier one. */
+  drained(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onDrained = resolve;
+      this.advance();
+    });
+  }
+
+  /** Called when the view has changed, or the session on the master has ended. */
+  advance(): void {
+    if (this.#host.drain === null || this.#leaving !== null) return;
+    const master = this.#link.session;
+    if (master !== null && (this.#claimed || !this.holds)) return;
+    if (master !== null && this.#canMove) {
+      this.#leaving = this.#leave(master).then(() => {
+        this.#leaving = null;
+        this.advance();
+      });
+      return;
+    }
+    this.#onDrained?.();
+    this.#onDrained = null;
+  }
+
+  get #canMove(): boolean {
+    return !this.#link.hasOpenWork && this.#client.whyEndsWithMaster === '';
+  }
+
+  /** Never rejects. Afterwards the session has either left, or is known to be unable to. */
+  async #leave(master: BackendSession): Promise<void> {
+    const client = this.#client;
+    try {
+      // A statement that failed may have opened a transaction or changed the session without saying so.
+      const rowCountCleared = client.unreported || master.rowCountCleared;
+      await settle(client, master, true);
+      if (!this.#canMove) return;
+      const results = await askLastResults(master, { rowCountCleared, warns: client.lastStatement.mayHaveWarnings });
+      if (client.collation === 'unknown') await settle(client, master);
+      client.keep(master, results);
+      this.#link.lostInUse(master);
+      master.connection.close();
+    } catch (error) {
+      if (master.lost === null) client.leave('', `the state of the session could not be read (${reasonOf(error)})`);
+      else master.connection.onLost(master.lost, null, false);
+    }
+  }
+}
