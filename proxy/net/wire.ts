@@ -65,7 +65,7 @@ function streamBinding(): StreamBinding {
       'UNAVAILABLE',
       `start the proxy: Node ${process.version} does not have the socket internals of Node 24`,
       {
-        hint: 'run it with Node 24',
+        hint: 'Run it with Node 24 or 26.',
       },
     );
   }
