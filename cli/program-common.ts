@@ -1,4 +1,4 @@
-/** What all commands have in common: the flag --timeout, and the note in the journal if they change the cluster. */
+/** What commands have in common: --timeout and --yes, and the note in the journal if they change the cluster. */
 import type { Command } from 'commander';
 import { atLeastOne } from './program-flags.ts';
 import type { Where } from './status-source.ts';
@@ -12,6 +12,17 @@ const CHANGING: ReadonlySet<string> = new Set([
   ...['account cdc add', 'account cdc remove', 'account cdc hold', 'account cdc release'],
   ...['import', 'scheduler resume', 'backup prune'],
 ]);
+
+const SWITCHING: ReadonlySet<string> = new Set([
+  ...['switchover', 'node restart', 'node stop', 'config apply', 'repair'],
+  ...['maintenance on', 'member remove', 'member replace'],
+]);
+
+/** Gives --yes to the commands that may switch over. */
+export function addYesFlags(command: Command): void {
+  if (SWITCHING.has(nameOf(command))) command.option('--yes', 'do not ask before a switchover ends a long statement');
+  for (const each of command.commands) addYesFlags(each);
+}
 
 /** Gives --timeout to every command that has none with a meaning of its own. */
 export function addTimeouts(command: Command): void {

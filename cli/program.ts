@@ -29,7 +29,7 @@ import { addStandbyCommands } from './commands/standby/program-standby.ts';
 import { takeDefaultConfig } from './default-config.ts';
 import { recordGivenFlags, warnOfIgnoredFlags } from './ignored-flags.ts';
 import { setVerbose } from './output.ts';
-import { addTimeouts, noteIfChanging } from './program-common.ts';
+import { addTimeouts, addYesFlags, noteIfChanging } from './program-common.ts';
 import { addCompletionCommand } from './program-completion.ts';
 import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
 
@@ -110,6 +110,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addShardsCommands(program);
   addCompletionCommand(program);
   addChaosCommand(program);
+  addYesFlags(program);
   addTimeouts(program);
   recordGivenFlags(program);
   return program;

@@ -68,6 +68,8 @@ export type MemberOutcome = Outcome &
     voters: number;
     /** The node to ask instead if this one may not decide, and 0 otherwise. */
     ask: number;
+    /** Set if the master has switched over for this change. */
+    drain?: DrainResult | null;
   }>;
 
 /** The outcome of a switchover. */

@@ -535,6 +535,10 @@ export interface MemberOutcome {
    * The node to ask instead, or 0.
    */
   'ask': (number);
+  /**
+   * Set if the master has switched over for this change.
+   */
+  'drain': (DrainResult | null);
 }
 
 export interface MemberRequest {

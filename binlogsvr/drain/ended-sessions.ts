@@ -1,6 +1,7 @@
 // Names the sessions that a switchover ends, for the commands and the journal.
 
 import type { Logger } from '../../base/ports.ts';
+import { oneLine } from '../../base/text/one-line.ts';
 import { countOf, durationText } from '../../base/text/wording.ts';
 import type { BusySession, DrainResult } from '../../proto/binlogsvr-types.ts';
 
@@ -14,7 +15,13 @@ export function sessionText({ id, account, address, ageMs, statement, statementM
     ...(statement === '' || age !== running ? [`in a transaction for ${age}`] : []),
     ...(statement === '' ? [] : [`running ${statement} for ${running}`]),
   ];
-  return `session ${id} of ${account} from ${address}, ${doing.join(' and ')}`;
+  return `session ${id} of ${oneLine(account)} from ${address}, ${doing.join(' and ')}`;
+}
+
+/** Returns what a command prints about a drain. */
+export function endedLines(drain: DrainResult | null | undefined): readonly string[] {
+  const lines = drain?.ended.map((session) => `Ended ${sessionText(session)}.`) ?? [];
+  return drain?.problem ? [...lines, `Sessions may have been ended, but ${drain.problem}.`] : lines;
 }
 
 export function recordEnded(log: Logger, { ended, problem, limitMs, tookMs }: DrainResult): void {

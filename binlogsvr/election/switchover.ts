@@ -29,7 +29,7 @@ type Attempt = Readonly<{
   /** The limit of the drain, whose time does not count towards the deadline. */
   drainMs: number;
   /** Called if the sessions that have not finished are about to be ended. */
-  onDrained?: (result: DrainResult) => void;
+  onDrained: ((result: DrainResult) => void) | undefined;
 }>;
 
 /** The order to the agent of this node, as its view shows it. */
@@ -104,12 +104,18 @@ export class Switchover {
    *
    * @throws PhxError MEMBER_REFUSED or BUSY if it stays master, and TIMEOUT if the outcome is unknown
    */
-  async leave(to: NodeId, timeoutMs: number): Promise<void> {
+  async leave(to: NodeId, timeoutMs: number, onDrained?: Attempt['onDrained']): Promise<void> {
     const now = this.#p.clock.now();
     const { epoch } = this.#p.state();
     const drainMs = this.#drainWithin(timeoutMs);
     await this.#alone(`switching over to node ${to}`, () =>
-      this.#carryOut(to, { epoch, readyBy: now + timeoutMs * READY_SHARE, deadline: now + timeoutMs, drainMs }),
+      this.#carryOut(to, {
+        epoch,
+        readyBy: now + timeoutMs * READY_SHARE,
+        deadline: now + timeoutMs,
+        drainMs,
+        onDrained,
+      }),
     );
   }
 

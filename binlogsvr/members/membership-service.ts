@@ -4,7 +4,7 @@ import { instanceId, type NodeId } from '../../base/brands.ts';
 import { type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
+import type { DrainResult, MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
 import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallback-campaign.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
@@ -42,7 +42,7 @@ export type MembershipPort = VoterChangePort &
   }>;
 
 /** Starts a switchover from this node to `to`. It is complete when this node is no longer master of an open epoch. */
-export type Switchover = (to: NodeId, timeoutMs: number) => Promise<void>;
+export type Switchover = (to: NodeId, timeoutMs: number, onDrained: (drain: DrainResult) => void) => Promise<void>;
 
 /**
  * Changes the cluster's membership. The Paxos leader makes the changes, one at a time. The state machine refuses
@@ -66,6 +66,8 @@ export class Membership {
   /** The last reason, per joining node, why the log would refuse it. It keeps a warning from being repeated. */
   readonly #joinRefusals = new Map<NodeId, string>();
   #switchover: Switchover | null = null;
+  /** The drain that the current change has caused. */
+  #drained: Pick<MemberOutcome, 'drain'> = {};
 
   constructor(members: MembershipPort) {
     const submit: MembershipPort['submit'] = async (value, deadline) => {
@@ -230,6 +232,7 @@ export class Membership {
   ): Promise<MemberOutcome> {
     const { clock, state, lead } = this.#port;
     const deadline = clock.now() + timeoutMs;
+    const drained: Pick<MemberOutcome, 'drain'> = {};
     try {
       if (this.#busy !== '' || this.#replacer.busy) {
         throw new PhxError(
@@ -238,18 +241,22 @@ export class Membership {
         );
       }
       this.#busy = what;
+      this.#drained = drained;
       try {
         if (state().baseline === null)
           throw new PhxError('MEMBER_REFUSED', `${what}: the cluster has not been bootstrapped yet`);
         await lead(timeoutMs);
         const { accepted, code, reason, instance } = await work(deadline);
-        return this.#outcome(accepted, code ?? '', reason, instance);
+        return { ...this.#outcome(accepted, code ?? '', reason, instance), ...drained };
       } finally {
         this.#busy = '';
       }
     } catch (error) {
       if (!(error instanceof PhxError) || !NOTHING_DONE.has(error.code)) throw error;
-      return this.#outcome(false, error.code === 'LEASE_RUNS' ? 'NOT_LEADER' : error.code, error.message, 0);
+      return {
+        ...this.#outcome(false, error.code === 'LEASE_RUNS' ? 'NOT_LEADER' : error.code, error.message, 0),
+        ...drained,
+      };
     }
   }
 
@@ -327,7 +334,7 @@ export class Membership {
     if (successor.node === null) throw refused(`no node can take over from this one: ${successor.reason}`);
     if (this.#switchover === null) throw refused('this node is the master and cannot switch over: stop it first');
     this.#port.log.info('switching over before this node leaves or enters maintenance', { to: successor.node });
-    await this.#switchover(successor.node, deadline - clock.now());
+    await this.#switchover(successor.node, deadline - clock.now(), (drain) => Object.assign(this.#drained, { drain }));
     const left = (): boolean => !(state().open && state().master === self);
     if (await conditions.wait(left, deadline)) return;
     throw new PhxError('BUSY', `the switchover to node ${successor.node} has not finished yet: try again`);

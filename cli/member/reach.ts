@@ -2,6 +2,7 @@ import { delay } from '../../base/async.ts';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { endedLines } from '../../binlogsvr/drain/ended-sessions.ts';
 import type { MemberChange, MemberOutcome } from '../../proto/binlogsvr-types.ts';
 import { type Seen, whomToAsk } from './seen.ts';
 
@@ -84,6 +85,7 @@ export async function reach(goal: Goal, { access, clock, deadline, say }: ReachO
       said = left;
       outcome = await firstOf(clock, call);
     }
+    for (const line of endedLines(outcome.drain)) say(line);
     why = outcome.reason;
     if (outcome.accepted) continue;
     if (outcome.code === 'MEMBER_REFUSED') {
@@ -114,7 +116,7 @@ async function asked(
   target: NodeId,
   change: MemberChange,
   timeoutMs: number,
-): Promise<Pick<MemberOutcome, 'accepted' | 'code' | 'reason' | 'ask'>> {
+): Promise<Pick<MemberOutcome, 'accepted' | 'code' | 'reason' | 'ask' | 'drain'>> {
   try {
     return await access.change(target, change, Math.max(500, timeoutMs));
   } catch (error) {

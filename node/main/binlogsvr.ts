@@ -93,7 +93,7 @@ export async function runBinlogsvr(): Promise<void> {
     endHold: (id) => holds?.end(id) ?? false,
     holdForSnapshot: (request) => source.hold(request),
     ...(witness ? {} : { processList: () => readProcessList(askAsAgent(config)) }),
-    proxySessions: sessionLister(witness ? 0 : config.proxy.workers, source),
+    proxySessions: sessionLister(config.proxy.workers, source),
   });
   const { replicatedLog, services } = binlogsvr;
   listenToSupervisor(own, services);

@@ -1,9 +1,8 @@
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import { oneLine } from '../../base/text/one-line.ts';
 import { rpcAddress } from '../../base/topology.ts';
-import { sessionText } from '../../binlogsvr/drain/ended-sessions.ts';
+import { endedLines } from '../../binlogsvr/drain/ended-sessions.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
 import { type LastFailover, lastFailover } from './last-failover.ts';
@@ -83,8 +82,7 @@ export async function requestSwitchover(
   }
   const now = { to: outcome.master, epoch: outcome.epoch };
   drain = outcome.drain ?? null;
-  for (const session of drain?.ended ?? []) progress(`Ended ${oneLine(sessionText(session))}.`);
-  if (drain?.problem) progress(`Sessions may have been ended, but ${drain.problem}.`);
+  for (const line of endedLines(drain)) progress(line);
   if (outcome.accepted && drain === null) progress('The former master runs an older release, which does not drain.');
   if (!outcome.accepted) return await end('refused', outcome.reason, now);
   progress(`Node ${outcome.master} is elected, and is opening for writes.`);

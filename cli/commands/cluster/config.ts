@@ -18,7 +18,7 @@ import { plainName } from './setting-names.ts';
 
 export type ConfigOptions = Readonly<{ dir: string; config?: string; json?: true }>;
 
-export type ApplyOptions = ConfigOptions & Readonly<{ timeout: number }>;
+export type ApplyOptions = ConfigOptions & Readonly<{ timeout: number; yes?: true }>;
 
 /** The file that --config names, or else the files of all nodes in the directory. */
 export function filesOf(flags: ConfigOptions): readonly string[] {

@@ -24,10 +24,11 @@ import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../me
 import { memberIn, type Seen } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
 import { requireKnown, sourceOf, whereFlag } from '../../status-source.ts';
+import { confirmLongStatements } from '../node/long-statements.ts';
 
 /** The `phxsql member`, `learner` and `maintenance` commands. */
 
-export type MemberOptions = Readonly<{ dir: string; config?: string; json?: true; timeout: number }>;
+export type MemberOptions = Readonly<{ dir: string; config?: string; json?: true; yes?: true; timeout: number }>;
 
 export type AddOptions = MemberOptions & Readonly<{ kind?: MemberKind; election?: ElectionRule }>;
 
@@ -64,6 +65,7 @@ export async function memberAdd(node: number | undefined, flags: AddOptions): Pr
 
 /** `phxsql member replace` */
 export async function memberReplace(old: number, flags: ReplaceOptions): Promise<void> {
+  await confirmLongStatements(sourceOf(flags), flags, old);
   const seen =
     flags.config === undefined
       ? await replaceHere(old, flags)
@@ -73,6 +75,7 @@ export async function memberReplace(old: number, flags: ReplaceOptions): Promise
 
 /** `phxsql member remove` */
 export async function memberRemove(node: number, flags: RemoveOptions): Promise<void> {
+  await confirmLongStatements(sourceOf(flags), flags, node);
   const seen =
     flags.config === undefined ? await removeHere(node, flags) : await removeRemote(node, flags, flags.config);
   await finish(flags, seen);
@@ -87,6 +90,7 @@ export async function memberSet(node: number, flags: SetOptions): Promise<void> 
 
 /** `phxsql maintenance on|off` */
 export async function setMaintenance(on: boolean, node: number, flags: MemberOptions): Promise<void> {
+  if (on) await confirmLongStatements(sourceOf(flags), flags, node);
   const { options } = begin(flags, sourceOf(flags));
   const hint = `Continue with \`phxsql maintenance ${on ? 'on' : 'off'} ${node}${whereFlag(flags)}\`.`;
   await finish(flags, await reach(maintained(node, on, hint), options));

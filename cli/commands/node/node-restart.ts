@@ -48,6 +48,7 @@ export type RestartOptions = Readonly<{
   all?: true;
   newData?: true;
   force?: true;
+  yes?: true;
   /**
    * For `config apply`: the supervisor restarts only what it has to, and a node that does not come back gets the file
    * that it last ran with.
@@ -199,7 +200,7 @@ async function restart(
       hint: 'This node may have the last readable copy. If it keeps its MySQL, or you accept the loss, add --force.',
     });
   }
-  await makeWay(source, collector, looked, node, 'restart', flags.force === true);
+  await makeWay(source, collector, looked, node, 'restart', flags);
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
   const lastGood = flags.appliesConfig && wasGood ? readStartedFile(dataDir) : null;

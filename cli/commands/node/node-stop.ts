@@ -18,7 +18,14 @@ import { sourceOf } from '../../status-source.ts';
 import { requireAgreement, until } from './node-restart.ts';
 import { makeWay } from './switchover.ts';
 
-export type NodeStopOptions = Readonly<{ force?: true; json?: true; timeout: number; dir: string; config?: string }>;
+export type NodeStopOptions = Readonly<{
+  force?: true;
+  yes?: true;
+  json?: true;
+  timeout: number;
+  dir: string;
+  config?: string;
+}>;
 
 const ASK_MS_MAX = 5_000;
 
@@ -49,7 +56,7 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
       hint: 'Add --force to stop it anyway. Writes then stop too.',
     });
   }
-  if (refusal === null) await makeWay(source, collector, looked, node, 'stop', flags.force === true);
+  if (refusal === null) await makeWay(source, collector, looked, node, 'stop', flags);
   if (flags.config === undefined) await mark(flags, node, true);
   else askNodeToStop(dir);
   if (flags.timeout * 1000 < NODE_STOP_MS)

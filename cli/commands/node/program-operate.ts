@@ -35,7 +35,6 @@ export function addSwitchoverCommand(program: Command): void {
       'how long open transactions may take (default: [proxy] drain_ms, which is 1s)',
       drainTime,
     )
-    .option('--yes', 'do not ask before a long statement is ended')
     .option('--timeout <seconds>', 'give up after this long, not counting the drain', integer, 10)
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', "a node's configuration file, instead of --dir")

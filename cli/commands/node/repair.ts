@@ -14,8 +14,9 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberStatus, NodeStatus } from '../../../proto/binlogsvr-types.ts';
 import { report, say, worded } from '../../output.ts';
 import { requireNode, sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { confirmLongStatements } from './long-statements.ts';
 
-export type RepairOptions = Where & Readonly<{ from: number; json?: true }>;
+export type RepairOptions = Where & Readonly<{ from: number; json?: true; yes?: true }>;
 
 const ASK_MS = 5_000;
 const POLL_MS = 500;
@@ -86,6 +87,7 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
       left.splice(left.indexOf(step.node), 1);
       continue;
     }
+    await confirmLongStatements(source, flags);
     const { result, reason } = await requestSwitchover(source, collector, step.node, SWITCHOVER_MS, say);
     if (result !== 'done') {
       throw new PhxError('MEMBER_REFUSED', `Cannot switch over to node ${step.node}: ${reason}`, { hint: AGAIN_HINT });

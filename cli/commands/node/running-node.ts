@@ -168,7 +168,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => v
       return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id);
     },
     fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
-    workers: config.join?.kind === 'witness' ? 0 : config.proxy.workers,
+    workers: config.proxy.workers,
     lease: config.lease,
     clock: systemClock,
     log,

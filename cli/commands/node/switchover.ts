@@ -26,7 +26,7 @@ const EXIT_UNKNOWN = 3;
 export async function switchover(to: number, flags: SwitchoverOptions): Promise<void> {
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
-  await confirmLongStatements(source, collector, flags);
+  await confirmLongStatements(source, flags);
   const result = await requestSwitchover(source, collector, to, flags.timeout * 1000, say, flags.drain);
   if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
@@ -47,16 +47,17 @@ export async function makeWay(
   { status, replies }: Awaited<ReturnType<StatusCollector['look']>>,
   node: number,
   what: string,
-  force: boolean,
+  flags: Readonly<{ force?: true; yes?: true }>,
 ): Promise<void> {
   if (status.master !== node) return;
+  await confirmLongStatements(source, flags);
   const series = lastOlderSeries(node, replies);
   if (series !== '') {
     say(`Node ${node} is the last one with MySQL ${series}. Another node takes over as it stops.`);
     return await untilReplicaIsClose(collector);
   }
   const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say);
-  if (result === 'refused' && force) return say(`Writes stop until a master is elected, because ${reason}.`);
+  if (result === 'refused' && flags.force) return say(`Writes stop until a master is elected, because ${reason}.`);
   if (result !== 'done') {
     throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master: ${reason}`, {
       hint: `\`phxsql node ${what} ${node} --force\` goes on without a switchover. Writes then stop until a master is elected.`,

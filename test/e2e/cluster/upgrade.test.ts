@@ -1,16 +1,35 @@
 // Upgrades a running cluster of the newest release node by node, under load.
 
 import { describe, expect, test } from 'vitest';
+import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { buildUnavailable, RELEASE } from '../../support/older-build.ts';
-import { requireInCi } from '../../support/tier.ts';
+import { FULL, requireInCi } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
+import { Transactions } from '../../support/workloads/transactions.ts';
 import { listSessions } from './session-list.ts';
 import { IDS, upgradeFrom } from './upgrade-from.ts';
 
 describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${RELEASE}`, () => {
   let cluster: TestCluster;
   let older: TestCluster;
+
+  /** A master of the release does not drain. An upgraded one does, and waits for no report of an old proxy. */
+  async function drainWhileMixed(oldMaster: number, upgraded: number): Promise<void> {
+    const switchTo = async (node: number): Promise<SwitchoverResult> =>
+      JSON.parse(await cluster.cli(['switchover', String(node), '--drain', '30s', '--timeout', '60', '--json']));
+    expect(await switchTo(upgraded)).toMatchObject({ result: 'done', drain: null });
+    await using transactions = await Transactions.start(cluster, [(await cluster.node(upgraded)).rw]);
+    const throughOldProxy = await cluster.connect((await cluster.node(oldMaster)).rw);
+    const idle = await cluster.connect((await cluster.node(upgraded)).rw);
+    await throughOldProxy.on('error', () => {}).beginTransaction();
+    const switched = switchTo(oldMaster);
+    await new Promise((resolve) => idle.on('error', resolve));
+    await throughOldProxy.query('DO SLEEP(1); COMMIT');
+    expect((await switched).drain?.tookMs).toBeLessThan(30_000);
+    await transactions.allCommit();
+    expect(transactions.interrupted).toEqual([]);
+  }
 
   upgradeFrom(RELEASE, {
     async prepare(released, current) {
@@ -36,6 +55,7 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
       expect(await cluster.status()).toHaveProperty('pause');
       await cluster.cli(['resume']);
       await eventually('the end of the pause', 30_000, async () => !('pause' in (await older.statusByCommand())));
+      if (FULL) await drainWhileMixed(oldMaster, upgraded);
     },
   });
 

@@ -231,6 +231,7 @@ test("only a node's own components may make its internal calls, and only an admi
       compareTail: await outcome(client.compareTail([], 15_000)),
       lease: await outcome(client.lease(15_000)),
       switchover: await outcome(client.switchover(2, 500)),
+      busySessions: await outcome(client.busySessions(15_000)),
       changeMember: await outcome(client.changeMember(CHANGE, 500)),
       changeSettings: await outcome(client.changeSettings({ version: 99, set: [], unset: [] }, 500)),
       changeSource: await outcome(client.changeSource('', '', 500)),
@@ -253,6 +254,7 @@ test("only a node's own components may make its internal calls, and only an admi
   const admin = [
     ...[
       'switchover',
+      'busySessions',
       'changeMember',
       'changeSettings',
       'changeSource',

@@ -151,7 +151,7 @@ gtid_mode = "OFF"
       `${HEAD}[[nodes]]\nid = 1\nhots = "a"\nhost = "a"\n`,
       /nodes\[1\]\.hots: .*did you mean host\?/,
     ],
-    ['a name like none', `${GOOD}[proxy]\nzzzzzzzz = 1\n`, /valid names: workers, rw_wait_ms, ro_wait_ms/],
+    ['a name like none', `${GOOD}[proxy]\nzzzzzzzz = 1\n`, /valid names: workers, rw_wait_ms, drain_ms, ro_wait_ms/],
     [
       'a network like none',
       `${GOOD}[proxy]\nproxy_protocol_from = ["10.0.0.0/33"]\n`,
