@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it, test } from 'vitest';
@@ -22,6 +22,7 @@ import {
   SEVERAL_HOSTS,
   type Step,
 } from './scripts.ts';
+import { TUTORIAL } from './tutorial-script.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const STEP_MS_MAX = 300_000;
@@ -51,6 +52,7 @@ const PAGES = [
 const steps: readonly Step[] = [
   ...[...FIRST_CLUSTER, ...EXAMPLES, ...BACKUPS, ...EXISTING_SERVER, ...MOVING_IN, ...CONTAINERS, ...DEVELOPERS],
   ...SEVERAL_HOSTS.flatMap(([, typed]) => typed),
+  ...TUTORIAL,
 ];
 
 describe('every command that the manual shows is typed below or run by another test', () => {
@@ -68,6 +70,13 @@ describe('every command that the manual shows is typed below or run by another t
     expect(isRunElsewhere('docs/INSTALL.md', 'apt install ./phxsql.deb')).toBe(true);
     expect(isRunElsewhere('docs/INSTALL.md', 'phxsql status')).toBe(false);
     expect(isRunElsewhere('docs/OPERATIONS.md', 'systemctl stop phxsql@node')).toBe(false);
+  });
+
+  it('the tutorial shows its commands in the order in which they are typed, and what they must print', () => {
+    const commands = TUTORIAL.filter((step) => step.aside !== true).map(({ command }) => command);
+    const page = readFileSync(join(ROOT, 'docs/TUTORIAL.md'), 'utf8');
+    expect(page.replaceAll(/^```\n[\s\S]*?^```/gm, '').match(/(?<=^ {4})\S.*/gm)).toEqual(commands);
+    for (const printed of TUTORIAL.flatMap(({ prints }) => prints ?? [])) expect(page).toMatch(printed);
   });
 
   it('no command is typed below that the documents no longer show', () => {
@@ -106,7 +115,7 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
 
   async function type(host: string | null, folder: string, typed: readonly Step[]): Promise<void> {
     const place = host ?? 'this machine';
-    for (const { command, input, until, meanwhile, codes } of typed) {
+    for (const { command, input, until, meanwhile, codes, prints } of typed) {
       if (command.startsWith('export ')) exported.set(place, command);
       const lines = [exported.get(place) ?? '', command.replace('…', '*')];
       const began = Date.now();
@@ -125,6 +134,8 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
       const account = `${place}: ${command} (${Date.now() - began} ms)`;
       console.log(fine ? account : `${account} FAILED with ${code}: ${output.slice(-4000)}`);
       expect.soft(fine, account).toBe(true);
+      if (prints !== undefined) expect.soft(output, account).toMatch(prints);
+      if (process.env['PHXSQL_TEST_TRANSCRIPT']) console.log(output);
     }
   }
 
@@ -133,6 +144,13 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
     const folder = checkout();
     await type('here', folder, FIRST_CLUSTER);
     await type('here', folder, EXAMPLES);
+  });
+
+  test('docs/TUTORIAL.md: a failover, and the restore of a dropped table', async () => {
+    await startHosts('here');
+    // The test of README.md types `npm ci` and `npm link`. These links take their place.
+    const installed = aside(`ln -s '${ROOT}node_modules' . && ln -s "$PWD/bin/phxsql.js" "$HOSTS_DIR/bin/phxsql"`);
+    await type('here', checkout(), [installed, ...TUTORIAL]);
   });
 
   test('docs/BACKUP.md: backups, and a restore to a point in time', async () => {

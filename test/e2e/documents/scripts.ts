@@ -7,6 +7,8 @@ export type Step = Readonly<{
   until?: RegExp;
   /** The command is left running, and the next step begins when its output matches this. */
   meanwhile?: RegExp;
+  /** The output must match this. */
+  prints?: RegExp;
   /** The exit codes that count as success. The default is 0. */
   codes?: readonly number[];
   /** Marks a step that no document shows. It prepares something, or simulates what happens in between. */
