@@ -21,8 +21,6 @@ type Copied = number | 'nothing' | 'needs a reset';
 /** Every OK packet of the server passes through `learn`, so the mirror is as new as the server's last answer. */
 export class BackendSession {
   readonly connection: ServerConnection;
-  /** It is, or is going to be, the client's session on the master. */
-  readonly isMaster: boolean;
   /** When the session last ran a command that resets its wait_timeout. */
   usedAt = 0;
   #executed = Watermark.NONE;
@@ -34,13 +32,16 @@ export class BackendSession {
   #rowCountCleared = false;
   #packetLimit: number | null = null;
 
-  constructor(connection: ServerConnection, isMaster: boolean = connection.epoch > 0) {
-    this.isMaster = isMaster;
+  constructor(connection: ServerConnection) {
     this.connection = connection;
   }
 
   get target(): Backend {
     return this.connection.target;
+  }
+
+  get isMaster(): boolean {
+    return this.connection.epoch > 0;
   }
 
   /** Why the connection has ended, or null if it is open. */

@@ -130,7 +130,7 @@ export class ServerConnection implements ReadHolder {
   readonly target: Backend;
   /**
    * 0 for a replica. For a master, the epoch in which it was chosen. Its answers are void once that epoch is over (I5).
-   * It changes only when a session that was opened on a successor is taken into use (EarlySession).
+   * It changes only before the login, if the server was dialled before it became master (EarlyConnection).
    */
   epoch: number;
   readonly greeting: Handshake;

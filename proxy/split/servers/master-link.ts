@@ -5,9 +5,8 @@ import type { Backend } from '../../routing/view.ts';
 import { isPassing } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
-import type { ReadPosition } from '../consistency/read-position.ts';
 import type { SessionState } from '../state/session-state.ts';
-import { EarlySession } from './early-session.ts';
+import { EarlyConnection } from './early-connection.ts';
 import type { ServersHost } from './host.ts';
 import { ReadOnlyMaster } from './read-only-master.ts';
 import type { ReplicaLink } from './replica-link.ts';
@@ -35,13 +34,7 @@ export type MasterEvents = Readonly<{
   over: (reason: string, farewell: Buffer | null) => void;
 }>;
 
-type Parts = Readonly<{
-  host: ServersHost;
-  client: SessionState;
-  opener: SessionOpener;
-  replica: ReplicaLink;
-  position: ReadPosition;
-}>;
+type Parts = Readonly<{ host: ServersHost; client: SessionState; opener: SessionOpener; replica: ReplicaLink }>;
 
 const RETRY_MS = 100;
 const CHECK_FOR_KILL_MS = 500;
@@ -52,7 +45,7 @@ export class MasterLink implements DrainedLink {
   /** This is set for a connection of the read-only port. */
   readonly readOnly: ReadOnlyMaster | null;
   readonly drain: SessionDrain;
-  readonly #early = new EarlySession();
+  readonly #early = new EarlyConnection();
   readonly #parts: Parts;
   readonly #on: MasterEvents;
   #state: State = { kind: 'none' };
@@ -98,7 +91,7 @@ export class MasterLink implements DrainedLink {
       if (this.usable !== null) return this.usable;
       if (opener.closed) throw new SessionOver('the client is gone');
       if (host.view.closed !== undefined) throw new SessionOver(host.view.closed);
-      this.#beginEarlySession();
+      this.#dialSuccessor();
       if (this.drain.holds) {
         await this.#waitInDrain();
         // A drain has a limit of its own, which may be longer.
@@ -130,36 +123,24 @@ export class MasterLink implements DrainedLink {
     }
   }
 
-  /** The client waits in a command, so its state cannot change before the session is used. */
-  #beginEarlySession(): void {
-    const { host, client, opener, position } = this.#parts;
+  #dialSuccessor(): void {
+    const { host, opener } = this.#parts;
     const { successor } = host;
-    if (successor === null || this.session !== null || !client.begun) return;
-    this.#early.begin(successor, async () => {
-      const session = await opener.open(successor, 0, true);
-      try {
-        await opener.restore(session);
-        // A server that has reached the client's position has every trigger and view that the client can have run.
-        const hasReached = position.master === 'reported' && session.executed.covers(position.seen);
-        if (hasReached) await this.#checkLocksOn(successor, true);
-        return session;
-      } catch (error) {
-        session.connection.close();
-        throw error;
-      }
-    });
+    if (successor !== null && this.session === null) this.#early.begin(successor, () => opener.dial(successor, 0));
   }
 
   /** Returns the new session, or why it failed this time. Rejects with SessionOver. */
   async #open(target: Backend, epoch: number): Promise<BackendSession | string> {
     const { opener } = this.#parts;
-    const early = await this.#early.take(target, epoch);
-    let session = early;
+    let session: BackendSession | null = null;
     try {
-      await this.#checkLocksOn(target, true);
-      session ??= await opener.open(target, epoch);
+      const greeted = (await this.#early.take(target, epoch)) ?? (await opener.dial(target, epoch));
+      const locksChecked = this.#checkLocksOn(target, true);
+      locksChecked.catch(() => {}); // It is awaited below, unless the login fails first.
+      session = await opener.open(greeted);
       if (this.#wasClosedIn(epoch)) throw new SessionOver(`node ${target.node} had ended the session`);
-      if (early === null) await opener.restore(session);
+      await opener.restore(session);
+      await locksChecked;
       await this.readOnly?.open(session);
       if (opener.closed) throw new SessionOver('the client is gone');
       if (session.lost !== null) return session.lost;

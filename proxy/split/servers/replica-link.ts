@@ -65,7 +65,7 @@ export class ReplicaLink {
     if (route.kind === 'wait') return null;
     let session: BackendSession | null = null;
     try {
-      session = await this.#opener.open(route.target, 0);
+      session = await this.#opener.open(await this.#opener.dial(route.target, 0));
       await this.#opener.restore(session);
       this.adopt(session);
       return session;

@@ -37,8 +37,7 @@ export class Servers implements Killer {
       on.forget(backend);
     };
     this.replica = new ReplicaLink(host, state, opener, { ...on, forget });
-    const { replica, position } = this;
-    this.master = new MasterLink({ host, client: state, opener, replica, position }, { ...on, forget });
+    this.master = new MasterLink({ host, client: state, opener, replica: this.replica }, { ...on, forget });
   }
 
   get closed(): boolean {

@@ -62,12 +62,11 @@ export class SessionOpener {
     return this.#logIn(backend, true);
   }
 
-  /** Opens a further session with the saved password. `epoch` is 0 for a replica. Rejects with a PhxError or SessionOver. */
-  async open(target: Backend, epoch: number, isMaster: boolean = epoch > 0): Promise<BackendSession> {
-    const backend = await this.#dial(target, epoch, isMaster);
+  /** Logs in with the saved password on a connection from `dial`. Rejects with a PhxError or SessionOver. */
+  async open(backend: BackendSession): Promise<BackendSession> {
     try {
       const refused = await this.#logIn(backend, false);
-      if (refused !== null) throw new ServerRefused(`log in at node ${target.node}`, refused);
+      if (refused !== null) throw new ServerRefused(`log in at node ${backend.target.node}`, refused);
       return backend;
     } catch (error) {
       backend.connection.close();
@@ -79,7 +78,7 @@ export class SessionOpener {
   async visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
     const { credentials, capabilities, charset } = this.#identity;
     const { [SESSION_ATTRIBUTE]: _, ...attributes } = this.#identity.attributes;
-    const backend = await this.#dial(target, 0, false);
+    const backend = await this.dial(target, 0);
     try {
       const refused = await this.#host.savedLogins.attempt(target.node, credentials, () =>
         backend.login({ credentials, capabilities, charset, attributes, database: '' }),
@@ -91,11 +90,12 @@ export class SessionOpener {
     }
   }
 
-  async #dial(target: Backend, epoch: number, isMaster: boolean): Promise<BackendSession> {
+  /** Checks the saved password and connects. `epoch` is 0 for a replica. Rejects with a PhxError. */
+  async dial(target: Backend, epoch: number): Promise<BackendSession> {
     const { savedLogins, backend } = this.#host;
     await savedLogins.check(target, this.#identity);
     const connection = await ServerConnection.dialForClient(target, epoch, backend, this.#identity.client);
-    return new BackendSession(connection, isMaster);
+    return new BackendSession(connection);
   }
 
   async #logIn(backend: BackendSession, clientsOwnLogin: boolean): Promise<Buffer | null> {

@@ -15,6 +15,7 @@ import { account, dial, TwoServers, who } from './two-servers.ts';
 
 /** Moving a session must need no privilege. */
 const PLAIN = { user: 'plain', password: 'p', database: 'd' };
+const USERS = "'plain', 'unauthenticated user'";
 const LEASE_MS = 3_600_000;
 const ON_MASTER = '/*phxsql:master*/ SELECT name FROM who';
 
@@ -43,7 +44,7 @@ const rowsOf = async (connection: Connection, sql: string): Promise<RowDataPacke
   (await connection.query<RowDataPacket[]>(sql))[0];
 
 const sessionsOn = (server: TestMysqld, where = 'TRUE'): Promise<readonly { id: number }[]> =>
-  server.query<{ id: number }>(`SELECT id FROM performance_schema.processlist WHERE user = 'plain' AND ${where}`);
+  server.query<{ id: number }>(`SELECT id FROM information_schema.processlist WHERE user IN (${USERS}) AND ${where}`);
 
 async function untilSessions(server: TestMysqld, count: number, where?: string): Promise<void> {
   await expect.poll(() => sessionsOn(server, where), { timeout: 15_000, interval: 10 }).toHaveLength(count);
@@ -133,38 +134,36 @@ describe('a drain of the statement-aware port', () => {
     await drained();
   });
 
-  it.each(['kept', 'killed'])('runs a held write once, if its early session on the successor is %s', async (fate) => {
-    const connection = await connect("SET time_zone = '+03:00', sql_auto_is_null = 0");
-    const insert = await connection.prepare('INSERT INTO t (v) VALUES (CONCAT(?, @@time_zone))');
-    beginDrain();
-    const written = insert.execute([fate]);
-    await untilSessions(servers.replica, 1, "command = 'Sleep'");
-    const [early] = await sessionsOn(servers.replica);
-    if (fate === 'killed') await servers.replica.query(`KILL ${early!.id}`);
-    expect(await copiesOf(`${fate}+03:00`)).toEqual([0, 0]);
-    await finishSwitchover();
-    await written;
-    expect(await copiesOf(`${fate}+03:00`)).toEqual([0, 1]);
-    expect((await who(connection, 'SELECT CONNECTION_ID() AS name')) === String(early!.id)).toBe(fate === 'kept');
-    // The new master's lease guards the session (I5).
-    proxy.set(leaseFor(-1));
-    await expect(connection.query('DO 1')).rejects.toMatchObject({ code: 'PROTOCOL_CONNECTION_LOST' });
-  });
+  it.each(['kept', 'killed'])(
+    'runs a held write once, if its early connection to the successor is %s',
+    async (fate) => {
+      const connection = await connect("SET time_zone = '+03:00', sql_auto_is_null = 0");
+      const insert = await connection.prepare('INSERT INTO t (v) VALUES (CONCAT(?, @@time_zone))');
+      beginDrain();
+      const written = insert.execute([fate]);
+      await untilSessions(servers.replica, 1);
+      const [early] = await sessionsOn(servers.replica);
+      if (fate === 'killed') await servers.replica.query(`KILL ${early!.id}`);
+      expect(await copiesOf(`${fate}+03:00`)).toEqual([0, 0]);
+      await finishSwitchover();
+      await written;
+      expect(await copiesOf(`${fate}+03:00`)).toEqual([0, 1]);
+      expect((await who(connection, 'SELECT CONNECTION_ID() AS name')) === String(early!.id)).toBe(fate === 'kept');
+      // The new master's lease guards the session (I5).
+      proxy.set(leaseFor(-1));
+      await expect(connection.query('DO 1')).rejects.toMatchObject({ code: 'PROTOCOL_CONNECTION_LOST' });
+    },
+  );
 
-  it.each([
-    ['', true],
-    ['DO @@innodb_strict_mode', false],
-  ])("gives a session the new master's innodb_strict_mode, with init_connect '%s'", async (init, isKept) => {
+  it('gives a session the innodb_strict_mode that the successor has after its promotion', async () => {
     const connection = await connect();
-    await servers.replica.query(`SET GLOBAL innodb_strict_mode = OFF, GLOBAL init_connect = '${init}'`);
+    await servers.replica.query('SET GLOBAL innodb_strict_mode = OFF');
     beginDrain();
-    const answer = rowsOf(connection, 'SELECT @@innodb_strict_mode AS strict, CONNECTION_ID() AS id');
-    await untilSessions(servers.replica, 1, "command = 'Sleep'");
-    const [early] = await sessionsOn(servers.replica);
-    await servers.replica.query("SET GLOBAL innodb_strict_mode = ON, GLOBAL init_connect = ''");
+    const strict = who(connection, 'SELECT @@innodb_strict_mode AS name');
+    await untilSessions(servers.replica, 1);
+    await servers.replica.query('SET GLOBAL innodb_strict_mode = ON');
     await finishSwitchover();
-    const [row] = await answer;
-    expect([row!['strict'], row!['id'] === Number(early!.id)]).toEqual([1, isKept]);
+    expect(await strict).toBe('1');
   });
 
   it.each(['DO 0', 'SET @v = 1'])('goes on at the old master if the switchover is undone, after %s', async (sql) => {
