@@ -27,11 +27,12 @@ export type ReleasePort = Readonly<{
 export async function releaseClients(port: ReleasePort): Promise<void> {
   const { clients, clock, log } = port;
   if (clients() === 0) return;
+  const limit = clock.now() + CLIENTS_MS.total;
   const timers = new AbortController();
   const release = async (): Promise<void> => {
     await delay(clock, CLIENTS_MS.notice, timers.signal);
     await port.closeBetweenTransactions(CLIENTS_MS.total - CLIENTS_MS.notice);
-    if (clients() > 0)
+    if (clock.now() >= limit)
       log.warn('closing connections that are still busy, because the node stops', { connections: clients() });
   };
   await Promise.race([release(), port.alone]).finally(() => timers.abort());

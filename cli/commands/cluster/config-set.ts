@@ -238,7 +238,7 @@ async function show(flags: ConfigOptions, settings: ClusterSettings, nodes: read
   const table =
     rows.length === 0 ? ['No setting is set for the whole cluster.'] : columns([['setting', 'value'], ...rows]);
   const restart = nodes.some(({ pendingRestart }) => pendingRestart.length > 0)
-    ? ['', 'Run `phxsql config apply` to restart the nodes one by one.']
+    ? ['', 'Run `phxsql config apply` to restart MySQL on one node after the other. On several hosts, run it on each.']
     : [];
   await print([...table, '', ...nodes.map(outcomeText), ...restart].join('\n'));
 }
