@@ -5,8 +5,8 @@ import type { JournalEntry } from './entry.ts';
 
 /** Works out why writes stopped, from the status and the journals shortly afterwards. */
 
-/** The master that accepted writes last. */
-export type LastMaster = Readonly<{ node: number; epoch: number }>;
+/** The master that accepted writes last. With `drains`, they stopped for the drain of a switchover. */
+export type LastMaster = Readonly<{ node: number; epoch: number; drains?: boolean }>;
 
 export type OutageCause = Readonly<{
   text: string;
@@ -47,7 +47,7 @@ export function causeOfOutage(
   // The switchover that made this node master may be recent too.
   const isSwitchover = ({ kind, facts, at }: JournalEntry): boolean =>
     kind === 'switchover' && facts['side'] === 'former' && at >= (left?.at ?? 0);
-  if (ofMaster.some(isSwitchover)) return cause(`planned switchover from node ${last.node}`);
+  if (last.drains || ofMaster.some(isSwitchover)) return cause(`planned switchover from node ${last.node}`);
   if (left !== undefined) return cause(`node ${last.node} stopped being the master: ${String(left.facts['reason'])}`);
   const former = status.nodes.find(({ id }) => id === last.node);
   if (former?.reachable !== true) return cause(`${master} is unreachable`);

@@ -49,8 +49,8 @@ type Outage = {
 
 /**
  * Records in the journal when writes stop, why, and when they resume. It follows the same view as this node's proxies,
- * so a period is recorded whenever the read-write port has no master. Every node records what it sees, and
- * mergeJournals shows each period once.
+ * so a period is recorded whenever the read-write port has no master or drains it. Every node records what it sees,
+ * and mergeJournals shows each period once.
  *
  * A master can also keep its lease while its commits wait. Its agent reports that (agent/stalls/), and only its node
  * records it. If such a stall ends in a failover, both are one period.
@@ -92,14 +92,16 @@ export class OutageRecorder {
     epoch,
     readUntilWall,
     closed,
-  }: Pick<ProxyView, 'master' | 'epoch' | 'readUntilWall' | 'closed'>): void {
+    drain,
+  }: Pick<ProxyView, 'master' | 'epoch' | 'readUntilWall' | 'closed' | 'drain'>): void {
     const before = this.#serving;
-    this.#serving = master === null ? null : { node: master.node, epoch, leaseEndsAt: readUntilWall };
+    const drains = drain !== undefined;
+    this.#serving = master === null || drains ? null : { node: master.node, epoch, leaseEndsAt: readUntilWall };
     if (closed !== undefined || before?.epoch === this.#serving?.epoch) return;
     if (this.#serving?.node === this.#o.self) this.#pauses.start();
     else this.#pauses.stop();
     if (this.#serving !== null && this.#throttle?.epoch !== epoch) this.#endThrottle(this.#outage?.since);
-    if (before !== null && this.#outage === null) this.#stopped(before);
+    if (before !== null && this.#outage === null) this.#stopped({ ...before, drains });
     if (this.#serving !== null && this.#stalledIn !== epoch) this.#resumed(this.#serving);
   }
 

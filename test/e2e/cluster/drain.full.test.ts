@@ -6,6 +6,7 @@ import type { Socket } from 'node:net';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { shellWord } from '../../../base/text/wording.ts';
+import { readJournal } from '../../../node/journal/journal-file.ts';
 import { allPids } from '../../../node/process/pids-file.ts';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { BIN, type HostPort, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
@@ -89,10 +90,17 @@ describe('a planned change of master', () => {
     expect(await hasLastRow()).toBe(false);
   });
 
-  test('waits for a transaction that bypasses the proxies', async () => {
+  test('waits for a transaction that bypasses the proxies, and records that time as a stop of writes', async () => {
     const direct = await begin(master.mysql);
-    const result = await switchoverWith(() => direct.query('DO SLEEP(1); COMMIT'));
+    const result = await switchoverWith(() => direct.query('DO SLEEP(2); COMMIT'));
     expect(result).toMatchObject({ result: 'done', drain: { ended: [] } });
+    const { facts } = await eventually('the record', 30_000, async () =>
+      (await readJournal(cluster.nodeDir(master.id), 0, 1000)).find(
+        (entry) => entry.facts['state'] === 'resumed' && entry.facts['epoch'] === result.epoch,
+      ),
+    );
+    expect(facts['cause']).toBe(`planned switchover from node ${master.id}`);
+    expect(facts['stoppedMs']).toBeGreaterThan(1000);
     expect(await hasLastRow()).toBe(true);
   });
 

@@ -1,10 +1,13 @@
 // Tests that the relayed ports close connections only between transactions, in front of a real mysqld.
 
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { MysqldSessions } from '../../../binlogsvr/drain/mysqld-sessions.ts';
+import { encodeQuery } from '../../../mysql/protocol/command.ts';
+import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import { askOwnMysqldOften } from '../../../node/main/own-mysqld.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
@@ -174,6 +177,33 @@ it.each([{}, TLS])('lets a client finish sending a file, with %j', async (option
   await loaded;
   await expectClosed(connection);
   expect(await rows()).toBe(2);
+});
+
+it('answers the pipelined commands that have reached mysqld, and runs no later one', async () => {
+  const [holder, connection] = [await dial({}, server.port), await dial({ flags: ['-CLIENT_QUERY_ATTRIBUTES'] })];
+  const { stream } = (connection as unknown as { connection: { stream: Socket } }).connection;
+  const send = (...all: string[]): boolean =>
+    stream.write(Buffer.concat(all.map((sql) => encodePacket(encodeQuery(sql), 0))));
+  let received = '';
+  stream.removeAllListeners('data').on('data', (chunk: Buffer) => {
+    received += chunk;
+  });
+  await holder.query("DO GET_LOCK('go', 10)");
+  send("DO GET_LOCK('go', 60)", INSERT, "SELECT 'the last answer'");
+  await running();
+  drain();
+  send('INSERT INTO t VALUES (2)');
+  await until(() => questions > 0, 'a question');
+  await Promise.all([once(stream, 'close'), holder.end()]);
+  expect(received).toContain('the last answer');
+  expect(await rows()).toBe(1);
+});
+
+it('does not wait for a client that has not logged in', async () => {
+  await proxy.rw().read(1);
+  drain();
+  await drained();
+  expect(proxy.worker.stats.rw.sessions).toEqual({ 1: 1 });
 });
 
 it('does not ask mysqld about a plain session with ordinary statements', async () => {
