@@ -10,6 +10,7 @@ import { HeldReads } from '../routing/held-reads.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer, ReadHolder } from '../routing/read-confirmer.ts';
 import { Gate, type GatedSession, type GateOptions } from './gate.ts';
+import { LastAlert } from './last-alert.ts';
 import { PacketTracker } from './packet-tracker.ts';
 
 /**
@@ -57,6 +58,8 @@ export class Splice implements WireOwner, ReadHolder {
   readonly #tracker = new PacketTracker();
   readonly #held: HeldReads | null;
   #gate: Gate | null = null;
+  /** Set once the gate has closed the direction to the server. */
+  #lastAlert: LastAlert | null = null;
   #sentAt = 0;
   #serverOver = false;
   #letIn = false;
@@ -80,8 +83,10 @@ export class Splice implements WireOwner, ReadHolder {
   onBytes(wire: Wire, length: number): void {
     // The bytes are copied, because what the kernel does not take at once must survive the next read into the buffer.
     const bytes = copyOf(this.#options.readBuffer, 0, length);
-    if (wire === this.#server) this.#fromServer(bytes);
-    else if (this.#gate === null) this.#toServer(bytes);
+    if (wire === this.#server) {
+      if (this.#lastAlert === null) this.#fromServer(bytes);
+      else for (const chunk of this.#lastAlert.filter(bytes)) this.#fromServer(chunk);
+    } else if (this.#gate === null) this.#toServer(bytes);
     else {
       this.#client.pause(); // It is resumed when the gate passes these bytes.
       this.#gate.fromClient(bytes);
@@ -112,6 +117,7 @@ export class Splice implements WireOwner, ReadHolder {
     const last = this.#tracker.state === 'idle' ? this.#tracker.interject(encodeSessionOver(reason)) : null;
     if (last === null) {
       // A request or an answer may still be on its way. mysqld answers all that it has got before it closes its side.
+      this.#lastAlert = new LastAlert();
       this.#server.end();
       return;
     }

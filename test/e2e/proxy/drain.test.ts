@@ -206,6 +206,14 @@ it('does not wait for a client that has not logged in', async () => {
   expect(proxy.worker.stats.rw.sessions).toEqual({ 1: 1 });
 });
 
+it.each(['TLSv1.2', 'TLSv1.3'])('shows a client with %s a lost connection, and no TLS error', async (maxVersion) => {
+  const connection = await dial({ ssl: { ...TLS.ssl, maxVersion } });
+  const failed = once(connection, 'error');
+  drain();
+  // With OpenSSL 1.1, mysqld sends an error packet instead of an alert.
+  expect(String(await failed)).toMatch(/Connection lost|error reading communication packets/);
+});
+
 it('does not ask mysqld about a plain session with ordinary statements', async () => {
   const connection = await dial({});
   await connection.query(INSERT);
