@@ -125,7 +125,7 @@ export class NodeServices {
     });
     this.drainer = new Drainer({
       clock,
-      clients: process.clients,
+      clients: this.#process.clients,
       isUp: (node) => node === self || replicatedLog.peers().some((peer) => peer.node === node && peer.connected),
       changed: () => this.feed.touch(),
     });

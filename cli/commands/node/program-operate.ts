@@ -49,8 +49,7 @@ Exit status: 0 if it is done, 1 if it was refused or undone, 3 if the result is 
 
 Examples:
   phxsql switchover
-  phxsql switchover 2 --timeout 5
-  phxsql switchover --drain 5s
+  phxsql switchover 2 --timeout 5 --drain 3s
 `,
     )
     .action(async (node: number | undefined, flags: SwitchoverOptions) =>

@@ -128,7 +128,7 @@ export const EXAMPLES: readonly Step[] = [
   // Refused if it is the master already.
   aside('phxsql switchover 3 || true'),
   ...plain(`
-    phxsql switchover 2 --timeout 5
+    phxsql switchover 2 --timeout 5 --drain 3s
     phxsql maintenance on 3
     phxsql maintenance off 3
     phxsql node stop 3
