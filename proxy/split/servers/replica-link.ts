@@ -134,8 +134,7 @@ export class ReplicaLink {
     if (session === null) return;
     const lost = this.#host.view.lostReplicas.find(({ node }) => node === session.target.node);
     // A read in progress there is repeated elsewhere, because that machine may never answer.
-    // A replica that is about to stop does answer, and waits for its reads.
-    if (lost !== undefined && !this.#host.view.stopping?.includes(lost.node)) session.connection.fail(lost.reason);
+    if (lost !== undefined) session.connection.fail(lost.reason);
     else if (!session.connection.busy && this.healthy() === null && !this.#hasResults) this.drop();
   }
 }
