@@ -79,6 +79,6 @@ export class Sites implements AsyncDisposable {
   }
 }
 
-function copyLogs(cluster: TestCluster, to: string): void {
+export function copyLogs(cluster: TestCluster, to: string): void {
   for (const id of [1, 2, 3]) cpSync(join(cluster.nodeDir(id), 'log'), join(to, `node-${id}`), { recursive: true });
 }

@@ -58,7 +58,7 @@ async function formGroup(servers: readonly PeerMysqld[]): Promise<void> {
 }
 
 /** A single-primary group with otherwise default settings. */
-async function startGroup(hosts: Trio = loopbackTrio(), env: NodeJS.ProcessEnv = {}): Promise<Group> {
+export async function startGroup(hosts: Trio = loopbackTrio(), env: NodeJS.ProcessEnv = {}): Promise<Group> {
   const name = randomUUID();
   const seeds: string[] = [];
   for (const { address } of hosts) seeds.push(`${address}:${await freePort()}`);

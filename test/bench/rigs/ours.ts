@@ -56,7 +56,7 @@ export async function startOurs(
   return { ...(await rigOf(cluster)), cluster };
 }
 
-async function rigOf(cluster: TestCluster): Promise<RunningRig> {
+export async function rigOf(cluster: TestCluster): Promise<RunningRig> {
   const { rw, split } = await cluster.master();
   const password = readFileSync(passwordFileOf(cluster.dir), 'utf8').trim();
   const root = await cluster.connect(rw, undefined, { user: 'root', password });
