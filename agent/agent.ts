@@ -17,7 +17,7 @@ import { healthOf } from './health/health.ts';
 import { Slowdown } from './health/slowdown.ts';
 import { SuspendDetector } from './health/suspend-detector.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
-import { MysqldWatch } from './mysqld/mysqld-watch.ts';
+import { MysqldWatch, relate } from './mysqld/mysqld-watch.ts';
 import { DamagedData } from './recovery/damaged-data.ts';
 import type { Recloner } from './recovery/reclone.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
@@ -27,8 +27,11 @@ import { RepairOrders } from './repair-orders.ts';
 import { composeReport, sameExposure } from './report.ts';
 import { campaignDelayMs, campaignTurn } from './roles/campaign-turn.ts';
 import { closeReaders, demote } from './roles/demotion.ts';
+import { keepsBinlogFile } from './roles/detach.ts';
+import { resumeEvents, stopEvents } from './roles/event-pause.ts';
 import { LeaseKeeper } from './roles/lease-keeper.ts';
-import { GivenUp, openForWrites, promote } from './roles/promotion.ts';
+import { type Preparation, prepare } from './roles/master-setup.ts';
+import { GivenUp, promote, resume } from './roles/promotion.ts';
 import { move } from './roles/roles.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { switchOver } from './roles/switchover.ts';
@@ -132,8 +135,11 @@ class AgentRunner implements Agent {
   /** Until then a proxy may take this node for the master. */
   #trustedUntil: number;
   #campaignedIn = -1;
+  /** Set if that campaign was an agreement to a switchover. */
+  #preparation: Preparation | null = null;
   /** The last switchover order, and the reason if it was undone. */
   #lastSwitchover = { id: 0, undone: '' };
+  #eventsAreStopped = false;
   #attachedAt: MonoMs;
   readonly #emptyLog: ConditionTimer;
   readonly #wanted: ConditionTimer;
@@ -254,6 +260,7 @@ class AgentRunner implements Agent {
       ignored: this.#ignored,
       incarnation: this.#incarnation,
       takesOver: this.#takeOver.epoch,
+      attachesAtTransfer: this.#takeOver.epoch !== 0 && keepsBinlogFile(this.#context),
       takeOverObjection: this.#takeOver.objection,
       undoneId: this.#lastSwitchover.undone === '' ? 0 : this.#lastSwitchover.id,
       undoneReason: this.#lastSwitchover.undone,
@@ -375,6 +382,7 @@ class AgentRunner implements Agent {
       campaignedIn: this.#campaignedIn,
       masterEpoch: this.#masterEpoch,
       lastSwitchoverId: this.#lastSwitchover.id,
+      eventsAreStopped: this.#eventsAreStopped,
       unhealthy: this.#keeper.unhealthy,
       unanswered: this.#keeper.unanswered,
       suspended: this.#suspend.update(),
@@ -445,7 +453,7 @@ class AgentRunner implements Agent {
         this.#enter(action.epoch);
         context.timeline.next.mark('elected');
         this.#become('promoting', 'elected master');
-        return await promote(context, action.epoch, action.gtidSet, this.#action.signal);
+        return await promote(context, action.epoch, action.gtidSet, this.#action.signal, this.#preparation);
       case 'resume':
         this.#enter(action.epoch);
         log.info('continuing as master', { epoch: action.epoch, mysqld: context.watch.pid });
@@ -453,16 +461,23 @@ class AgentRunner implements Agent {
           this.#say('finishing the promotion that the previous agent began');
         this.#become('master', 'master');
         await this.#expose({ attachEpoch: action.epoch });
-        return await openForWrites(context, action.epoch, this.#action.signal);
+        return await resume(context, action.epoch, this.#action.signal);
       case 'followSource':
         return await this.#follower.step(this.#action.signal);
       case 'demote':
         this.#suspend.forget();
         await demote(context, action.epoch, action.release, action.reason);
         return this.#leave();
+      case 'stopEvents':
+        this.#eventsAreStopped = true; // A statement that times out may still take effect.
+        return await stopEvents(context);
+      case 'resumeEvents':
+        await resumeEvents(context);
+        this.#eventsAreStopped = false;
+        return;
       case 'switchOver': {
         this.#lastSwitchover = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.
-        this.#lastSwitchover = { id: action.id, undone: await switchOver(context, action) };
+        this.#lastSwitchover = { id: action.id, undone: await switchOver(context, action, this.#eventsAreStopped) };
         if (this.#lastSwitchover.undone === '') this.#leave();
         return await context.views.push();
       }
@@ -507,8 +522,11 @@ class AgentRunner implements Agent {
 
   /** Answers a master that wants to switch over to this node. Agreeing counts as a campaign. */
   #answerTakeOver(observation: Observation): void {
-    if (!this.#takeOver.update(observation)) return;
-    if (this.#takeOver.epoch !== 0) this.#campaignedIn = this.#takeOver.epoch;
+    if (!this.#takeOver.update(observation, this.#context.clock.now())) return;
+    if (this.#takeOver.epoch !== 0) {
+      this.#campaignedIn = this.#takeOver.epoch;
+      this.#preparation = prepare(this.#context);
+    }
     this.#context.timeline.agreed(this.#takeOver.epoch !== 0, observation.view?.master === this.#options.self.id);
     void this.#context.views.push();
   }
@@ -521,10 +539,16 @@ class AgentRunner implements Agent {
     if (!this.#stopping) this.#tasks.update();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
-    // During a switchover the master waits for this node's progress, so each probe is reported at once. binlogsvr
+    // During a switchover the master waits for this node's progress, so its news is reported at once. binlogsvr
     // answers with a fresh view. Without one, mysqld seems to be ahead of the log, and this node would not agree.
     const { views } = this.#context;
-    if ((views.view?.membership?.takesOver ?? 0) !== 0) void views.push().then(() => this.#rest.wake());
+    const { view } = views;
+    if (!view?.membership?.takesOver) return;
+    const isKnown =
+      probe !== null &&
+      probe.gtidExecuted === view.agent?.gtidExecuted &&
+      relate(probe.gtidExecuted, view.gtidSet).relation !== 'extra';
+    if (!isKnown) void views.push().then(() => this.#rest.wake());
   }
 
   async #campaign(epoch: number): Promise<void> {
@@ -535,6 +559,7 @@ class AgentRunner implements Agent {
     const now = decide(this.#observe());
     if (now.do !== 'campaign' || now.epoch !== epoch || this.#stopping) return; // Another node was faster.
     this.#campaignedIn = epoch;
+    this.#preparation = null;
     timeline.next.mark('caught up');
     log.info('campaigning to become master', { basedOnEpoch: epoch, mysqld: watch.pid });
     const outcome = await this.#options.client.campaign(now.gtidExecuted, epoch, RPC_MS_MAX);
@@ -556,6 +581,7 @@ class AgentRunner implements Agent {
     this.#keeper.drop();
     this.#disk.stop();
     this.#masterEpoch = 0;
+    this.#eventsAreStopped = false;
     this.#campaignedIn = -1;
   }
 
@@ -620,7 +646,10 @@ class AgentRunner implements Agent {
     const held = this.#masterEpoch;
     const stillOurs = view === null || (view.open && view.epoch === held && view.master === this.#options.self.id);
     if (view !== null) this.#context.timeline.saw(view);
-    if (held > 0 && !stillOurs && view !== null && view.epoch >= held) this.#action.abort();
+    if (held > 0 && !stillOurs && view !== null && view.epoch >= held) {
+      this.#action.abort();
+      if (this.#role === 'demoting') this.#keeper.drop(); // A lease that was given away is not reported as lost.
+    }
     if (!turn) return;
     if (view?.baseline && !view.open && this.#role === 'replica') this.#context.timeline.closed();
     else if (view?.open && view.master !== this.#options.self.id && this.#takeOver.epoch === 0)

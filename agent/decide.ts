@@ -58,6 +58,8 @@ export type Observation = Readonly<{
   masterEpoch: number;
   /** The last switchover order that was carried out or undone. */
   lastSwitchoverId: number;
+  /** The event scheduler was stopped for a drain. */
+  eventsAreStopped?: boolean;
   /** Why the lease keeper is not renewing the lease, and since when; null while it is. */
   unhealthy: Readonly<{ reason: string; sinceMs: number; isSlow?: boolean }> | null;
   /** Set when the log has accepted none of the lease keeper's renewals for a whole lease. */
@@ -136,6 +138,8 @@ export type Action =
   | Readonly<{ do: 'followSource' }>
   /** Stop being master: with SQL if no commit waits, otherwise with SIGKILL. `release` also closes the epoch. */
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
+  /** A drain has begun, or has ended without a change of master. */
+  | Readonly<{ do: 'stopEvents' | 'resumeEvents' }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
   | Readonly<{ do: 'switchOver'; id: number; epoch: number; to: number }>
   /** Have the dump server repair the transaction at which the applier has stopped, and attach the applier again. */
@@ -466,6 +470,8 @@ function decideMaster(o: Observation): Action {
   const { handOverTo: to = 0, handOverId: id = 0 } = view?.membership ?? {};
   if (probe?.superReadOnly) return { do: 'demote', epoch, release: true, reason: 'super_read_only was switched on' };
   if (to !== 0 && id !== o.lastSwitchoverId && o.unhealthy === null) return { do: 'switchOver', id, epoch, to };
+  if (view?.drain && !o.eventsAreStopped && o.unhealthy === null) return { do: 'stopEvents' };
+  if (!view?.drain && o.eventsAreStopped && o.unhealthy === null) return { do: 'resumeEvents' };
   if (o.followerIsDue && o.unhealthy === null) return { do: 'followSource' };
   if (o.unhealthy !== null) return wait(`master; the lease is not being renewed, because ${o.unhealthy.reason}`);
   if (view === null) return wait('master; binlogsvr does not answer');

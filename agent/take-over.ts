@@ -3,8 +3,11 @@
 import { electable, type Observation, troubleOfReplica } from './decide.ts';
 import { unloggedAsMaster } from './standby/candidate.ts';
 
+/** An agreement lapses this long after mysqld's last answer. It is probed many times in that span. */
+const AGREEMENT_MS = 250;
+
 /** Returns why the local mysqld cannot take over from the master that asks, or null. */
-export function objectionToTakeOver(o: Observation): string | null {
+export function objectionToTakeOver(o: Observation, hasAgreed = false): string | null {
   const { mysqld, view } = o;
   if (o.role !== 'replica') return `this node is ${o.role}`;
   if (mysqld.state === 'none' || mysqld.probe === null || view === null) return 'mysqld does not answer yet';
@@ -13,8 +16,9 @@ export function objectionToTakeOver(o: Observation): string | null {
   if (mysqld.channel?.applier !== true || mysqld.channel.receiver !== 'ON') return 'its replication is not running';
   const objection = electable(o, mysqld, view);
   if (objection !== null) return objection;
-  // Under load this passes in a moment, so any other reason is reported first.
-  if (mysqld.relation === 'extra' || mysqld.relation === 'unknown')
+  // Under load this passes in a moment, so any other reason is reported first. Each probe may then be ahead of the
+  // last view, which is no reason to take an agreement back.
+  if ((mysqld.relation === 'extra' && !hasAgreed) || mysqld.relation === 'unknown')
     return 'its transactions are being compared with the log';
   return unloggedAsMaster(mysqld.probe, view);
 }
@@ -26,6 +30,8 @@ export function objectionToTakeOver(o: Observation): string | null {
 export class TakeOver {
   #epoch = 0;
   #objection = '';
+  /** Since when a master has been asking. */
+  #askedAt: number | null = null;
 
   /** The epoch from which this node has agreed to take over; 0 if none. */
   get epoch(): number {
@@ -38,13 +44,22 @@ export class TakeOver {
   }
 
   /** Returns true if the answer has changed. */
-  update(o: Observation): boolean {
+  update(o: Observation, now: number): boolean {
     const asked = o.view?.membership?.takesOver ?? 0;
-    const objection = asked === 0 ? '' : (objectionToTakeOver(o) ?? '');
+    this.#askedAt = asked === 0 ? null : (this.#askedAt ?? now);
+    const objection = asked === 0 ? '' : (objectionToTakeOver(o, this.#epoch === asked) ?? this.#staleness(o, now));
     const epoch = asked === 0 || objection !== '' ? 0 : asked;
     const changed = epoch !== this.#epoch || objection !== this.#objection;
     this.#epoch = epoch;
     this.#objection = objection;
     return changed;
+  }
+
+  /** A mysqld that has just frozen would get the epoch, and nobody could write until it is killed. */
+  #staleness({ mysqld, slowdown = 1 }: Observation, now: number): string {
+    const probe = mysqld.state === 'none' ? null : mysqld.probe;
+    if (probe === null || probe.askedAt < (this.#askedAt ?? now))
+      return 'mysqld has not answered since the master asked';
+    return now - probe.answeredAt > AGREEMENT_MS * slowdown ? 'mysqld has stopped answering' : '';
   }
 }

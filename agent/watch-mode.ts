@@ -5,13 +5,12 @@ import type { WatchMode } from './mysqld/mysqld-watch.ts';
 import { syncAttached } from './shared/view-keeper.ts';
 
 export function watchMode(role: AgentRole, view: View | null, masterEpoch: number, calm: boolean): WatchMode {
+  const isAsked = (view?.membership?.takesOver ?? 0) !== 0;
   return {
     calm,
+    isAsked,
     channel: role === 'replica' || role === 'recovering' || role === 'master',
     logins: role === 'master' && !syncAttached(view, masterEpoch),
-    hurried:
-      role === 'promoting' ||
-      (role === 'replica' && view !== null && view.baseline && !view.open) ||
-      (view?.membership?.takesOver ?? 0) !== 0,
+    hurried: role === 'promoting' || (role === 'replica' && view !== null && view.baseline && !view.open) || isAsked,
   };
 }

@@ -16,3 +16,6 @@ export type ProxySessions = Readonly<{ sessions: readonly ProxySession[]; silent
 
 export const clientText = ({ address, port }: Readonly<{ address: string; port: number }>): string =>
   address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+
+/** Each connection of a statement-aware session to a mysqld has this attribute. Its value is the session's id. */
+export const SESSION_ATTRIBUTE = 'phxsql_session';

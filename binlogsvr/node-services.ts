@@ -29,6 +29,7 @@ import { RepairedTables } from './dump/repaired-tables.ts';
 import { Candidacy } from './election/candidacy.ts';
 import { Candidates, candidacy, flowStatus } from './election/candidates.ts';
 import { isApplierHeldUp } from './election/excused-lag.ts';
+import { HeadStart } from './election/head-start.ts';
 import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
@@ -84,6 +85,7 @@ export class NodeServices {
   readonly #process: ProcessFacts;
   readonly #startedAt: number;
   readonly #progress: MysqldProgress;
+  readonly #headStart: HeadStart;
   readonly #candidacy: Candidacy;
   readonly #succession: Succession;
   readonly #switchover: Switchover;
@@ -109,6 +111,7 @@ export class NodeServices {
     this.#startedAt = startedAt;
     this.lease = new LeaseService(replicatedLog, self, clock, () => this.#candidacy.wantedMs);
     this.#progress = new MysqldProgress(replicatedLog, clock, log);
+    this.#headStart = new HeadStart(self);
     this.#candidacy = new Candidacy(clock);
     const state = (): ReplicatedState => replicatedLog.state;
     const suspects = (): readonly Suspect[] => replicatedLog.membership.trust.suspects;
@@ -189,6 +192,9 @@ export class NodeServices {
       const event = logEvent(applied, state);
       if (event !== null && !this.#isOld(applied.instance)) log.event(event.kind, event.what, event.facts);
       this.#candidates.applied(applied);
+      if (applied.accepted && applied.value.kind === 'transfer') {
+        if (this.#headStart.transferred(state, this.agentReport)) this.#tellReport();
+      }
       // The agent records when the first write of an epoch happened.
       if (state.lastTransactionIndex === state.appliedIndex && state.epoch !== writtenEpoch) {
         writtenEpoch = state.epoch;
@@ -243,6 +249,7 @@ export class NodeServices {
       trust,
       repair: this.check.order,
       drain: this.drainer.announced,
+      allProxiesDrain: this.drainer.isHeededBy(replicatedLog.state.members),
       replaceDamaged: this.#damage.replaceReason,
       pause: pauseAt(replicatedLog.state, this.#clock.wall()),
       nowMs: this.#clock.now(),
@@ -388,7 +395,7 @@ export class NodeServices {
     const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
     const { unreadable = [], damage = [] } = report;
     this.replicatedLog.describeMysql({ mysql, unreadable: unreadable.length > 0, damaged: damage.length > 0 });
-    for (const listener of this.#reportListeners) listener(report);
+    this.#tellReport();
     this.#succession.reported();
     this.#preparedXa.poll();
     this.check.reported(report);
@@ -396,6 +403,12 @@ export class NodeServices {
     this.#candidates.reported();
     this.feed.touch();
     return this.view();
+  }
+
+  #tellReport(): void {
+    if (this.#report === null) return;
+    const report = this.#headStart.applyTo(this.#report.report, this.replicatedLog.state);
+    for (const listener of this.#reportListeners) listener(report);
   }
 
   get agentReport(): AgentReport | null {

@@ -106,6 +106,7 @@ export type TurnAccount = Message<
 export type AgentReport = Message<
   Wire.AgentReport,
   | 'takesOver'
+  | 'attachesAtTransfer'
   | 'takeOverObjection'
   | 'undoneId'
   | 'undoneReason'
@@ -169,7 +170,15 @@ export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 
 export type View = Message<
   Wire.View,
-  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing' | 'replaceDamaged',
+  | 'configVersion'
+  | 'purged'
+  | 'disabledEvents'
+  | 'skipped'
+  | 'logVersion'
+  | 'source'
+  | 'differing'
+  | 'allProxiesDrain'
+  | 'replaceDamaged',
   {
     membership?: MembershipView | null;
     trust?: Trust | null;

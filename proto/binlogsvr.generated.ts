@@ -135,6 +135,10 @@ export interface AgentReport {
    * Why damaged data was not replaced at the last attempt, or ''.
    */
   'damageKept': (string);
+  /**
+   * Sync may attach as soon as the log has given the next epoch to this node.
+   */
+  'attachesAtTransfer': (boolean);
 }
 
 export interface Answer {
@@ -1228,6 +1232,10 @@ export interface View {
    * Only the master has this, from the start of a switchover's drain until the switchover has ended or was undone.
    */
   'drain': (Drain | null);
+  /**
+   * During a drain: the proxies of every connected node take part in it. Those of an older release do not.
+   */
+  'allProxiesDrain': (boolean);
 }
 
 export interface Xa {

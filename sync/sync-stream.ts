@@ -39,6 +39,8 @@ export type StreamOptions = Readonly<{
   epoch: number;
   /** The stream starts exactly where this state of the log ends. */
   state: StoreState;
+  /** The first stream of an epoch may start before the store has settled. It ends if that gives another state. */
+  settled: Promise<StoreState>;
   store: AppendStore;
   flow: FlowOptions | undefined;
   clock: Clock;
@@ -72,7 +74,7 @@ export class SyncStream {
   readonly #ended = Promise.withResolvers<never>();
   readonly #firstFile = Promise.withResolvers<string>();
   /** The first append of an epoch waits for this. It is null when nothing has to be waited for. */
-  #standingAcks: Promise<void> | null = null;
+  #ready: Promise<unknown> | null = null;
   /** The number of appends that the log has accepted once those in flight are applied. */
   #appendSeq: number;
   #isAttached = false;
@@ -112,8 +114,9 @@ export class SyncStream {
     const { logIn, serverId, replicaUuid, state, clock, events } = this.#options;
     const [stream, file, gtidSet] = [this.#connection, this.#startFile, state.gtidSet.encode()];
     if (file === '') {
-      this.#standingAcks = leaveStandingAcks({ logIn, stream, firstFile: this.#firstFile.promise, gtidSet, clock });
-      this.#standingAcks.catch((error: unknown) => this.#fail(error));
+      const acks = leaveStandingAcks({ logIn, stream, firstFile: this.#firstFile.promise, gtidSet, clock });
+      this.#ready = Promise.all([acks, this.#confirmStart()]);
+      this.#ready.catch((error: unknown) => this.#fail(error));
     }
     await stream.query(
       `SET ${replicaVariables('1')}, ` +
@@ -123,6 +126,12 @@ export class SyncStream {
     const onPacket = (payload: Buffer): void => this.#onPacket(payload);
     stream.startDump({ serverId, file, gtidSet, onPacket, onLargePacketStep: events.largeEventStep });
     if (file !== '') this.#becomeAttached();
+  }
+
+  async #confirmStart(): Promise<void> {
+    const { settled, state } = this.#options;
+    if ((await settled).appendSeq === state.appendSeq) return;
+    throw new PhxError('NOT_SUCCESSOR', 'the log has grown since this stream started');
   }
 
   #onPacket(payload: Buffer): void {
@@ -153,10 +162,10 @@ export class SyncStream {
 
   async #append(batch: Batch, follows: number): Promise<void> {
     const { store, epoch, clock, events } = this.#options;
-    if (this.#standingAcks !== null) {
+    if (this.#ready !== null) {
       this.#firstFile.resolve(this.reader.file);
-      await this.#standingAcks;
-      this.#standingAcks = null;
+      await this.#ready;
+      this.#ready = null;
       if (!this.#connection.alive) return;
     }
     const began = clock.now();

@@ -3,10 +3,11 @@
 import { delay, unlessAborted } from '../base/async.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
-import type { SyncStatus } from '../proto/binlogsvr-types.ts';
+import type { AgentReport, SyncStatus } from '../proto/binlogsvr-types.ts';
 import type { FlowOptions } from './ack-pacer.ts';
 import type { AppendStore, StoreState } from './append-store.ts';
 import type { Batch } from './dump-reader.ts';
+import { EarlyLogins } from './early-logins.ts';
 import { SyncMeters } from './meters.ts';
 import type { ConnectSource, SourceConnection } from './source-connection.ts';
 import { SpareConnection } from './spare-connection.ts';
@@ -52,6 +53,7 @@ export type SyncTarget = Readonly<{ epoch: number; socketPath: string }>;
 export class Sync {
   readonly #options: SyncOptions;
   readonly #spare: SpareConnection;
+  readonly #earlyLogins: EarlyLogins;
   readonly meters = new SyncMeters();
   #target: SyncTarget = { epoch: 0, socketPath: '' };
   #stop: AbortController | null = null;
@@ -61,6 +63,7 @@ export class Sync {
   constructor(options: SyncOptions) {
     this.#options = options;
     this.#spare = new SpareConnection(options, () => this.#report({}));
+    this.#earlyLogins = new EarlyLogins(options.connect);
     this.#status = {
       state: 'detached',
       epoch: 0,
@@ -78,8 +81,20 @@ export class Sync {
     return this.#status;
   }
 
-  /** Sets the target. The same target again has no effect, and a different one ends the current stream. */
-  setTarget(target: SyncTarget): void {
+  /** Follows the agent's report. `state` is what this node has applied of the log. */
+  reported({ attachEpoch, mysqlSocket, role, takesOver = 0 }: AgentReport, state: StoreState): void {
+    if (takesOver !== 0) this.#earlyLogins.open(mysqlSocket);
+    else if (role === 'master' || (role !== 'promoting' && attachEpoch === 0)) this.#earlyLogins.close();
+    // Only a successor is attached as a replica. Its mysqld is read-only, and its log most likely ends at the Transfer.
+    const hasHeadStart = role === 'replica' && state.file?.epoch !== attachEpoch;
+    this.setTarget({ epoch: attachEpoch, socketPath: mysqlSocket }, hasHeadStart ? state : null);
+  }
+
+  /**
+   * Sets the target. The same target again has no effect, and a different one ends the current stream. With `expected`,
+   * the first stream starts there while the store settles, and appends only if the store confirms that state.
+   */
+  setTarget(target: SyncTarget, expected: StoreState | null = null): void {
     this.#spare.setTarget(target.socketPath);
     if (target.epoch === this.#target.epoch && target.socketPath === this.#target.socketPath) return;
     this.#target = target;
@@ -87,29 +102,32 @@ export class Sync {
     if (target.epoch === 0) return;
     const stop = new AbortController();
     this.#stop = stop;
-    this.#running = this.#running.then(() => this.#stayAttached(target, stop.signal));
+    this.#running = this.#running.then(() => this.#stayAttached(target, stop.signal, expected));
   }
 
   async close(): Promise<void> {
     this.setTarget({ epoch: 0, socketPath: '' });
     this.#spare.close();
+    this.#earlyLogins.close();
     await this.#running;
   }
 
-  async #stayAttached(target: SyncTarget, signal: AbortSignal): Promise<void> {
+  async #stayAttached(target: SyncTarget, signal: AbortSignal, expected: StoreState | null): Promise<void> {
     const { clock } = this.#options;
     let lastDroppedAt = Number.NEGATIVE_INFINITY;
     let nextStreamAt = Number.NEGATIVE_INFINITY;
-    while (!signal.aborted) {
+    for (let early = expected; !signal.aborted; early = null) {
       try {
         this.#report({ state: 'connecting', epoch: target.epoch, reason: 'waiting for the state of the log' });
         // Without a majority, settle() may wait for an earlier append until the store closes. The store closes only
         // after sync has stopped, so this wait must be abortable.
-        const state = await unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
+        const settled = unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
+        settled.catch(() => {}); // A stream that starts early gets the error later.
+        const state = early ?? (await settled);
         const continuesEpoch = state.file?.epoch === target.epoch;
         this.#report({ state: 'connecting', reason: 'connecting to mysqld', continuesEpoch });
         const connection = await this.#spare.take(signal);
-        await this.#runStream(connection, target, state, signal).finally(() => {
+        await this.#runStream(connection, target, state, settled, signal).finally(() => {
           this.meters.reader = null;
           nextStreamAt = lastDroppedAt + DROPPED_STREAM_MS;
           lastDroppedAt = clock.now();
@@ -126,8 +144,14 @@ export class Sync {
   }
 
   /** Runs one stream from the dump command to its end. The promise always rejects. */
-  #runStream(connection: SourceConnection, target: SyncTarget, state: StoreState, signal: AbortSignal): Promise<never> {
-    const { connect, serverId, replicaUuid, store, flow, clock, log } = this.#options;
+  #runStream(
+    connection: SourceConnection,
+    target: SyncTarget,
+    state: StoreState,
+    settled: Promise<StoreState>,
+    signal: AbortSignal,
+  ): Promise<never> {
+    const { serverId, replicaUuid, store, flow, clock, log } = this.#options;
     const { epoch, socketPath } = target;
     const events: StreamEvents = {
       attached: (appendSeq) => {
@@ -139,7 +163,7 @@ export class Sync {
       largeEventStep: () => this.#report({ largeEventSteps: (this.#status.largeEventSteps ?? 0) + 1 }),
       delayChanged: (delayMs) => this.#reportDelay(delayMs),
     };
-    const logIn = (stop: AbortSignal): Promise<SourceConnection> => connect(socketPath, stop);
+    const logIn = (stop: AbortSignal): Promise<SourceConnection> => this.#earlyLogins.take(socketPath, stop);
     const stream = new SyncStream({
       connection,
       logIn,
@@ -147,6 +171,7 @@ export class Sync {
       replicaUuid,
       epoch,
       state,
+      settled,
       store,
       flow,
       clock,

@@ -60,6 +60,9 @@ const PROBE_EVERY_MS = 200;
 const PROBE_CALM_MS = 400;
 /** While somebody waits for the next answer (an election, a promotion). */
 const PROBE_HURRIED_MS = 20;
+/** While the master of a switchover waits for this mysqld, and it is still executing transactions. */
+const PROBE_SUCCESSOR_MS = 5;
+const STILL_EXECUTING_MS = 15;
 /** Probes are hurried for this long after mysqld has stopped listening, because it ends its sessions a moment later. */
 const SHUTDOWN_SUSPECTED_MS = 400;
 /**
@@ -84,6 +87,8 @@ export type WatchMode = Readonly<{
   logins: boolean;
   hurried: boolean;
   calm: boolean;
+  /** A master asks this node to take over. */
+  isAsked?: boolean;
 }>;
 
 type Watched = {
@@ -129,6 +134,8 @@ export class MysqldWatch {
   #unsubscribe: (() => void) | undefined;
   #hurriedUntil = Number.NEGATIVE_INFINITY;
   #probing: Promise<Probe | null> | null = null;
+  /** When a probe last found new transactions. */
+  #executedAt = Number.NEGATIVE_INFINITY;
   #quiet = false;
   #closed = false;
   readonly #relate = relater();
@@ -248,8 +255,13 @@ export class MysqldWatch {
 
   tune(mode: WatchMode): void {
     const hurry = (mode.hurried && !this.#mode.hurried) || (this.#mode.calm && !mode.calm);
+    const isAnswered = this.#mode.isAsked === true && !mode.hurried;
     this.#mode = mode;
-    if (hurry) this.#schedule(0);
+    // The probe that is due in a moment would only delay the promotion.
+    if (isAnswered) this.#schedule(this.#pauseMs());
+    if (!hurry) return;
+    if (mode.isAsked && this.#watched !== null) this.#watched.channelDueAt = 0;
+    this.#schedule(0);
   }
 
   /** The epoch in which mysqld was opened for writes since its binlog file began; 0 if it was not. */
@@ -328,6 +340,12 @@ export class MysqldWatch {
     return await this.#probe();
   }
 
+  /** Does the same more quickly for a change of role, in which the channel is gone or about to go. */
+  async probeWithoutChannel(): Promise<Probe | null> {
+    if (this.#probing !== null) await this.#probing;
+    return await this.#probe(false);
+  }
+
   #schedule(ms: number): void {
     this.#cancelTimer();
     if (this.#closed) return;
@@ -335,36 +353,40 @@ export class MysqldWatch {
   }
 
   #pauseMs(): number {
+    if (this.#mode.isAsked && this.#clock.now() - this.#executedAt < STILL_EXECUTING_MS) return PROBE_SUCCESSOR_MS;
     if (this.#mode.hurried || this.#clock.now() < this.#hurriedUntil) return PROBE_HURRIED_MS;
     const waits = (this.#watched?.probe?.semiSync.waiting ?? 0) > 0;
     return this.#mode.calm && !waits ? PROBE_CALM_MS : PROBE_EVERY_MS;
   }
 
-  #probe(): Promise<Probe | null> {
-    this.#probing ??= this.#ask().finally(() => {
+  #probe(withChannel = this.#mode.channel): Promise<Probe | null> {
+    this.#probing ??= this.#ask(withChannel).finally(() => {
       this.#probing = null;
       if (this.#watched !== null) this.#schedule(this.#pauseMs());
     });
     return this.#probing;
   }
 
-  async #ask(): Promise<Probe | null> {
+  async #ask(withChannel: boolean): Promise<Probe | null> {
     const watched = this.#watched;
     if (watched === null) return null;
     const wasUnsynced = watched.unsynced;
-    const keepsChannel = !this.#mode.hurried && this.#clock.now() < watched.channelDueAt;
+    const { hurried, isAsked = false } = this.#mode;
+    const keepsChannel = (!hurried || isAsked) && this.#clock.now() < watched.channelDueAt;
     try {
       const [answer, channel] = await Promise.all([
         this.#admin.probe(),
-        this.#mode.channel ? this.#channelOf(watched, keepsChannel) : null,
+        withChannel ? this.#channelOf(watched, keepsChannel) : null,
       ]);
       // The marker may have come or gone while the probe was under way.
       const judged = wasUnsynced || watched.unsynced ? answer : pinSyncBinlog(answer);
       const probe = withBatchHoles(judged, watched.attachedWith);
       watched.lost ||= lostBetween(watched.probe?.gtidExecuted ?? '', probe.gtidExecuted);
       const advanced = watched.probe?.gtidExecuted !== probe.gtidExecuted;
+      if (advanced) this.#executedAt = this.#clock.now();
       if (advanced) watched.advancedAt = this.#clock.now();
-      if (!advanced || watched.probe === null || !this.#mode.channel) watched.channelDueAt = 0;
+      const isSteady = advanced || (isAsked && channel?.applier === true && channel.receiver === 'ON');
+      if (!isSteady || watched.probe === null || !withChannel) watched.channelDueAt = 0;
       else if (!keepsChannel) watched.channelDueAt = this.#clock.now() + CHANNEL_EVERY_MS;
       watched.probe = probe;
       watched.channel = channel;

@@ -5,6 +5,7 @@
 
 import { reasonOf } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { BinlogFileState } from '../../mysqld/mysqld-server.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
 import type { AgentContext, TaskContext } from '../shared/context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
@@ -47,14 +48,16 @@ async function uuidsInLog({ options }: AgentContext): Promise<readonly string[]>
  *
  * This must come before any other rotation. mysqld numbers a new file after the highest one in the directory, so it
  * would begin at 1 again. Semi-sync would then take every commit for acknowledged, because it has an ack for a later
- * position. If that has happened already, mysqld is condemned and this throws MysqldUnsafeError.
+ * position. If that has happened already, mysqld is condemned and this throws MysqldUnsafeError. `known` is the
+ * result of guardCurrentFile, if the caller has just asked for it.
  */
 export async function replaceDeletedBinlog(
   { server, admin, watch, log }: TaskContext,
   connection: 'work' | 'runInBackground' = 'work',
+  known?: BinlogFileState,
 ): Promise<void> {
   const { deletions } = server.binlog;
-  const state = await deletions.guardCurrentFile(watch.pid);
+  const state = known ?? (await deletions.guardCurrentFile(watch.pid));
   if (state === 'present') return;
   if (state === 'renumbered') {
     const reason = 'the binlog was deleted and mysqld has reused a file number, so commits may not wait for their acks';

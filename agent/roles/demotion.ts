@@ -13,8 +13,9 @@ import { asUnsafe, attach } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
+import { killSessions } from './sessions.ts';
 
-const SESSIONS_MS_MAX = 1_000;
+const REPORT_MS_MAX = 1_000;
 const READ_ONLY_MS_MAX = 1_500;
 const DRAIN_MS_MAX = 3_000;
 const DRAIN_POLL_MS = 10;
@@ -35,7 +36,7 @@ export async function demote(context: AgentContext, epoch: number, release: bool
   context.become('demoting', reason);
   log.event('recovery', 'demoting', { epoch, release, reason });
   // A closed epoch accepts no more appends. One that is about to be released must still accept the waiting commits.
-  await within(context, SESSIONS_MS_MAX, context.expose({ servingWrites: false, attachEpoch: release ? epoch : 0 }));
+  await within(context, REPORT_MS_MAX, context.expose({ servingWrites: false, attachEpoch: release ? epoch : 0 }));
   if (ruleHolds('release-after-closing')) await quiesce(context, release ? DRAIN_MS_MAX : 0);
   if (release) await releaseEpoch(context, epoch);
   await follow(context);
@@ -103,33 +104,6 @@ export async function quiesce(
   }
 }
 
-/** Runs the statements in `before`, then kills every session except the agent's, mysqld's own and those of `others`. */
-export async function killSessions(
-  { admin, log }: AgentContext,
-  others: readonly string[],
-  before: readonly string[] = [],
-): Promise<void> {
-  const spared = [INTERNAL_ACCOUNTS.agent, 'system user', 'event_scheduler', ...others];
-  const results = await admin
-    .work(
-      [
-        ...before,
-        `SELECT PROCESSLIST_ID AS id, PROCESSLIST_USER AS user FROM performance_schema.threads
-          WHERE TYPE = 'FOREGROUND' AND PROCESSLIST_USER IS NOT NULL
-            AND PROCESSLIST_USER NOT IN (${spared.map((name) => `'${name}'`).join(', ')})`,
-      ],
-      SESSIONS_MS_MAX,
-    )
-    .catch(asUnsafe('close the sessions'));
-  for (const row of results[before.length] ?? []) {
-    const id = Number(row['id']);
-    if (!Number.isSafeInteger(id)) continue;
-    await admin.work([`KILL ${id}`], SESSIONS_MS_MAX).catch((error: unknown) => {
-      log.debug('session was gone already', { session: id, user: String(row['user']), reason: reasonOf(error) });
-    });
-  }
-}
-
 /**
  * Kills the readers on a replica to free their locks. A query that ignores KILL keeps its locks, and the status says
  * so.
@@ -153,7 +127,7 @@ export async function releaseEpoch({ options, log }: AgentContext, epoch: number
 }
 
 export async function probeOf({ watch }: AgentContext): Promise<Probe> {
-  const probe = await watch.probeNow();
+  const probe = await watch.probeWithoutChannel();
   if (probe === null) throw new MysqldUnsafeError('mysqld does not answer');
   return probe;
 }

@@ -3,25 +3,26 @@
 import { delay, unlessAborted } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { makeAccounts, missingAccounts } from '../../mysqld/accounts/accounts.ts';
+import { makeAccounts } from '../../mysqld/accounts/accounts.ts';
 import type { Probe } from '../../mysqld/mysqld-admin.ts';
-import { overdueStates, setEventStates } from '../../mysqld/objects/event-states.ts';
+import { setEventStates } from '../../mysqld/objects/event-states.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { closeBatchHoles } from '../applier/batched-apply.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
-import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
+import { FORGET_CHANNEL } from '../mysqld/replica-channel.ts';
 import { xaDifference, xaUnlogged } from '../mysqld/xa.ts';
-import { replaceDeletedBinlog } from '../recovery/deleted-binlog.ts';
-import { beginPromotionStatements } from '../recovery/logging-replica.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
-import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
 import { syncAttached } from '../shared/view-keeper.ts';
+import { detach } from './detach.ts';
+import { type Preparation, readSetup, type Setup } from './master-setup.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 /** sync attaches in tens of milliseconds, but may have to wait for binlogsvr to restart. */
 const ATTACH_MS_MAX = 10_000;
+/** On an idle cluster the first write never comes. */
+const FIRST_WRITE_MS_MAX = 200;
 const POLL_MS = 20;
 const RELEASE_MS_MAX = 3_000;
 
@@ -49,40 +50,38 @@ export class GivenUp extends Error {
  * Turns an elected replica into a master that accepts writes.
  *
  *   (a new binlog file and semi-sync on, if it logs what it replicates: logging-replica.ts)
- *   offline (reads through this node end; sync may stay), replica threads stopped, redo flushed, now and at each commit
- *     ─► unless sync_master is set: marker on disk, no sync at a commit any more (recovery/unsynced-master.ts)
+ *   readers closed, replica threads stopped (detach.ts); sync attaches meanwhile
+ *     ─► marker on disk and no sync at a commit (recovery/unsynced-master.ts), or redo flushed, now and at each commit
  *     ─► executed set equals the log's ── no ──► Release (docs/SCHEDULES.md 29: no loop)
  *     ─► sync attached for this epoch, exactly one semi-sync client ── not in time ──► Release
  *     ─► super_read_only off ─► accounts that are missing ─► event scheduler ─► offline off ─► RW ports may come
  *
  * Nothing can be written until super_read_only goes off. From then on, any doubt means SIGKILL. The lease is renewed
- * all the while.
+ * all the while. Only the successor in a switchover has a `preparation`.
  */
 export async function promote(
   context: AgentContext,
   epoch: number,
   gtidSet: string,
   signal: AbortSignal,
+  preparation: Preparation | null = null,
 ): Promise<void> {
   const { admin, watch, views, timeline, log } = context;
   context.become('promoting', 'elected master; stops replication');
-  await replaceDeletedBinlog(context).catch(asUnsafe('replace the deleted binlog'));
-  if (watch.probe?.logsReplicated === true) {
-    await admin.work(beginPromotionStatements(), STATEMENT_MS_MAX).catch(asUnsafe('switch semi-sync on'));
-  }
-  void context.expose({ attachEpoch: epoch });
+  const isSwitchover = preparation !== null;
+  let setup: Setup;
   try {
-    // A standby's master syncs: the check for lost GTIDs (recovery/unlisted-commits.ts) knows only a master's own.
-    const marked = views.view?.source ? Promise.resolve(false) : markUnsynced(context);
-    const fresh = watch.openedFor === 0 ? [] : FRESH_FILE;
-    await admin
-      .work(['SET GLOBAL offline_mode = ON', ...DETACH_STATEMENTS, ...fresh], STATEMENT_MS_MAX)
-      .catch(asUnsafe('stop replication'))
-      .finally(() => marked);
-    if (await marked) await stopSyncing(context);
+    for (const step of await Promise.allSettled([detach(context, epoch, isSwitchover), markOpened(context, epoch)])) {
+      if (step.status === 'rejected') throw step.reason;
+    }
     stopIf(signal);
     timeline.next.mark('detached');
-    const probe = await probeWithoutHoles(context, signal);
+    // After its head start, sync's stream is usually open by now, and only its first append is still under way.
+    const showsSync = isSwitchover || syncAttached(views.view, epoch);
+    const reading = readSetup(context, preparation);
+    const [probe] = await Promise.all([patientProbe(context, signal), reading]);
+    setup = await reading;
+    await closeHoles(context, probe);
     const { relation, extra } = relate(probe.gtidExecuted, gtidSet);
     if (relation !== 'equal' && ruleHolds('promote-needs-all-executed')) {
       throw new GivenUp(`mysqld has not executed what the log holds (${relation}${extra === '' ? '' : `: ${extra}`})`);
@@ -92,13 +91,16 @@ export async function promote(
     if (xa !== null && ruleHolds('promote-logs-xa')) throw new GivenUp(xa);
     if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait on a mysqld that is not open yet');
     context.say('elected master; waits for sync to attach');
-    await waitForSync(context, epoch, signal);
+    await waitForSync(context, epoch, signal, showsSync && hasOneClient(probe) ? probe : null);
     timeline.next.mark('synced');
   } catch (error) {
     if (error instanceof GivenUp) await giveUp(context, epoch, error.message);
     throw error;
   }
-  await openForWrites(context, epoch, signal);
+  const appendSeq = views.view?.appendSeq ?? 0;
+  await openForWrites(context, epoch, signal, setup);
+  if (isSwitchover) await untilFirstWrite(context, epoch, appendSeq, signal);
+  await watch.probeNow();
   // Clients need not wait for this, because only the agent may start a channel.
   await admin.work([FORGET_CHANNEL], STATEMENT_MS_MAX).catch((error: unknown) => {
     log.warn('cannot remove the replication channel that this node had as a replica', { reason: reasonOf(error) });
@@ -106,65 +108,86 @@ export async function promote(
   log.info('promoted', { epoch, gtidExecuted: watch.probe?.gtidExecuted });
 }
 
+/** The next agent trusts this mark only if it finds mysqld writable, so it may be written early. */
+async function markOpened({ server, watch }: AgentContext, epoch: number): Promise<void> {
+  if (watch.pid !== null) await server.markOpened(watch.pid, epoch);
+}
+
+/**
+ * Lets the clients that have waited for the master of `epoch` go before work that takes many syncs. `appendSeq` is the
+ * number of appends before their first write.
+ */
+export async function untilFirstWrite(
+  { views }: AgentContext,
+  epoch: number,
+  appendSeq: number,
+  signal: AbortSignal = new AbortController().signal,
+): Promise<void> {
+  const isOver = (view: View): boolean => view.appendSeq > appendSeq || view.epoch > epoch || !view.open;
+  await views.until('the first write', isOver, FIRST_WRITE_MS_MAX, signal).catch(() => {});
+}
+
 /**
  * A master's binlog and its clients need a gtid_executed that lists everything. The applier has stopped, so no new hole
  * can open.
  */
-async function probeWithoutHoles(context: AgentContext, signal: AbortSignal): Promise<Probe> {
-  const probe = await patientProbe(context, signal);
+async function closeHoles(context: AgentContext, probe: Probe): Promise<void> {
   const statements = ruleHolds('holes-are-closed-before-promotion') ? closeBatchHoles(probe) : [];
-  if (statements.length === 0) return probe;
+  if (statements.length === 0) return;
   const close = (): Promise<unknown> => context.admin.work(statements, STATEMENT_MS_MAX);
   // MySQL refuses the statement if the same one, on the agent's other connection, comes between its check and its
   // write.
   await close().catch(close).catch(asUnsafe('close the holes in gtid_executed'));
-  return probe;
 }
 
 /** A slow mysqld gets as long for a probe as for a statement, because killing it would cause the next failover. */
 async function patientProbe({ watch, clock }: AgentContext, signal: AbortSignal): Promise<Probe> {
   const end = clock.now() + STATEMENT_MS_MAX;
   do {
-    const probe = await watch.probeNow();
+    const probe = await watch.probeWithoutChannel();
     if (probe !== null) return probe;
     await delay(clock, POLL_MS);
   } while (!signal.aborted && clock.now() < end);
   throw new MysqldUnsafeError('mysqld does not answer');
 }
 
-/** Runs the second half of a promotion. It also finishes one that the previous agent died in. */
-export async function openForWrites(context: AgentContext, epoch: number, signal: AbortSignal): Promise<void> {
-  const { server, watch, options, timeline, views } = context;
+/** Goes on with a writable mysqld that is marked for this epoch. The previous agent may have died in its promotion. */
+export async function resume(context: AgentContext, epoch: number, signal: AbortSignal): Promise<void> {
+  await openForWrites(context, epoch, signal);
+  await context.watch.probeNow();
+}
+
+async function openForWrites(context: AgentContext, epoch: number, signal: AbortSignal, setup?: Setup): Promise<void> {
+  const { watch, options, timeline, views } = context;
   stopIf(signal);
   const pid = watch.pid;
   const view = views.view;
   if (pid === null || view === null || !view.open || view.epoch !== epoch || view.master !== options.self.id) {
     throw new GivenUp('its term as master ended before mysqld was opened');
   }
-  await server.markOpened(pid, epoch);
   watch.opened(epoch);
   watch.setStandby((view.source ?? '') !== '');
   context.say('making mysqld writable');
   try {
     // Creating accounts waits for acks, which never come once the epoch is over.
-    await unlessAborted(signal, 'its term as master ended, or mysqld did', open(context));
+    await unlessAborted(signal, 'its term as master ended, or mysqld did', open(context, setup));
   } catch (error) {
     throw new MysqldUnsafeError(`open mysqld for writes: ${reasonOf(error)}`, error);
   }
   if (signal.aborted) throw new MysqldUnsafeError('its term as master ended while mysqld was being opened');
   context.become('master', 'master');
-  const told = context.expose({ servingWrites: true, attachEpoch: epoch });
-  await watch.probeNow();
-  await told;
+  await context.expose({ servingWrites: true, attachEpoch: epoch });
   if (timeline.next.has('elected')) timeline.next.mark('promoted');
   timeline.next.finish(epoch, 'open for writes');
   timeline.promoted(views.view?.appendSeq ?? view.appendSeq);
 }
 
-async function open({ admin, server, options, watch, log }: AgentContext): Promise<void> {
+async function open(context: AgentContext, known: Setup | undefined): Promise<void> {
+  const { admin, server, options, watch, log } = context;
   const { writes, clients } = openStatements(watch.standby, server.startup.masterSettings);
-  const missing = await missingAccounts(server);
-  const overdue = watch.standby ? [] : overdueStates(await server.overdueEvents());
+  const setup = known ?? (await readSetup(context));
+  const { missing } = setup;
+  const overdue = watch.standby ? [] : setup.overdue;
   if (missing.length === 0 && overdue.length === 0) {
     await admin.work([...writes, ...clients], STATEMENT_MS_MAX);
     return;
@@ -175,8 +198,16 @@ async function open({ admin, server, options, watch, log }: AgentContext): Promi
   await admin.work(clients, STATEMENT_MS_MAX);
 }
 
-/** Both sides must agree: sync reports that it is attached, and mysqld shows one client and status ON. */
-async function waitForSync(context: AgentContext, epoch: number, signal: AbortSignal): Promise<void> {
+/**
+ * Both sides must agree: sync reports that it is attached, and mysqld shows one client and status ON. `recent` is a
+ * probe that has shown this already.
+ */
+async function waitForSync(
+  context: AgentContext,
+  epoch: number,
+  signal: AbortSignal,
+  recent: Probe | null,
+): Promise<void> {
   const { views, clock } = context;
   const end = clock.now() + ATTACH_MS_MAX;
   let seen = 'sync has not attached';
@@ -190,8 +221,9 @@ async function waitForSync(context: AgentContext, epoch: number, signal: AbortSi
     }
     stopIf(signal);
     if (wasBegun(views.lastView, epoch)) throw new GivenUp('an earlier mysqld may have been the master of this term');
-    const { semiSync } = await patientProbe(context, signal);
-    if (semiSync.on && semiSync.clients === 1) return;
+    const probe = recent ?? (await patientProbe(context, signal));
+    if (hasOneClient(probe)) return;
+    const { semiSync } = probe;
     seen = `semi-sync is ${semiSync.on ? 'on' : 'off'} with ${semiSync.clients} clients`;
     context.say(`elected master; ${seen}`);
     await delay(clock, POLL_MS);
@@ -199,6 +231,8 @@ async function waitForSync(context: AgentContext, epoch: number, signal: AbortSi
   }
   throw new GivenUp(`${seen} after ${ATTACH_MS_MAX} ms`);
 }
+
+const hasOneClient = ({ semiSync }: Probe): boolean => semiSync.on && semiSync.clients === 1;
 
 /**
  * After a power cut, a node can learn again of an election that its previous mysqld won, and take it for a new one. It
@@ -214,7 +248,7 @@ function stopIf(signal: AbortSignal): void {
 
 /** Releases an epoch that this node cannot serve, because no other node may campaign while it is open. */
 async function giveUp(context: AgentContext, epoch: number, reason: string): Promise<void> {
-  const { options, log } = context;
+  const { options, log, server, watch } = context;
   void context.expose({ attachEpoch: 0 });
   log.event('election', 'giving up the role of master that this node was elected for', { epoch, reason });
   try {
@@ -222,4 +256,5 @@ async function giveUp(context: AgentContext, epoch: number, reason: string): Pro
   } catch (error) {
     log.warn('cannot release the epoch', { epoch, reason: reasonOf(error) });
   }
+  if (watch.openedFor === 0) await server.forgetOpened();
 }

@@ -6,8 +6,9 @@ import { killAndReap } from '../recovery/kill-and-reap.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
-import { killSessions, quiesce, releaseEpoch } from './demotion.ts';
+import { quiesce, releaseEpoch } from './demotion.ts';
 import { awaitLastReaders } from './last-readers.ts';
+import { killSessions } from './sessions.ts';
 
 const DRAIN_MS_MAX = 3_000;
 const STOP_REPLICA_MS_MAX = 3_000;

@@ -8,12 +8,12 @@ import { relate } from '../mysqld/mysqld-watch.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
 import { follow, probeOf, quiesce, releaseEpoch, within } from './demotion.ts';
-import { openStatements } from './promotion.ts';
+import { stopEvents } from './event-pause.ts';
+import { openStatements, untilFirstWrite } from './promotion.ts';
 
-/** The proxies of all nodes need about this long to stop sending new sessions here. Open sessions keep writing. */
+/** Proxies that do not drain need about this long to stop sending new sessions here. Their open sessions keep writing. */
 const PROXIES_MS = 100;
 const REPORT_MS_MAX = 500;
-const SCHEDULER_MS_MAX = 2_000;
 const READ_ONLY_MS_MAX = 2_500;
 /** The time that running commits get to reach the log after super_read_only is on. */
 const DRAIN_MS_MAX = 1_500;
@@ -39,17 +39,20 @@ export type UndoReason = string;
  *
  * @throws MysqldUnsafeError if mysqld has to be killed
  */
-export async function switchOver(context: AgentContext, order: SwitchoverOrder): Promise<UndoReason> {
-  const { log, options, clock, timeline, admin } = context;
+export async function switchOver(
+  context: AgentContext,
+  order: SwitchoverOrder,
+  eventsAreStopped = false,
+): Promise<UndoReason> {
+  const { log, options, clock, timeline, views } = context;
   const { epoch, to } = order;
   timeline.former.mark('asked');
   context.become('demoting', `switchover to node ${to} in progress`);
   log.info('starting a switchover', order);
-  await within(context, REPORT_MS_MAX, context.expose({ servingWrites: false }));
+  const reported = within(context, REPORT_MS_MAX, context.expose({ servingWrites: false }));
   try {
-    // Ending the scheduler's thread takes a while, in which clients need not wait.
-    const events = admin.work(['SET GLOBAL event_scheduler = OFF'], SCHEDULER_MS_MAX);
-    await Promise.all([delay(clock, PROXIES_MS), events]);
+    if (!eventsAreStopped) await stopEvents(context);
+    if (!views.view?.allProxiesDrain) await reported.then(() => delay(clock, PROXIES_MS));
     timeline.former.mark('closing');
     if (ruleHolds('transfer-after-closing')) {
       const probe = await quiesce(context, DRAIN_MS_MAX, READ_ONLY_MS_MAX);
@@ -61,11 +64,14 @@ export async function switchOver(context: AgentContext, order: SwitchoverOrder):
     return await undo(context, order, reasonOf(error));
   }
   let end = `switchover to node ${to} completed`;
+  let successorWrites = Promise.resolve();
   try {
     const outcome = await options.client.transfer(epoch, to, TRANSFER_MS_MAX);
     if (!outcome.accepted) return await undo(context, order, outcome.reason);
     timeline.former.mark('transferred');
     log.info('the switchover has completed', { ...order, instance: outcome.instance });
+    // This node's disk votes for the successor's first values. The first append only names the binlog file.
+    successorWrites = untilFirstWrite(context, epoch + 1, outcome.appendSeq + 1);
   } catch (error) {
     const reason = reasonOf(error);
     log.warn('the outcome of the switchover is unknown, so the log will decide', { ...order, reason });
@@ -75,6 +81,7 @@ export async function switchOver(context: AgentContext, order: SwitchoverOrder):
     end = `stepped down as master: ${reason}`;
   }
   timeline.former.finish(epoch + 1, end);
+  await successorWrites;
   await follow(context);
   return '';
 }
@@ -82,6 +89,8 @@ export async function switchOver(context: AgentContext, order: SwitchoverOrder):
 /** Waits until mysqld has executed exactly what the log holds. */
 async function drained(context: AgentContext, probe: Probe): Promise<void> {
   const { views, clock } = context;
+  // After a drain, the view that brought the order has the last commit already.
+  if (views.view !== null && relate(probe.gtidExecuted, views.view.gtidSet).relation === 'equal') return;
   const end = clock.now() + DRAIN_MS_MAX;
   for (let { gtidExecuted } = probe; ; { gtidExecuted } = await probeOf(context)) {
     const view = await views.refresh();

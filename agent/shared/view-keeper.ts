@@ -42,6 +42,8 @@ export class ViewKeeper {
   #asOf = 0;
   #movedAt: number;
   #reporting: Promise<void> | null = null;
+  /** The report that is under way has been composed, so it lacks later changes. */
+  #isComposed = false;
   #cancelTimer: () => void = () => {};
 
   constructor(options: ViewKeeperOptions) {
@@ -90,7 +92,7 @@ export class ViewKeeper {
 
   /** Sends a report that is composed after this call, and resolves when it is answered or has failed. */
   async push(): Promise<void> {
-    if (this.#reporting !== null) await this.#reporting;
+    if (this.#isComposed) await this.#reporting;
     await this.#begin();
   }
 
@@ -126,6 +128,7 @@ export class ViewKeeper {
       before.source !== view.source ||
       before.membership?.takesOver !== view.membership?.takesOver ||
       before.membership?.handOverId !== view.membership?.handOverId ||
+      before.drain?.id !== view.drain?.id ||
       before.sync?.state !== view.sync?.state;
     const moves = turn || before.appendSeq !== view.appendSeq;
     if (moves) this.#movedAt = this.#heardAt;
@@ -172,12 +175,16 @@ export class ViewKeeper {
   #begin(): Promise<void> {
     this.#reporting ??= this.#send().finally(() => {
       this.#reporting = null;
+      this.#isComposed = false;
     });
     return this.#reporting;
   }
 
   async #send(): Promise<void> {
     const { client, clock, log, report } = this.#options;
+    // Yielding here lets one report carry all changes that the agent makes in one step.
+    await null;
+    this.#isComposed = true;
     try {
       const draft = report();
       if (draft === null || this.#stop.signal.aborted) return;

@@ -56,6 +56,8 @@ export class Housekeeping {
 
   due(): Work | null {
     if (!isServing(this.#context)) return null;
+    // A successor is probed so often that all due tasks would run while the clients wait for it.
+    if (this.#context.views.view?.membership?.takesOver) return this.applier.due();
     for (const task of this.#tasks) {
       const work = task.due();
       if (work !== null) return work;

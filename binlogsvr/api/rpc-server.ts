@@ -308,7 +308,7 @@ function serveViews(call: ViewStream, { feed, drainer }: NodeServices): void {
     call.emit('error', toServiceError(new PhxError('BUSY', `subscribe: ${SUBSCRIBERS_MAX} streams are open already`)));
     return;
   }
-  const { ready, remove } = feed.add({ push: (view) => call.write(view) });
+  const { ready, remove } = feed.add({ push: (view) => call.write(view), drains: call.request.proxiesOf !== 0 });
   call.on('drain', ready);
   const { proxiesOf } = call.request;
   const removals = proxiesOf === 0 ? [remove] : [remove, drainer.addProxies(proxiesOf)];

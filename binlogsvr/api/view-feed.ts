@@ -12,11 +12,40 @@ import { differsUrgently } from './view.ts';
 export const HEARTBEAT_MS = 500;
 /** The most view streams that may be open at once. */
 export const SUBSCRIBERS_MAX = 256;
+/** A view that the proxies do not need during a switchover reaches them this much later. */
+export const DEFERRED_MS = 200;
 
 export type Subscriber = Readonly<{
   /** Returns false if the subscriber cannot take more now. It calls ready() when it can. */
   push: (view: View) => boolean;
+  /** True for proxies that hold their clients during a drain. */
+  drains?: boolean;
 }>;
+
+/**
+ * A node that takes or leaves the master's role changes its view many times while clients wait, and each view costs
+ * every node time. Meanwhile only the steps that the agent or the proxies act on are sent at once.
+ */
+function isDue(view: View, sent: View): boolean {
+  const role = view.agent?.role;
+  const changesRole =
+    role === 'promoting' || role === 'demoting' || (role === 'replica' && view.open && view.master === view.node);
+  return changesRole ? stepOf(view) !== stepOf(sent) : differsUrgently(view, sent);
+}
+
+function stepOf({ epoch, open, takeoverDue, quorum, agentAlive, agent, sync, drain, leaseRemainingMs }: View): string {
+  const isAttached = sync?.state === 'attached';
+  const isNearlyOpen = isAttached && agent?.role === 'promoting' && leaseRemainingMs > 0;
+  const ofSync = [isAttached, isNearlyOpen, sync?.continuesEpoch === true];
+  return [epoch, open, takeoverDue, quorum, agentAlive, agent?.servingWrites, drain?.id, ...ofSync].join();
+}
+
+/** Proxies that hold their clients need no more from the master, and the successor itself tells them of the Transfer. */
+function proxiesCanWait(view: View, told: View | null): boolean {
+  if (told === null || !told.open || !view.open) return false;
+  if (view.epoch !== told.epoch) return view.epoch === told.epoch + 1 && view.master !== view.node;
+  return !!view.drain && view.drain.id === told.drain?.id && view.drain.overdue === told.drain.overdue;
+}
 
 type Subscription = { readonly subscriber: Subscriber; blocked: boolean; pending: boolean };
 
@@ -31,6 +60,8 @@ export class ViewFeed {
   readonly #subscriptions = new Set<Subscription>();
   #checking = false;
   #sent: View | null = null;
+  #sentToAll: View | null = null;
+  #isDeferring = false;
   #cancelTimer: (() => void) | null = null;
 
   constructor(clock: Clock, build: () => View) {
@@ -50,7 +81,9 @@ export class ViewFeed {
       this.#checking = false;
       if (this.#subscriptions.size === 0) return;
       const view = this.#build();
-      if (this.#sent === null || differsUrgently(view, this.#sent)) this.#broadcast(view);
+      if (this.#sent !== null && !isDue(view, this.#sent)) return;
+      if (proxiesCanWait(view, this.#sentToAll)) this.#sendExceptToProxies(view);
+      else this.#broadcast(view);
     });
   }
 
@@ -81,9 +114,20 @@ export class ViewFeed {
   close(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
+    this.#isDeferring = false;
+  }
+
+  #sendExceptToProxies(view: View): void {
+    this.#sent = view;
+    for (const each of this.#subscriptions) if (!each.subscriber.drains) this.#push(each, view);
+    if (this.#isDeferring) return;
+    this.close();
+    this.#isDeferring = true;
+    this.#armHeartbeat(DEFERRED_MS);
   }
 
   #broadcast(view: View): void {
+    this.#sentToAll = view;
     this.#sent = view;
     for (const subscription of this.#subscriptions) this.#push(subscription, view);
     this.close();
@@ -99,8 +143,8 @@ export class ViewFeed {
     subscription.blocked = !subscription.subscriber.push(view);
   }
 
-  #armHeartbeat(): void {
-    this.#cancelTimer ??= this.#clock.after(HEARTBEAT_MS, () => {
+  #armHeartbeat(ms: number = HEARTBEAT_MS): void {
+    this.#cancelTimer ??= this.#clock.after(ms, () => {
       this.#cancelTimer = null;
       this.#broadcast(this.#build());
     });

@@ -43,6 +43,7 @@ export type ViewFacts = Readonly<{
   pause?: Pause | null;
   trust?: Trust;
   drain?: Drain | null;
+  allProxiesDrain?: boolean;
   replaceDamaged?: string;
   nowMs: number;
 }>;
@@ -87,6 +88,7 @@ export function buildView(facts: ViewFacts): View {
     repair: facts.repair ?? null,
     pause: facts.pause ?? null,
     drain: facts.drain ?? null,
+    allProxiesDrain: facts.allProxiesDrain ?? false,
   };
 }
 

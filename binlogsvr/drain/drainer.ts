@@ -7,6 +7,8 @@ import { reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
 import { Conditions } from '../conditions.ts';
+import { kindOf } from '../state/membership.ts';
+import type { Member } from '../state/values.ts';
 import type { MysqldSession } from './mysqld-sessions.ts';
 
 /** Nothing announces the end of a transaction that passes through no proxy, so mysqld is asked this often. */
@@ -66,6 +68,15 @@ export class Drainer {
       this.#subscribers.delete(subscriber);
       this.poke();
     };
+  }
+
+  /** True during a drain in which the proxies of all connected members take part. A witness has no clients. */
+  isHeededBy(members: readonly Member[]): boolean {
+    if (this.#announced === null) return false;
+    const proxies = this.#proxies();
+    return members.every(
+      (each) => proxies.includes(each.node) || !this.#p.isUp(each.node) || kindOf(each) === 'witness',
+    );
   }
 
   reported({ id, overdue, node }: Drained): void {

@@ -133,7 +133,9 @@ const PRESENT_SQL = `SELECT user, account_locked AS locked,
  * Root belongs to the administrator, who may lock, rename or drop it, so it can be missing only during the first
  * setup. That is over once the procedures or the cluster's remote accounts exist, which are created after root.
  */
-export async function missingAccounts({ admin }: Pick<MysqldServer, 'admin'>): Promise<readonly string[]> {
+export async function missingAccounts({
+  admin,
+}: Readonly<{ admin: Pick<MysqldServer['admin'], 'work'> }>): Promise<readonly string[]> {
   const [found] = await admin.work([PRESENT_SQL], STATEMENT_MS_MAX).catch(unlessTableIsMissing);
   // Somebody has dropped mysql.user. The account guard restores it once this node is master.
   if (found === undefined) return [];

@@ -251,7 +251,7 @@ function startSync({ config, live, log }: Process, services: NodeServices, store
     onStatus: (status) => services.setSyncStatus(status),
   });
   services.setSyncStatus(sync.status);
-  services.onReport(({ attachEpoch, mysqlSocket }) => sync.setTarget({ epoch: attachEpoch, socketPath: mysqlSocket }));
+  services.onReport((report) => sync.reported(report, services.replicatedLog.state));
   return sync;
 }
 

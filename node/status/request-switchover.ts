@@ -114,9 +114,10 @@ async function ask(
 
 async function serving(collector: StatusCollector, epoch: number, deadline: number): Promise<ClusterStatus> {
   for (;;) {
+    // The new master cannot be open yet at first, and a question would only delay it.
+    await delay(systemClock, POLL_MS);
     const status = await collector.collect();
     if ((status.master !== null && status.epoch >= epoch) || systemClock.now() >= deadline) return status;
-    await delay(systemClock, POLL_MS);
   }
 }
 

@@ -237,13 +237,24 @@ export class ClusterWatch implements AsyncDisposable {
     this.#known = learn(this.#known, event);
     if (this.#known.configVersion !== configVersion) this.#watchAll();
     const holder = leaseHolderOf(this.#known);
-    // A successor has no lease before its first renewal, so it is asked again as soon as it accepts writes.
-    const asked = holder === null ? '' : `${holder}/${this.#known.epoch}/${this.#known.claimed}`;
+    const { nodes, epoch, claimed } = this.#known;
+    const view = nodes.find(({ address }) => address.id === holder)?.view;
+    // A successor has no lease before its first renewal. It is asked as soon as its view shows one, so that the
+    // answer is usually here when it accepts writes.
+    const stage = view?.epoch === epoch && view.leaseRemainingMs > 0 ? 'renewed' : claimed;
+    const asked = holder === null ? '' : `${holder}/${epoch}/${stage}`;
     if (asked !== this.#asked) {
       this.#asked = asked;
-      this.#ask();
+      if (stage === false && view?.agent?.takesOver) this.#askLater();
+      else this.#ask();
     }
     this.#publish();
+  }
+
+  #askLater(): void {
+    this.#cancelAsk();
+    this.#askTurn += 1;
+    this.#cancelAsk = this.#clock.after(LEASE_RETRY_MS, () => this.#ask());
   }
 
   /** Asks the holder for its lease, now and at intervals. A newer call stops the repetition of an older one. */

@@ -8,6 +8,7 @@
  */
 
 import { PhxError } from '../../../base/errors.ts';
+import { SESSION_ATTRIBUTE } from '../../../base/proxy-session.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
 import type { Backend } from '../../routing/view.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
@@ -15,7 +16,6 @@ import { literal, select } from '../connections/own-sql.ts';
 import { type OwnAnswer, ServerRefused } from '../connections/server-connection.ts';
 
 const OWN_IDS_FROM = 0x8000_0000;
-export const SESSION_ATTRIBUTE = 'phxsql_session';
 
 export const newSessionId = (random: (bytes: number) => Buffer): number =>
   (random(4).readUInt32LE() | OWN_IDS_FROM) >>> 0;

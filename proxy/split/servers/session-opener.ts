@@ -1,5 +1,6 @@
 // Opens sessions on servers in a client's name, and gives them the settings of the client's session.
 
+import { SESSION_ATTRIBUTE } from '../../../base/proxy-session.ts';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { TRACK_EVERYTHING, TRACK_GTIDS } from '../../../mysql/protocol/session-track.ts';
@@ -11,7 +12,6 @@ import { isPlainName } from '../connections/own-sql.ts';
 import { type Credentials, ServerConnection, ServerRefused } from '../connections/server-connection.ts';
 import type { SessionState } from '../state/session-state.ts';
 import type { ServersHost } from './host.ts';
-import { SESSION_ATTRIBUTE } from './kill.ts';
 
 /** What is needed to open a client's session on a server. */
 export type Identity = {

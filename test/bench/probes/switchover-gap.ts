@@ -1,7 +1,7 @@
 /**
  * Compares the write gap of a planned change of master in this checkout, in the release and in Group Replication:
  *
- *   node test/bench/probes/switchover-gap.ts [--only phxsql,release,group-replication] [--switchovers 12] [--rtt 4]
+ *   node test/bench/probes/switchover-gap.ts [--only phxsql,release,group-replication] [--switchovers 21] [--rtt 4]
  *                                            [--port rw|split] [--logs DIR]
  *
  * One client at each of the three nodes inserts single rows, and tries again after an error. The gap is the longest time
@@ -47,7 +47,7 @@ type SetUp = AsyncDisposable &
 const { values: flags } = parseArgs({
   options: {
     only: { type: 'string', default: SET_UPS.join(',') },
-    switchovers: { type: 'string', default: '12' },
+    switchovers: { type: 'string', default: '21' },
     rtt: { type: 'string', default: '4' },
     port: { type: 'string', default: 'rw' },
     logs: { type: 'string' },

@@ -1,6 +1,12 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { SESSION_ATTRIBUTE } from '../../../base/proxy-session.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.ts';
+import { requestSwitchover, type SwitchoverResult } from '../../../node/status/request-switchover.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
+import { TEST_ROOT_PASSWORD } from '../../support/node-logs.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';
@@ -77,6 +83,37 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(transactions.interrupted).toEqual([]);
   });
 
+  test('keeps the sessions of the statement-aware port on the successor, and ends those that could write', async () => {
+    const { nodes, master } = await cluster.healthy();
+    const { id, mysql } = nodes.find((node) => node.id !== master)!;
+    const login = { ...mysql, user: 'root', password: TEST_ROOT_PASSWORD };
+    const kept = await eventually('the replica admits readers', 30_000, () =>
+      connectToMysql({ ...login, connectAttributes: { [SESSION_ATTRIBUTE]: '1' } }),
+    );
+    const others = await Promise.all([connectToMysql(login), connectToMysql(login)]);
+    expect(await switchover(String(id))).toMatchObject({ result: 'done', to: id });
+    expect((await kept.query('SELECT 1 AS alive'))[0]).toEqual([{ alive: 1 }]);
+    kept.destroy();
+    for (const other of others) await expect(other.query('SELECT 1')).rejects.toThrow(LOST);
+  });
+
+  test.runIf(FULL)('is refused if the mysqld of the successor has just frozen', async () => {
+    const { nodes, master, epoch } = await cluster.healthy();
+    const { id, pids } = nodes.find((node) => node.id !== master)!;
+    const source = statusSourceOf(cluster.dir, existingCluster(cluster.dir));
+    const collector = new StatusCollector(source, systemClock);
+    const seen = writers.errors.length;
+    // The first line of progress comes just before the request.
+    const freeze = (): void => kill(pids.mysqld, 'SIGSTOP');
+    const result = await requestSwitchover(source, collector, id, 2000, freeze).finally(() => {
+      kill(pids.mysqld, 'SIGCONT');
+      return collector.close();
+    });
+    expect(result).toMatchObject({ result: 'refused', epoch });
+    expect(result.reason).toMatch(/nothing was done: node \d: mysqld has not answered/);
+    expect(writers.errors.slice(seen)).toEqual([]);
+  });
+
   test('is refused to the master itself', async () => {
     const before = await cluster.healthy();
     const result = await switchover(String(before.master));
@@ -121,6 +158,16 @@ describe('a planned switchover under a 4-thread insert load', () => {
     for (const connection of [holder, admin]) connection.destroy();
     const after = await cluster.healthy();
     expect(after).toMatchObject({ master, epoch: before.epoch });
+    await eventually('events run again', 10_000, async () => {
+      const [row] = await cluster.adminQuery<{ state: string }>(master, 'SELECT @@event_scheduler AS state');
+      return row?.state === 'ON';
+    });
+    for (const { id } of after.nodes.filter((node) => node.id !== master)) {
+      await eventually('sync has closed the connections that it had prepared', 10_000, async () => {
+        const sql = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_USER = 'phxsql_sync'";
+        return (await cluster.adminQuery(id, sql)).length === 1;
+      });
+    }
     expect(after.nodes.map(({ pids }) => pids.mysqld)).toEqual(before.nodes.map(({ pids }) => pids.mysqld));
   });
 

@@ -440,6 +440,7 @@ export const DEVELOPERS: readonly Step[] = [
     node test/bench/probes/commit-stages.ts`),
   // The hosts of this test reach no mirror that would have it.
   until('node test/bench/probes/proxy.ts', /round 1|no MySQL Router on this machine/),
+  until('node test/bench/probes/switchover-gap.ts', /to node \d|cannot run here/),
   until('node test/bench/probes/xa-failover.ts', /killing/),
   // The hosts of this test cannot download the engine. test/clients/shards.test.ts runs the example to its end.
   until('npm run example:shards', /Starting two clusters/),

@@ -347,6 +347,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
         .filter(({ user }) => !input.includes(`'${user}'`))
         .map(({ id, user }) => ({ id, user })),
   ],
+  [/^SELECT THREAD_ID FROM .*event_worker/, () => []],
   [/^KILL (\d+)$/, (mysqld, [, id]) => mysqld.killSession(Number(id))],
 ];
 

@@ -85,9 +85,7 @@ export class MysqlSide {
       onStatus: (status) => services.setSyncStatus(status),
     });
     services.setSyncStatus(sync.status);
-    services.onReport(({ attachEpoch, mysqlSocket }) =>
-      sync.setTarget({ epoch: attachEpoch, socketPath: mysqlSocket }),
-    );
+    services.onReport((report) => sync.reported(report, services.replicatedLog.state));
   }
 
   async #runAgent(process: SimProcess): Promise<void> {

@@ -239,7 +239,8 @@ describe('views', () => {
         return new Promise((resolve) => answers.push(() => resolve(view(sent))));
       },
     );
-    const first = keeper.push();
+    const first = Promise.all([keeper.push(), keeper.push()]); // The pushes of one step share a report.
+    await new Promise<void>((resolve) => setImmediate(resolve));
     const second = keeper.push();
     expect(sent).toBe(1);
     answers.shift()?.();

@@ -2,11 +2,12 @@ import { expect, test } from 'vitest';
 import { epochOf, monoMs, nodeId } from '../../../../base/brands.ts';
 import type { Clock } from '../../../../base/ports.ts';
 import { buildView, differsUrgently, type ViewFacts } from '../../../../binlogsvr/api/view.ts';
-import { HEARTBEAT_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
+import { DEFERRED_MS, HEARTBEAT_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { replicaReport } from '../../../support/fakes/agent-report.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { UUID } from '../log-world.ts';
 
 const REPORT = replicaReport();
@@ -144,4 +145,32 @@ test('a subscriber gets the view at once and urgent changes without delay, and a
   expect(quick.length).toBe(before + 3);
   remove();
   feed.close();
+});
+
+const DRAIN = { id: 7, to: 3, overdue: false };
+const givenTo = (node: number): Partial<ViewFacts> => ({ state: { ...open, epoch: epochOf(4), master: nodeId(node) } });
+
+test.each<[string, string, Partial<ViewFacts>]>([
+  ['the order to the agent', 'later', { membership: { ...MEMBERSHIP, handOverTo: 3 } }],
+  ['a Transfer to another node', 'later', givenTo(3)],
+  ['a Transfer to this node', 'at once', givenTo(1)],
+  ['an overdue drain', 'at once', { drain: { ...DRAIN, overdue: true } }],
+  ['the end of the drain', 'at once', { drain: null }],
+  ['the end of the epoch', 'at once', { state: { ...open, open: false } }],
+])('proxies that hold their clients hear of %s %s', async (_, when, change) => {
+  const clock = new HandClock();
+  let facts: ViewFacts = { ...FACTS, drain: DRAIN };
+  const feed = new ViewFeed(clock, () => buildView(facts));
+  const [agent, proxies]: [View[], View[]] = [[], []];
+  feed.add({ push: (view) => agent.push(view) > 0 });
+  feed.add({ push: (view) => proxies.push(view) > 0, drains: true });
+  await clock.pass(HEARTBEAT_MS);
+  const before = buildView(facts);
+  facts = { ...facts, ...change };
+  feed.touch();
+  await clock.pass(0);
+  expect(agent.at(-1)).toEqual(buildView(facts));
+  expect(proxies.at(-1)).toEqual(when === 'later' ? before : buildView(facts));
+  await clock.pass(DEFERRED_MS);
+  expect(proxies.at(-1)).toEqual(buildView(facts));
 });
