@@ -1,5 +1,7 @@
 /**
- * Runs real client libraries through the three client ports of one cluster, before and after a switchover.
+ * Runs real client libraries through the three client ports of one cluster, before and after a switchover, and then
+ * their pools during maintenance.
+ *
  * PHXSQL_CLIENTS=short leaves out those that need a compiler. The tests of this file depend on their order.
  */
 import { execFile } from 'node:child_process';
@@ -8,10 +10,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestCluster } from '../support/cluster.ts';
 import { Driver, type Reply } from './driver.ts';
 import { CLIENTS, installWordPress, java } from './install.ts';
+import { describeMaintenance } from './maintenance.ts';
 
 type PortName = 'rw' | 'ro' | 'split';
 
 const SHORT = process.env['PHXSQL_CLIENTS'] === 'short';
+/** On a busy CI machine, even a short transaction can outlast the default drain. */
+const CONFIG = SHORT ? '[proxy]\ndrain_ms = 4000\n' : '';
 const ACCOUNT = { DB_USER: 'app', DB_PASSWORD: 'app password' };
 const AWKWARD_TEXT = String.raw`it's "C:\dir", 100% größer 🐬`;
 const WHICH_SERVER = '/*phxsql:slave*/ SELECT @@server_id';
@@ -34,7 +39,7 @@ const versions: Record<string, string> = {};
 beforeAll(async () => {
   // Unlike Promise.all, this does not leave a starting cluster behind when an installation fails.
   const results = await Promise.allSettled([
-    TestCluster.start().then((started) => (cluster = started)),
+    TestCluster.start({ config: CONFIG }).then((started) => (cluster = started)),
     installWordPress().then((command) => (wordPress = command)),
     ...clients.map(async (client) => {
       drivers.set(client, new Driver(await client.install(), { ...ACCOUNT, DB_NAME: client.database }));
@@ -224,3 +229,5 @@ describe('after a switchover', () => {
     expect(await runWordPress('ro', port, 'read')).toEqual(wordPressSite(3, 'Later'));
   });
 });
+
+describeMaintenance(() => cluster, SHORT);

@@ -27,8 +27,23 @@ export const CLIENTS: readonly Client[] = [
   { name: 'Connector/J with HikariCP', install: () => java('Client.java') },
   { name: 'PyMySQL with SQLAlchemy', hasOrm: true, install: () => python('pymysql') },
   { name: 'mysqlclient with SQLAlchemy', compiled: true, hasOrm: true, install: () => python('mysqldb') },
-  { name: 'Go-MySQL-Driver', compiled: true, install: go },
+  { name: 'Go-MySQL-Driver', compiled: true, install: () => go('client.go') },
   { name: 'mysql2', install: async () => [process.execPath, source('node/client.ts')] },
+];
+
+/** Its `install` returns the command line of a program for application.ts. */
+export type PoolLibrary = Omit<Client, 'hasOrm'> &
+  Readonly<{
+    /** Its program serves one request at a time, so each pool needs a process. */
+    servesOneRequest?: true;
+  }>;
+
+export const POOL_LIBRARIES: readonly PoolLibrary[] = [
+  { name: 'HikariCP', install: () => java('Pool.java') },
+  { name: 'SQLAlchemy', install: () => python('pymysql', 'pool.py') },
+  { name: 'database/sql', compiled: true, install: () => go('pool/pool.go') },
+  { name: 'PDO', servesOneRequest: true, install: () => php('pdo', 'pool.php') },
+  { name: 'mysql2', install: async () => [process.execPath, source('node/pool.ts')] },
 ];
 
 export const source = (path: string): string => join(import.meta.dirname, path);
@@ -54,9 +69,9 @@ async function cached(name: string, inputs: readonly string[], fill: (dir: strin
   return dir;
 }
 
-async function php(extension: 'mysqli' | 'pdo'): Promise<readonly string[]> {
+async function php(extension: 'mysqli' | 'pdo', program = 'client.php'): Promise<readonly string[]> {
   await run('.', 'php', '--ri', extension === 'pdo' ? 'pdo_mysql' : extension);
-  return [...PHP, source('php/client.php'), extension];
+  return [...PHP, source(`php/${program}`), extension];
 }
 
 /** Downloads the dependencies that `pom` names, and returns their class path. */
@@ -80,13 +95,13 @@ export async function java(program: string): Promise<readonly string[]> {
   return ['java', '-XX:TieredStopAtLevel=1', '-cp', await jars('java', 'java/pom.xml'), source(`java/${program}`)];
 }
 
-async function python(dialect: 'pymysql' | 'mysqldb'): Promise<readonly string[]> {
-  return [...(await pythonWith(dialect, `python/requirements-${dialect}.txt`)), source('python/client.py'), dialect];
+async function python(dialect: 'pymysql' | 'mysqldb', program = 'client.py'): Promise<readonly string[]> {
+  return [...(await pythonWith(dialect, `python/requirements-${dialect}.txt`)), source(`python/${program}`), dialect];
 }
 
-async function go(): Promise<readonly string[]> {
-  const dir = await cached('go', ['go/go.mod', 'go/client.go'], (dir) =>
-    run(source('go'), 'go', 'build', '-o', join(dir, 'client'), '.'),
+async function go(program: string): Promise<readonly string[]> {
+  const dir = await cached('go', ['go/go.mod', `go/${program}`], (dir) =>
+    run(source('go'), 'go', 'build', '-o', join(dir, 'client'), program),
   );
   return [join(dir, 'client')];
 }

@@ -28,7 +28,6 @@ def engine_for(port: str) -> sqlalchemy.Engine:
     url = sqlalchemy.URL.create(
         f"mysql+{DIALECT}", env["DB_USER"], env["DB_PASSWORD"], "127.0.0.1", int(port), env["DB_NAME"]
     )
-    # Without TLS, PyMySQL would need a further package for RSA.
     options = {"ssl": {"check_hostname": False}} if DIALECT == "pymysql" else {}
     return sqlalchemy.create_engine(
         url, pool_size=1, max_overflow=0, pool_pre_ping=True, connect_args={"charset": "utf8mb4", **options}
