@@ -15,6 +15,7 @@ import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing
 import { type Backend, NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { AccountLookup } from './accounts/account-lookup.ts';
 import { SavedLogins } from './accounts/saved-logins.ts';
+import { StoredLocks } from './accounts/stored-locks.ts';
 import { ClientChannel } from './connections/client-channel.ts';
 import type { BackendHost } from './connections/server-connection.ts';
 import { noFloor, type ReadFloor } from './consistency/read-floor.ts';
@@ -117,6 +118,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   readonly passwords = new CredentialCache();
   readonly accounts: AccountLookup;
   readonly savedLogins: SavedLogins;
+  readonly storedLocks: StoredLocks;
   readonly views: ViewCache;
   readonly access: Access;
   readonly rates: RateLimits;
@@ -152,6 +154,7 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
     this.accounts = new AccountLookup(this.backend, settings.ownPasswords);
     this.savedLogins = new SavedLogins(this.accounts);
+    this.storedLocks = new StoredLocks(this.accounts, clock);
     this.views = new ViewCache(settings.functions);
     this.access = new Access(settings.access);
     this.rates = new RateLimits(settings.rates, clock.now());

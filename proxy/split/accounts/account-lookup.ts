@@ -28,6 +28,9 @@ export type Account = Readonly<{
 /** 'unknown' means that the port may not read the accounts, as during an upgrade, or that two of them fit equally. */
 export type LookupResult = Account | 'none' | 'unknown';
 
+/** A slow query gets as long as any statement of the port, and a separate connection, so that it delays no login. */
+export type Pace = 'quick' | 'slow';
+
 type Rows = OwnAnswer['rows'];
 
 /** An unused connection is closed after this time. */
@@ -60,9 +63,9 @@ export class AccountLookup {
   }
 
   /** Runs a query as the port's own account. Resolves with null if the server does not allow it. */
-  query(target: Backend, sql: string): Promise<Rows | null> {
-    const key = `${target.host}:${target.port}`;
-    const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords);
+  query(target: Backend, sql: string, pace: Pace = 'quick'): Promise<Rows | null> {
+    const key = `${target.host}:${target.port} ${pace}`;
+    const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords, pace);
     this.#readers.set(key, reader);
     return reader.read(sql);
   }
@@ -86,6 +89,7 @@ class AccountReader {
   readonly #target: Backend;
   readonly #host: BackendHost;
   readonly #passwords: () => readonly string[];
+  readonly #pace: Pace;
   /** The queries that have not started yet, by their text. */
   readonly #queued = new Map<string, PromiseWithResolvers<Rows | null>>();
   #running = false;
@@ -93,8 +97,9 @@ class AccountReader {
   #refusedUntil = 0;
   #cancelIdle: () => void = () => {};
 
-  constructor(target: Backend, host: BackendHost, passwords: () => readonly string[]) {
+  constructor(target: Backend, host: BackendHost, passwords: () => readonly string[], pace: Pace) {
     this.#target = target;
+    this.#pace = pace;
     this.#host = host;
     this.#passwords = passwords;
   }
@@ -133,7 +138,7 @@ class AccountReader {
       if (session === null) return null;
       this.#session = session;
       // A frozen server must cost the caller no more time than a failed connect would.
-      cancel = clock.after(connectMs, () => session.connection.fail('it does not answer'));
+      if (this.#pace === 'quick') cancel = clock.after(connectMs, () => session.connection.fail('it does not answer'));
       return (await session.query(sql)).rows;
     } catch (error) {
       this.#disconnect();

@@ -5,6 +5,7 @@ import type { Route } from '../../routing/router.ts';
 import type { Backend, ProxyDrain, ProxyView } from '../../routing/view.ts';
 import type { AccountLookup } from '../accounts/account-lookup.ts';
 import type { SavedLogins } from '../accounts/saved-logins.ts';
+import type { StoredLocks } from '../accounts/stored-locks.ts';
 import type { BackendHost } from '../connections/server-connection.ts';
 import type { ReadFloor } from '../consistency/read-floor.ts';
 import type { ViewCache } from '../state/views.ts';
@@ -35,6 +36,7 @@ export interface ServersHost {
   readonly backend: BackendHost;
   readonly accounts: AccountLookup;
   readonly savedLogins: SavedLogins;
+  readonly storedLocks: StoredLocks;
   readonly views: ViewCache;
   /** Which writes of other connections a read must see. */
   readonly floor: ReadFloor;

@@ -135,7 +135,7 @@ export class MasterLink implements DrainedLink {
     let session: BackendSession | null = null;
     try {
       const greeted = (await this.#early.take(target, epoch)) ?? (await opener.dial(target, epoch));
-      const locksChecked = this.#checkLocksOn(target, true);
+      const locksChecked = this.#checkLocksOn(target, epoch);
       locksChecked.catch(() => {}); // It is awaited below, unless the login fails first.
       session = await opener.open(greeted);
       if (this.#wasClosedIn(epoch)) throw new SessionOver(`node ${target.node} had ended the session`);
@@ -227,15 +227,15 @@ export class MasterLink implements DrainedLink {
     // A master that drains may refuse the query at any moment.
     const route = master.kind === 'target' && host.drain === null ? master : host.routeReplica();
     if (route.kind === 'wait') return;
-    await this.#checkLocksOn(route.target, route === master).catch((error: unknown) => {
+    await this.#checkLocksOn(route.target, route === master ? route.epoch : 0).catch((error: unknown) => {
       if (!(error instanceof PhxError)) throw error;
     });
   }
 
   /** Rejects with SessionOver if the client may have lost a named lock, and otherwise as a query does. */
-  async #checkLocksOn(target: Backend, isMaster: boolean): Promise<void> {
+  async #checkLocksOn(target: Backend, epoch: number): Promise<void> {
     const { host, client } = this.#parts;
-    const why = await client.lostLocks.check(host.accounts, target, isMaster);
+    const why = await client.lostLocks.check(host.storedLocks, target, epoch);
     if (why !== '') throw new SessionOver(why);
   }
 

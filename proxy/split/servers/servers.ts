@@ -33,7 +33,7 @@ export class Servers implements Killer {
     this.#opener = opener;
     const forget = (backend: BackendSession): void => {
       if (!backend.isMaster) this.position.replicaLost();
-      state.forget(backend);
+      state.forget(backend, host.clock.now());
       on.forget(backend);
     };
     this.replica = new ReplicaLink(host, state, opener, { ...on, forget });

@@ -7,9 +7,10 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import { ruleHolds } from '../../../base/rules.ts';
-import { SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../../mysql/stored-locks.ts';
+import { SESSION_LOCKS_FUNCTION } from '../../../mysql/stored-locks.ts';
 import type { Backend } from '../../routing/view.ts';
 import type { AccountLookup } from '../accounts/account-lookup.ts';
+import type { StoredLocks } from '../accounts/stored-locks.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { Statement } from '../sql/classify.ts';
 
@@ -20,6 +21,7 @@ export class LostLocks {
    */
   #awaits: 'nobody' | 'any server' | 'the master' = 'nobody';
   #ranStoredCode = false;
+  #lostAt = 0;
   #failures = 0;
 
   /** No server has cleared the session yet. */
@@ -32,7 +34,8 @@ export class LostLocks {
     if (statement.selfContained.includes(false)) this.#ranStoredCode = true;
   }
 
-  masterLost(): void {
+  masterLost(now: number): void {
+    this.#lostAt = now;
     if (this.#ranStoredCode && ruleHolds('hidden-lock-ends-with-its-master')) this.#awaits = 'any server';
     this.#ranStoredCode = false;
   }
@@ -42,21 +45,17 @@ export class LostLocks {
     this.#ranStoredCode = false;
   }
 
-  /**
-   * Returns why the session cannot go on, or '' if it can. A server without the function, as during an upgrade, clears
-   * the session. Rejects with MYSQL_DOWN or ServerRefused.
-   */
-  async check(accounts: AccountLookup, target: Backend, isMaster: boolean): Promise<string> {
+  /** Returns why the session cannot go on, or '' if it can. `epoch` is 0 for a replica. Rejects as `existOn` does. */
+  async check(locks: StoredLocks, target: Backend, epoch: number): Promise<string> {
     if (this.#awaits === 'nobody') return '';
     try {
-      const rows = await accounts.query(target, `SELECT mysql.${STORED_LOCKS_FUNCTION}() LIMIT 1`);
-      if (rows !== null && rows[0]?.[0] !== '0') return LOST;
+      if (await locks.existOn(target, epoch, this.#lostAt)) return LOST;
     } catch (error) {
       this.#failures += 1;
-      if (error instanceof PhxError && this.#failures >= FAILURES_MAX) return LOST;
+      if (error instanceof PhxError && this.#failures >= FAILURES_MAX) return `${LOST} (${error.message})`;
       throw error;
     }
-    this.#awaits = isMaster ? 'nobody' : 'the master';
+    this.#awaits = epoch > 0 ? 'nobody' : 'the master';
     this.#failures = 0;
     return '';
   }

@@ -212,11 +212,11 @@ export class SessionState {
   }
 
   /** Notes what was lost with a server session. */
-  forget(backend: BackendSession): void {
+  forget(backend: BackendSession, now: number): void {
     this.lastStatement.forget(backend);
     if (!backend.isMaster) return;
     this.lostVariables.masterLost();
-    this.lostLocks.masterLost();
+    this.lostLocks.masterLost(now);
     if (this.insertId === 'on the master' && this.savedInsertId === null) this.insertId = 'lost';
   }
 

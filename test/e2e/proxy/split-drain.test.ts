@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTes
 import { switchOff } from '../../../base/rules.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { encodeQueryFor, encodeStatementCommand } from '../../../mysql/protocol/statement.ts';
+import { STORED_LOCKS_FUNCTION } from '../../../mysql/stored-locks.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS, type SplitSettings } from '../../../proxy/split/split-port.ts';
@@ -108,6 +109,22 @@ afterEach(async () => {
 });
 
 describe('a drain of the statement-aware port', () => {
+  it('asks the next master once whether stored code takes locks, and waits for a slow answer', async () => {
+    const seconds = (1.2 * DEFAULT_SPLIT_LIMITS.backendConnectMs) / 1000;
+    await servers.both(`CREATE FUNCTION mysql.${STORED_LOCKS_FUNCTION}() RETURNS INT NO SQL RETURN SLEEP(${seconds});
+      CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT, EXECUTE ON mysql.* TO phxsql_proxy`);
+    await servers.replica.query('SET GLOBAL read_only = OFF');
+    await proxy.worker.close();
+    await start({ ownPasswords: () => ['own'] });
+    const write = "INSERT INTO t (v) VALUES ('slow check')";
+    const connections = [await connect(write), await connect(write)];
+    await switchOver();
+    for (const connection of connections) await connection.query(write);
+    const calls = `SELECT COUNT_STAR AS calls FROM performance_schema.events_statements_summary_by_digest
+      WHERE DIGEST_TEXT LIKE 'SELECT %${STORED_LOCKS_FUNCTION}%'`;
+    expect(await servers.replica.query(calls)).toEqual([{ calls: 1 }]);
+  });
+
   it.each([
     ['BEGIN', 'COMMIT'],
     ['LOCK TABLES t WRITE, who READ', 'UNLOCK TABLES'],
