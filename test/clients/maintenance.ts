@@ -23,6 +23,8 @@ export function describeMaintenance(clusterOf: () => TestCluster, short: boolean
       await cluster.sql((await cluster.master()).rw, SETUP_SQL);
       const { nodes } = await cluster.converged();
       for (const library of POOL_LIBRARIES) if (!(short && library.compiled)) await traffic.add(library, nodes);
+      // The programs warm up first. On a busy machine, a JVM's first TLS login can outlast handshake_ms.
+      await traffic.during(async () => {});
     });
     afterAll(() => traffic[Symbol.dispose]());
 
