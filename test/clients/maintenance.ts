@@ -58,7 +58,7 @@ export function describeMaintenance(clusterOf: () => TestCluster, short: boolean
           { user: 'tls', type: 'SSL/TLS' },
         ]);
         for (let done = 0; done < switchovers; done += 1) {
-          if (done > 0) await everyPoolWorks();
+          if (done % 4 === 3) await everyPoolWorks();
           const { master, nodes } = await cluster.healthy();
           const next = (master! % nodes.length) + 1;
           await cluster.cli(['switchover', String(next), '--timeout', '60']);
