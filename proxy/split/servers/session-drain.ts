@@ -98,6 +98,11 @@ export class SessionDrain {
       await settle(client, master, true);
       if (!this.#canMove) return;
       const results = await askLastResults(master, { rowCountCleared, warns: client.lastStatement.mayHaveWarnings });
+      if (results.heldLocks) {
+        client.leave('', 'a trigger or view had taken a named lock');
+        return master.connection.fail('it is switching over');
+      }
+      await client.lostLocks.leavesUnlocked(master);
       if (client.collation === 'unknown') await settle(client, master);
       client.keep(master, results);
       this.#link.lostInUse(master);

@@ -13,6 +13,8 @@ export type LastResults = Readonly<{
   insertId: string;
   rowCount: string;
   foundRows: string;
+  /** The session held a named lock, which only a trigger or view can have taken. It has been released. */
+  heldLocks: boolean;
   /** The packets that answer SHOW WARNINGS, or null if there are no warnings. */
   warnings: Buffer | null;
 }>;
@@ -29,9 +31,16 @@ export async function askLastResults(
   if (warns) await master.query('GET DIAGNOSTICS @phxsql_row_count = ROW_COUNT');
   const warnings = warns ? await showWarnings(master) : null;
   const counted = warns ? '@phxsql_row_count' : 'ROW_COUNT()';
-  const { rows } = await master.query(select(['LAST_INSERT_ID()', rowCountCleared ? '-1' : counted, 'FOUND_ROWS()']));
-  const [insertId, rowCount, foundRows] = rows[0] ?? [];
-  return { insertId: integer(insertId), rowCount: integer(rowCount), foundRows: integer(foundRows), warnings };
+  const columns = ['LAST_INSERT_ID()', rowCountCleared ? '-1' : counted, 'FOUND_ROWS()', 'RELEASE_ALL_LOCKS()'];
+  const { rows } = await master.query(select(columns));
+  const [insertId, rowCount, foundRows, locks] = rows[0] ?? [];
+  return {
+    insertId: integer(insertId),
+    rowCount: integer(rowCount),
+    foundRows: integer(foundRows),
+    heldLocks: locks !== '0',
+    warnings,
+  };
 }
 
 function integer(value: string | null | undefined): string {

@@ -12,6 +12,7 @@ import type { Backend } from '../../routing/view.ts';
 import type { AccountLookup } from '../accounts/account-lookup.ts';
 import type { StoredLocks } from '../accounts/stored-locks.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
+import { ServerRefused } from '../connections/server-connection.ts';
 import type { Statement } from '../sql/classify.ts';
 
 export class LostLocks {
@@ -27,6 +28,20 @@ export class LostLocks {
   /** No server has cleared the session yet. */
   get suspect(): boolean {
     return this.#awaits === 'any server';
+  }
+
+  /**
+   * The session is leaving `master` in a switchover, and holds no lock of GET_LOCK(). That spares it the slow search of
+   * all definitions, unless the server has the locking service, whose locks cannot be counted. Rejects with MYSQL_DOWN.
+   */
+  async leavesUnlocked(master: BackendSession): Promise<void> {
+    if (!this.#ranStoredCode) return;
+    try {
+      await master.query("DO service_release_locks(_utf8mb4'phxsql')");
+    } catch (error) {
+      if (!(error instanceof ServerRefused)) throw error;
+      if (NO_SUCH_FUNCTION.has(error.errno)) this.#ranStoredCode = false;
+    }
   }
 
   /** The master has run `statement`. */
@@ -77,6 +92,8 @@ export async function holdsNoLock(accounts: AccountLookup, master: BackendSessio
   return true;
 }
 
+/** MySQL takes an unknown function for a stored one, and misses the database, the function or the privilege. */
+const NO_SUCH_FUNCTION: ReadonlySet<number> = new Set([1046, 1305, 1370]);
 const LOST = 'the master is gone, and a trigger or view may have taken a lock with GET_LOCK() for this session there';
 /** A session that cannot be cleared after this many attempts ends. */
 const FAILURES_MAX = 5;

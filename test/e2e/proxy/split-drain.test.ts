@@ -6,6 +6,7 @@ import { switchOff } from '../../../base/rules.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { encodeQueryFor, encodeStatementCommand } from '../../../mysql/protocol/statement.ts';
 import { STORED_LOCKS_FUNCTION } from '../../../mysql/stored-locks.ts';
+import { lockFunctionStatements } from '../../../mysqld/accounts/lock-function.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS, type SplitSettings } from '../../../proxy/split/split-port.ts';
@@ -94,6 +95,8 @@ beforeAll(async () => {
   servers = await TwoServers.start();
   await servers.both(`CREATE USER plain IDENTIFIED BY 'p'; GRANT ALL ON d.* TO plain;
     CREATE FUNCTION d.writes() RETURNS INT DETERMINISTIC BEGIN INSERT INTO d.t (v) VALUES ('view'); RETURN 1; END;
+    CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT, EXECUTE ON mysql.* TO phxsql_proxy;
+    CREATE VIEW d.locking AS SELECT GET_LOCK('l', 0);
     CREATE VIEW d.writing AS SELECT name, d.writes() FROM d.who`);
   await servers.replica.query('SET GLOBAL read_only = OFF');
 });
@@ -109,16 +112,17 @@ afterEach(async () => {
 });
 
 describe('a drain of the statement-aware port', () => {
-  it('asks the next master once whether stored code takes locks, and waits for a slow answer', async () => {
+  it('asks once after a failover whether stored code takes locks, and waits for a slow answer', async () => {
     const seconds = (1.2 * DEFAULT_SPLIT_LIMITS.backendConnectMs) / 1000;
-    await servers.both(`CREATE FUNCTION mysql.${STORED_LOCKS_FUNCTION}() RETURNS INT NO SQL RETURN SLEEP(${seconds});
-      CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT, EXECUTE ON mysql.* TO phxsql_proxy`);
+    await servers.both(`CREATE FUNCTION mysql.${STORED_LOCKS_FUNCTION}() RETURNS INT NO SQL RETURN SLEEP(${seconds})`);
     await servers.replica.query('SET GLOBAL read_only = OFF');
     await proxy.worker.close();
     await start({ ownPasswords: () => ['own'] });
     const write = "INSERT INTO t (v) VALUES ('slow check')";
     const connections = [await connect(write), await connect(write)];
-    await switchOver();
+    await servers.replicate();
+    proxy.replicas();
+    proxy.master(2, servers.replica.port, 2, LEASE_MS);
     for (const connection of connections) await connection.query(write);
     const calls = `SELECT COUNT_STAR AS calls FROM performance_schema.events_statements_summary_by_digest
       WHERE DIGEST_TEXT LIKE 'SELECT %${STORED_LOCKS_FUNCTION}%'`;
@@ -237,6 +241,19 @@ describe('a drain of the statement-aware port', () => {
     expect(await rowsOf(connection, 'SELECT LAST_INSERT_ID() AS id')).toEqual(inserted);
     proxy.master(2, servers.replica.port, 3, LEASE_MS);
     await expect(connection.query('SELECT LAST_INSERT_ID()')).rejects.toMatchObject({ errno: 1105 });
+  });
+
+  it('ends only the session for which a view has taken a named lock', async () => {
+    await servers.both(lockFunctionStatements('').join('; '));
+    await servers.replica.query('SET GLOBAL read_only = OFF');
+    await proxy.worker.close();
+    await start({ ownPasswords: () => ['own'] });
+    const holder = await connect('/*phxsql:master*/ SELECT * FROM locking');
+    const other = await connect(ON_MASTER);
+    const ended = new Promise((resolve) => holder.once('error', resolve));
+    await switchOver();
+    expect(await ended).toMatchObject({ message: expect.stringContaining('named lock') });
+    expect(await who(other)).toBe('slave');
   });
 
   it('serves logins, pings, resets, changes of user and reads meanwhile', async () => {
