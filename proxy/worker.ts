@@ -26,7 +26,7 @@ const LEASE_WATCH_MS = 250;
 export type ProxyWorkerOptions = Readonly<{
   self: NodeAddress;
   /** Port 0 takes any free port, which tests use. */
-  listen: Readonly<{ host: string; rw: number; ro: number; split?: number }>;
+  listen: Readonly<{ host: string; rw: number; ro: number; split?: number; extraRw?: number | undefined }>;
   limits: ProxyLimits;
   /** Networks whose connections begin with a PROXY header. */
   headersFrom?: readonly string[];
@@ -101,6 +101,7 @@ export class ProxyWorker implements AsyncDisposable {
   async listen(listen: ProxyWorkerOptions['listen']): Promise<void> {
     try {
       this.#rwPort = await this.#rw.listen(listen.host, listen.rw);
+      if (listen.extraRw !== undefined) await this.#rw.listen(listen.host, listen.extraRw);
       this.#roPort = await this.#ro.listen(listen.host, listen.ro);
       if (this.#split !== null) this.#splitPort = await this.#split.listen(listen.host, listen.split ?? 0);
     } catch (error) {

@@ -213,6 +213,7 @@ export const proxySchema = z.strictObject({
     .describe(
       "Passes the client's address to mysqld in a PROXY header. Only Percona Server accepts that, from the hosts in proxy_protocol_networks in [mysqld]. It then refuses connections without a header from those hosts, so phxsql verify and CLONE fail there. A node that lost its data can clone only from a mysqld that was restarted without proxy_protocol_networks.",
     ),
+  extra_rw_port: port.optional().describe('A second number for the read-write port, for clients that expect 3306.'),
   batch_scheduling: z
     .boolean()
     .default(true)

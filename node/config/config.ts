@@ -250,6 +250,7 @@ function localAddressOf(listen: string): string {
 function proxyConfig({ proxy }: DerivedConfig) {
   return {
     workers: proxy.workers,
+    extraRwPort: proxy.extra_rw_port,
     batchScheduling: proxy.batch_scheduling,
     limits: {
       connectionsMax: proxy.max_connections,
@@ -300,6 +301,8 @@ function nodeFaults(raw: ConfigFile): string[] {
     ids.add(node.id);
     for (const what of ['rw', 'ro', 'split', 'dump', 'rpc', 'mysql', 'http'] as const) {
       if (node[what] === undefined) continue;
+      if (what !== 'rw' && node[what] === raw.proxy.extra_rw_port)
+        faults.push(`proxy.extra_rw_port: ${node[what]} is the ${what} port of node ${node.id}`);
       const address = rpcAddress({ host: node.host, rpc: node[what] });
       const other = taken.get(address);
       if (other !== undefined)

@@ -36,7 +36,13 @@ export async function runProxy(): Promise<void> {
   const relay = splitOptions(config, live);
   const worker = await startProxyWorker({
     self: config.self,
-    listen: { host: config.listen, rw, ro, ...(split === undefined ? {} : { split }) },
+    listen: {
+      host: config.listen,
+      rw,
+      ro,
+      extraRw: config.proxy.extraRwPort,
+      ...(split === undefined ? {} : { split }),
+    },
     limits: live.part(({ proxy }) => ({ ...DEFAULT_PROXY_LIMITS, ...proxy.limits })),
     headersFrom: config.proxy.headersFrom,
     sendsHeader: config.proxy.sendsHeader,

@@ -54,7 +54,7 @@ export type AdmissionStats = Readonly<{ connections: number; accepted: number; r
  */
 export class Admission {
   readonly #options: AdmissionOptions;
-  readonly #server: Server;
+  readonly #servers: Server[] = [];
   readonly #counts = new AddressCount();
   /** The clients that are admitted and have not logged in. */
   readonly #pendingLogins = new ConnectionsBySubnet<PendingLogin>();
@@ -69,7 +69,14 @@ export class Admission {
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
-    this.#server = createServer(
+  }
+
+  /**
+   * Binds and returns the port number. The other workers of the node share it. A second call gives the port a second
+   * number. Rejects with PORT_IN_USE.
+   */
+  listen(host: string, port: number): Promise<number> {
+    const server = createServer(
       // With half-open sockets, a client that has closed its side still gets the answer to its last request.
       {
         allowHalfOpen: true,
@@ -80,11 +87,7 @@ export class Admission {
       },
       (socket) => this.#accept(socket),
     );
-  }
-
-  /** Binds and returns the port number. The other workers of the node share it. Rejects with PORT_IN_USE. */
-  listen(host: string, port: number): Promise<number> {
-    const server = this.#server;
+    this.#servers.push(server);
     return new Promise((resolve, reject) => {
       server.once('error', (cause: NodeJS.ErrnoException) => {
         const inUse = cause.code === 'EADDRINUSE';
@@ -108,11 +111,11 @@ export class Admission {
   }
 
   /** Stops listening and closes the sockets that were not admitted. Admitted ones are closed by their owners. */
-  close(): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+  async close(): Promise<void> {
+    const closed = Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))));
     for (const socket of [...this.#awaitingHeader]) socket.destroy();
     for (const closing of [...this.#refusing]) closing.end();
-    return closed;
+    await closed;
   }
 
   get stats(): AdmissionStats {

@@ -1,5 +1,6 @@
 // Tests which clients a port admits, and its limits on connections and logins.
 
+import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createConnection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
@@ -10,6 +11,7 @@ import { DEFAULT_PROXY_LIMITS } from '../../../proxy/net/limits.ts';
 import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/net/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
+import { freePort } from '../../support/mysqld.ts';
 import { Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from './fakes.ts';
 import { FakeMysqld } from './split/fake-mysqld.ts';
 
@@ -19,6 +21,23 @@ const FROM_HERE = { headersFrom: ['127.0.0.0/8'] };
 /** Another address of this machine's loopback network. */
 const from = (port: number, localAddress: string): Client =>
   new Client(port, connect({ port, host: '127.0.0.1', localAddress, noDelay: true, allowHalfOpen: true }));
+
+it('the second number of the read-write port leads to the master, shares its limits, and closes with it', async () => {
+  await using backend = await FakeBackend.start();
+  const extraRw = await freePort();
+  await using proxy = await TestWorker.start(
+    { connectionsMax: 1 },
+    { listen: { host: '127.0.0.1', rw: 0, ro: 0, extraRw } },
+  );
+  proxy.master(1, backend.port, 1);
+  using first = new Client(extraRw);
+  await first.read(GREETING.length);
+  using second = proxy.rw();
+  await second.end();
+  expect(second.error).toMatchObject({ errno: 1040 });
+  await proxy.worker.close();
+  await expect(once(connect(extraRw, '127.0.0.1'), 'connect')).rejects.toThrow(/ECONNREFUSED/);
+});
 
 describe('connections of one address', () => {
   it('are limited, while other addresses are still served', async () => {

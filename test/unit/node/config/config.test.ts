@@ -167,6 +167,7 @@ gtid_mode = "OFF"
       `${GOOD}[proxy]\nmax_connections = 5\nmax_connections_per_address = 6\n`,
       /max_connections_per_address: 6 is more than max_connections = 5/,
     ],
+    ['a second read-write port that is taken', `${GOOD}[proxy]\nextra_rw_port = 54322\n`, /54322 is the ro port/],
     ['broken TOML', `${GOOD}[lease\n`, /node\.toml:\d+:\d+: /],
     ['an absent name', GOOD.replace('cluster = "c"\n', ''), /cluster: /],
     [
