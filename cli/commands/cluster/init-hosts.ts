@@ -71,8 +71,10 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
     rootPassword: provideText(join(caDirOf(out), 'root.password'), () => password ?? newPassword()),
   };
   if (password !== null && shared.rootPassword.trim() !== password) {
+    const source =
+      password === process.env.PHXSQL_ROOT_PASSWORD?.trim() ? 'PHXSQL_ROOT_PASSWORD' : '--root-password-file';
     say(
-      `warning: --root-password-file is ignored, because ${out} has a password already. Change it with \`phxsql account admin set\`.`,
+      `warning: ${source} is ignored, because ${out} has a password already. Change it with \`phxsql account admin set\`.`,
     );
   }
   const cluster = { name, portOffset: 0, nodes, removed: before?.removed ?? [] };
@@ -171,13 +173,15 @@ function withHosts(known: readonly NodeAddress[], hosts: readonly string[]): rea
 }
 
 /**
- * Returns null if a password is to be generated. /dev/null asks for that where a file must be named, as in
- * compose.yaml.
+ * Returns the password in the file or else in the environment, or null if one is to be generated. /dev/null stands for
+ * no file where one must be named, as in compose.yaml.
  */
 function givenPassword({ rootPasswordFile: file }: HostsOptions): string | null {
-  if (file === undefined) return null;
+  const variable = process.env.PHXSQL_ROOT_PASSWORD?.trim();
+  const otherwise = (): string | null => (variable ? parsePassword(variable, 'PHXSQL_ROOT_PASSWORD') : null);
+  if (file === undefined) return otherwise();
   const text = readText(file);
-  return text === '' && statSync(file).isCharacterDevice() ? null : parsePassword(text, file);
+  return text === '' && statSync(file).isCharacterDevice() ? otherwise() : parsePassword(text, file);
 }
 
 function provideText(file: string, make: () => string): string {

@@ -38,7 +38,10 @@ export function addInitCommand(program: Command): void {
       collect,
       [],
     )
-    .option('--root-password-file <file>', "with --hosts: a file with root's password (default: generate one)")
+    .option(
+      '--root-password-file <file>',
+      "with --hosts: a file with root's password (default: PHXSQL_ROOT_PASSWORD, or generate one)",
+    )
     .option('--settings <file>', 'settings for every node (TOML tables, or a my.cnf); not with --config')
     .option('--adopt', 'make an existing MySQL server node 1 of a new cluster, with its data, without a dump')
     .option('--datadir <dir>', 'with --adopt: the data directory of the server, which must be stopped')

@@ -16,6 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.restoreAllMocks();
+  vi.unstubAllEnvs();
   rmSync(out, { recursive: true, force: true });
 });
 
@@ -29,6 +30,18 @@ const everything = (): Record<string, string> =>
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name), 'utf8')]),
   );
+
+test.each([{}, { rootPasswordFile: '/dev/null' }])(
+  'only a new cluster takes PHXSQL_ROOT_PASSWORD, with %o',
+  async (flags) => {
+    for (const password of ['the first', 'the second']) {
+      vi.stubEnv('PHXSQL_ROOT_PASSWORD', password);
+      await init(['db1'], flags);
+      expect(text(1, 'root.password')).toBe('the first\n');
+    }
+    expect(process.stderr.write).toHaveBeenCalledWith(expect.stringContaining('PHXSQL_ROOT_PASSWORD is ignored'));
+  },
+);
 
 test('each host gets all the files that it needs, readable only by their owner, and not the key of the authority', async () => {
   await init(['db1', 'db2', 'db3'], { serviceName: ['db.example.com'] });
