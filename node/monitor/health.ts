@@ -82,6 +82,8 @@ export function ready(facts: HealthFacts): CheckResult {
   if (typeof status === 'string') return failed(`its log store does not answer: ${status}`);
   const { voting, votingReason, membership } = status.view;
   if (!voting && membership?.kind !== 'learner') return failed(`does not vote: ${votingReason}`);
+  // An empty mysqld counts as a replica for some seconds, until its agent begins the clone.
+  if (status.view.needsClone) return failed(status.view.needsClone);
   if (view?.closed !== undefined) return failed(view.closed);
   const hasServer = view !== null && (view.master !== null || view.replicas.length > 0);
   return hasServer ? PASSED : failed(view?.reason ?? 'this node has no news of the cluster yet');

@@ -153,6 +153,12 @@ describe('/health and /ready', () => {
     );
   });
 
+  it('a replica that has to be cloned is not ready', () => {
+    const agent = { role: 'replica' as const, servingReads: true, servingWrites: false, reason: '' };
+    const needsClone = 'its MySQL lacks transactions';
+    expect(ready(ofReplica({ status: status(agent, { needsClone }) }))).toEqual({ passed: false, reason: needsClone });
+  });
+
   it('a witness has no agent to ask', () => {
     const witness = facts({ witness: true, status: status(null), view: masterView(2) });
     expect(health(witness).passed).toBe(true);
