@@ -1,6 +1,7 @@
 /** The commands for root's account and for the account with which binlog clients read the log. */
 
-import { readFileSync, rmSync } from 'node:fs';
+import { lstatSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
@@ -37,7 +38,7 @@ const LOOK_MS = 3_000;
  */
 export async function setAdmin(flags: AdminSetOptions): Promise<void> {
   const source = sourceOf(flags);
-  const file = rootPasswordFileOf(flags);
+  const file = behindLink(rootPasswordFileOf(flags));
   const passwords = readPasswords(file);
   const next = flags.passwordFile === undefined ? newPassword() : readGivenPassword(flags.passwordFile);
   const { tls } = source.security;
@@ -91,6 +92,10 @@ export async function restoreAdmin(flags: AdminRestoreOptions): Promise<void> {
   await report(flags.json, { file }, `root@'%' can log in with the password in ${file}`);
 }
 
+/** Nodes may share a password file through links, as under Compose. The file need not exist yet. */
+const behindLink = (path: string): string =>
+  lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? resolve(dirname(path), readlinkSync(path)) : path;
+
 const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): string =>
   flags.config === undefined ? passwordFileOf(absoluteDir(flags.dir)) : readNodeConfig(flags.config).rootPasswordFile;
 
@@ -112,7 +117,7 @@ export function readGivenPassword(file: string): string {
 /** `phxsql account replica set` needs no restart, because the nodes read the file at each login. */
 export async function setReplica(flags: ReplicaSetOptions): Promise<void> {
   sourceOf(flags); // This throws if there is no such cluster.
-  const file = replicaPasswordFileOf(rootPasswordFileOf(flags));
+  const file = behindLink(replicaPasswordFileOf(rootPasswordFileOf(flags)));
   const next = flags.passwordFile === undefined ? newPassword() : readGivenPassword(flags.passwordFile);
   writeAtomically(file, `${next}\n`, 'durable');
   await report(flags.json, { file }, `the new password for binlog clients is in ${file}`);
