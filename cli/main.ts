@@ -16,6 +16,7 @@ const INTERNAL: Readonly<Record<string, Load>> = {
   archiver: () => import('./processes/archiver.ts'),
   proxy: () => import('./processes/proxy.ts'),
   manager: () => import('./processes/manager.ts'),
+  container: () => import('./container/main.ts'), // The entry point of the image runs this.
   kubernetes: () => import('./kubernetes/main.ts'), // The pods and jobs of the Helm chart run this.
 };
 

@@ -172,7 +172,8 @@ async function asConfigured(file: string): Promise<Destination> {
     `Root's password is now the one in ${rootPasswordFile}.`,
     `Next, run \`phxsql node --config ${shellWord(config.file)}\`, and then \`phxsql member add --config FILE\` on each further host.`,
   ];
-  return { fill, next };
+  const underCompose = ['Next, run `docker compose up --wait` for this project.'];
+  return { fill, next: process.env['PHXSQL_COMPOSE'] === 'setup' ? underCompose : next };
 }
 
 /** Creates `dir` if necessary. If `work` fails, what it has added there is removed, unless the directory is another's. */

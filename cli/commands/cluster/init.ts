@@ -145,7 +145,7 @@ async function adoptRemote(flags: NodeFlags, data: FirstData, file: string): Pro
   ]);
 }
 
-function firstNode(
+export function firstNode(
   nodeDir: string,
   install: MysqlInstall,
   clusterSecret: string,

@@ -145,7 +145,7 @@ function tlsOptions(tls: TlsFiles | null, isMariadb: boolean): Readonly<Record<s
   return { 'ssl-ca': tls.mysqlCa, 'ssl-mode': namesCount(tls) ? 'VERIFY_IDENTITY' : 'VERIFY_CA' };
 }
 
-function optionFile(options: Readonly<Record<string, string>>): string {
+export function optionFile(options: Readonly<Record<string, string>>): string {
   const quoted = (value: string): string => `"${value.replace(/[\\"]/g, '\\$&').replaceAll('\n', '\\n')}"`;
   const lines = Object.entries(options).map(([name, value]) => `${name}=${quoted(value)}\n`);
   return `[client]\n${lines.join('')}`;

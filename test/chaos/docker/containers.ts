@@ -340,6 +340,8 @@ export class Containers implements AsyncDisposable {
     const hosts = this.nodes.map((node) => this.ipOf(node)).join(',');
     const setup = [
       '  setup:',
+      // This machine reads root's password from the keys, so it must not move to a volume.
+      '    environment: { PHXSQL_COMPOSE: "" }',
       `    command: [init, "--hosts=${hosts}", "--out=/setup", "--settings=/settings.toml", "--root-password-file=/run/secrets/root_password"]`,
       `    volumes: ${JSON.stringify(keyVolumes)}`,
     ];

@@ -135,7 +135,7 @@ describe.skipIf(missing !== null)(
       expect(processes.trim()).toBe('3306');
       const tools = await cluster.exec(1, ['sh', '-c', 'for t in cc gcc make npm git node; do command -v $t; done']);
       expect(tools.trim()).toBe('/usr/bin/node');
-      const modes = await cluster.exec(1, ['sh', '-c', 'stat -c "%a %n" /etc/phxsql/*']);
+      const modes = await cluster.exec(1, ['sh', '-c', 'find -L /etc/phxsql /passwords -type f -printf "%m %p\\n"']);
       expect(
         modes
           .trim()
@@ -154,6 +154,8 @@ describe.skipIf(missing !== null)(
       expect(await sql(after, 'SELECT COUNT(*) AS n FROM compose.t WHERE id >= 100')).toEqual([{ n: 2 }]);
       for (const name of [`node${before}`, 'phxsql']) await verify(after, name);
       await expect(verify(after, 'elsewhere')).rejects.toThrow(/altnames/);
+      const byName = ['mysql', '-h', 'mysql', '-u', 'root', `-p${PASSWORD}`, '-Ne', 'SELECT MAX(id) FROM compose.t'];
+      expect(await cluster.exec(after, byName), 'one name leads to a live node on port 3306').toBe('101\n');
       await cluster.docker(['start'], before);
       const { nodes } = await cluster.healthy();
       expect(nodes.find(({ id }) => id === before)?.state).toBe('slave');

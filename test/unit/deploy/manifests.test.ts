@@ -118,9 +118,14 @@ describe('the compose files', () => {
     const published: string[] = [];
     for (const id of [1, 2, 3, 4, 5]) {
       const { volumes = [], ports = [] } = services[`node${id}`]!;
-      expect(volumes).toEqual([`node${id}-keys:/etc/phxsql:ro`, `node${id}-data:/var/lib/phxsql`]);
-      const wanted = [54321, 54322, 54323, 18080].map((port, i) => {
-        const name = ['RW', 'RO', 'THIRD', 'HTTP'][i];
+      expect(volumes).toEqual([
+        `node${id}-keys:/etc/phxsql:ro`,
+        `node${id}-data:/var/lib/phxsql`,
+        'passwords:/passwords',
+        'backups:/backups',
+      ]);
+      const wanted = [54321, 54322, 54323, 18080, 6000].map((port, i) => {
+        const name = ['RW', 'RO', 'THIRD', 'HTTP', 'DUMP'][i];
         return `\${PHXSQL_LISTEN:-127.0.0.1}:\${PHXSQL_NODE${id}_${name}:-${port + 10 * (id - 1)}}:${port}`;
       });
       expect(ports).toEqual(wanted);
@@ -129,9 +134,20 @@ describe('the compose files', () => {
     expect(new Set(published).size).toBe(published.length);
   });
 
+  test('the nodes of both files have the same settings, and Compose builds the series that the Dockerfile does', () => {
+    expect(parse(read('compose.five.yaml'))['x-node']).toEqual(parse(read('compose.yaml'))['x-node']);
+    const series = `${read('Dockerfile')}${read('compose.yaml')}`.match(/(?<=MYSQL_SERIES(=|:-))[\d.]+/g);
+    expect(series).toEqual(['9.7', '9.7', '9.7']);
+  });
+
   test('set-up makes keys for all of them, and no node sees it', () => {
     const made = [...(three.services['setup']?.volumes ?? []), ...(five.services['setup']?.volumes ?? [])];
-    expect(made).toEqual(['setup:/setup', ...[1, 2, 3, 4, 5].map((id) => `node${id}-keys:/setup/node-${id}`)]);
+    expect(made).toEqual([
+      'setup:/setup',
+      'passwords:/passwords',
+      'node1-data:/var/lib/phxsql',
+      ...[1, 2, 3, 4, 5].map((id) => `node${id}-keys:/setup/node-${id}`),
+    ]);
     expect(three.services['setup']?.command).toContain('--hosts=node1,node2,node3');
     expect(five.services['setup']?.command).toContain('--hosts=node1,node2,node3,node4,node5');
     const used = [

@@ -1,0 +1,140 @@
+// The service `setup` of deploy/compose.yaml, which runs before the nodes at every `up`. It runs `phxsql init --hosts`.
+// For a new cluster it may also give node 1 its first data. That node then starts alone, and the others join it.
+
+import { spawnSync } from 'node:child_process';
+import { existsSync, globSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { parse, stringify } from 'smol-toml';
+import { PhxError } from '../../base/errors.ts';
+import { syncDirectory, writeAtomically } from '../../base/system/durable-file.ts';
+import { adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { readNodeConfig } from '../../node/config/config.ts';
+import { programArgs } from '../../node/entry.ts';
+import { caDirOf } from '../../node/pki/paths.ts';
+import { DirLock } from '../../node/process/dir-lock.ts';
+import { configFileOf, nodeDirOf } from '../local/cluster-dir.ts';
+import { say } from '../output.ts';
+import { createFirstData } from './first-data.ts';
+import { initScripts, reportUnfinishedStep, stepIn } from './init-scripts.ts';
+import { DATA_DIR, hasInDataDir, OPTIONS_DIR, refuseMysqlVolume, stepFileIn } from './places.ts';
+import { forgetPasswords, recordPresentPassword, sharePasswords } from './shared-passwords.ts';
+import { givenVariables, readVariables } from './variables.ts';
+
+const OUT = '/setup';
+const FIRST_CONFIG = configFileOf(OUT, 1);
+/** Node 1 refuses to start while this file exists, and no cluster is created without that node. */
+const STEP_FILE = stepFileIn(nodeDirOf(OUT, 1));
+const RESTORE_STEP = 'phxsql restore';
+/** A restore replaces the service's command. The next `up` adds the other hosts and names that the command has. */
+const INIT_FOR_RESTORE = [
+  '--hosts=node1,node2,node3',
+  `--out=${OUT}`,
+  '--root-password-file=/run/secrets/root_password',
+];
+
+const configFiles = (): readonly string[] => globSync(join(OUT, 'node-*', 'node.toml'));
+
+/** `args` are those of `phxsql init` or `phxsql restore`. */
+export async function runSetup(task: 'init' | 'restore', args: readonly string[]): Promise<void> {
+  if (args.includes('--help') || args.includes('-h')) return phxsql([task, ...args]);
+  refuseMysqlVolume();
+  await using _lock = await DirLock.take(OUT, () => null);
+  if (isNew()) await createCluster(task, args);
+  else if (task === 'init') updateCluster(args);
+  else {
+    throw new PhxError('DIR_FOREIGN', 'Cannot restore, because this Compose project has a cluster.', {
+      hint: 'A restore never overwrites data. Name a new project with `docker compose -p NAME`.',
+    });
+  }
+  sharePasswords(configFiles().map((file) => dirname(file)));
+}
+
+/** One volume that was lost does not make a cluster new. */
+function isNew(): boolean {
+  if (hasInDataDir('store')) return false;
+  if (existsSync(STEP_FILE)) return true;
+  return !hasInDataDir('mysql') && configFiles().length === 0 && !existsSync(join(OUT, 'cluster.json'));
+}
+
+function updateCluster(args: readonly string[]): void {
+  const unused = [...givenVariables(process.env), ...initScripts(), ...optionFiles()];
+  if (unused.length > 0) say(`The cluster exists already, so these have no effect: ${unused.join(', ')}.`);
+  recordPresentPassword(caDirOf(OUT));
+  phxsql(['init', ...args]);
+}
+
+async function createCluster(task: 'init' | 'restore', args: readonly string[]): Promise<void> {
+  const restores = task === 'restore';
+  if (!restores && stepIn(STEP_FILE) === RESTORE_STEP) {
+    throw new PhxError('CONFIG_INVALID', 'The restore into this Compose project did not finish.', {
+      hint: "Run it again. For an empty cluster, remove the project's volumes first.",
+    });
+  }
+  const variables = readVariables(process.env);
+  for (const warning of variables.warnings) say(`warning: ${warning}`);
+  reportUnfinishedStep(STEP_FILE);
+  writeAtomically(STEP_FILE, restores ? RESTORE_STEP : '', 'durable');
+  removeLastAttempt();
+  phxsql(['init', ...settingsFlag(), ...(restores ? INIT_FOR_RESTORE : args)], {
+    PHXSQL_ROOT_PASSWORD: variables.rootPassword,
+  });
+  const config = readNodeConfig(FIRST_CONFIG);
+  if (variables.rootPassword === '') say("Root's password is in /etc/phxsql/root.password on each node.");
+  else if (readFileSync(config.rootPasswordFile, 'utf8').trim() !== variables.rootPassword) {
+    throw new PhxError(
+      'CONFIG_INVALID',
+      'PHXSQL_ROOT_PASSWORD_FILE and the environment give root different passwords.',
+    );
+  }
+  if (restores || givenVariables(process.env).length > 0 || initScripts().length > 0) {
+    if (restores) restoreFirstNode(args);
+    else await createFirstData(config, variables, STEP_FILE);
+    for (const file of configFiles().filter((each) => each !== FIRST_CONFIG)) {
+      writeAtomically(file, `${readFileSync(file, 'utf8')}\n[join]\nkind = "voter"\n`, 'durable');
+    }
+  }
+  rmSync(STEP_FILE);
+  await syncDirectory(dirname(STEP_FILE));
+}
+
+/** No node has run on this data, and the user may have changed the variables since. */
+function removeLastAttempt(): void {
+  forgetPasswords(caDirOf(OUT));
+  for (const path of [
+    ...configFiles(),
+    join(OUT, 'cluster.json'),
+    adoptedFileOf(DATA_DIR),
+    nodePaths(DATA_DIR).datadir,
+  ]) {
+    rmSync(path, { recursive: true, force: true });
+  }
+}
+
+const optionFiles = (): readonly string[] => readdirSync(OPTIONS_DIR).map((name) => join(OPTIONS_DIR, name));
+
+function settingsFlag(): readonly string[] {
+  if (optionFiles().length === 0) return [];
+  const file = join(OUT, 'conf.d.cnf');
+  writeAtomically(file, `!includedir ${OPTIONS_DIR}\n`, 'fleeting');
+  return [`--settings=${file}`];
+}
+
+/** `phxsql restore` needs a configuration that lists only its node. */
+function restoreFirstNode(args: readonly string[]): void {
+  const settings = parse(readFileSync(FIRST_CONFIG, 'utf8'));
+  const alone = join(dirname(FIRST_CONFIG), 'restore.toml');
+  writeAtomically(alone, stringify({ ...settings, nodes: (settings['nodes'] as unknown[]).slice(0, 1) }), 'fleeting');
+  phxsql(['restore', ...args], { PHXSQL_CONFIG: alone });
+  rmSync(alone);
+}
+
+/** A command that fails has said why, so this process ends with its status. */
+function phxsql(args: readonly string[], env: NodeJS.ProcessEnv = {}): void {
+  const { status, error } = spawnSync(process.execPath, programArgs(...args), {
+    stdio: 'inherit',
+    env: { ...process.env, ...env },
+  });
+  if (error !== undefined) throw error;
+  if (status !== 0) process.exit(status ?? 1);
+}

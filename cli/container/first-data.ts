@@ -1,0 +1,103 @@
+// Prepares the data of a new cluster as the official mysql image does: on a server without network, where root has all
+// privileges. The first node then adopts that data. So no client sees it half made, and a failure leaves nothing.
+
+import { existsSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { silentLogger } from '../../base/ports.ts';
+import { syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
+import { parsePassword } from '../../base/text/secret-text.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { serverFaults } from '../../mysqld/datadir/adoption.ts';
+import { changeAccounts, factsOf, removeOwnBinlog, startArgs } from '../../mysqld/host/adopt-datadir.ts';
+import { type AdoptedFile, adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
+import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { installComponents } from '../../mysqld/objects/server-objects.ts';
+import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
+import { AGENT_SQL_MODE, sqlText } from '../../mysqld/sql-text.ts';
+import type { NodeConfig } from '../../node/config/config.ts';
+import { checkMysqldSettings } from '../../node/config/mysqld/check.ts';
+import { requireNoFaults } from '../../node/config/mysqld/validate.ts';
+import { readText } from '../../node/config/secret-file.ts';
+import { findMysqld } from '../../node/install/mysql-provision.ts';
+import { firstNode } from '../commands/cluster/init.ts';
+import { say } from '../output.ts';
+import { runInitScripts } from './init-scripts.ts';
+import type { Variables } from './variables.ts';
+
+/** In the official image, LOAD DATA INFILE reads from here. */
+const FILES_DIR = '/var/lib/mysql-files';
+
+/** The node must have no data. Its data directory appears complete or not at all. */
+export async function createFirstData(config: NodeConfig, given: Variables, stepFile: string): Promise<void> {
+  const { dataDir, mysqld: settings, rootPasswordFile } = config;
+  const { partialRevokes } = config.server;
+  const variables = { ...given, rootPassword: parsePassword(readText(rootPasswordFile), rootPasswordFile) };
+  const install = await findMysqld({ env: process.env, progress: say, download: false });
+  requireNoFaults(await checkMysqldSettings([config], async () => install), say);
+  const node = firstNode(dataDir, install, config.security.clusterSecret, settings, partialRevokes);
+  const paths = nodePaths(dataDir);
+  const datadir = `${paths.datadir}.first`;
+  say('Creating the data of a new cluster.');
+  await rm(datadir, { recursive: true, force: true });
+  await initialiseDatadir({ ...node, datadir, templateDir: null, log: silentLogger });
+  const args = [
+    ...startArgs({ datadir, settings }),
+    ...ddlArgs(settings),
+    `--partial-revokes=${partialRevokes ? 'ON' : 'OFF'}`,
+    ...(existsSync(FILES_DIR) ? [`--secure-file-priv=${FILES_DIR}`] : []),
+    '--local-infile=ON',
+    '--event-scheduler=OFF',
+    // The clean shutdown syncs the data.
+    '--sync-binlog=0',
+    '--innodb-flush-log-at-trx-commit=0',
+  ];
+  const server = await OfflineServer.start({ ...node, datadir, args, account: node.agentAccount });
+  try {
+    await server.query(`SET sql_mode = '${AGENT_SQL_MODE}', autocommit = 1`);
+    await createAccounts(server, variables, partialRevokes);
+    for (const missing of await installComponents((sql) => server.query(sql), config.server, install.version)) {
+      say(`warning: ${missing}`);
+    }
+    await runInitScripts(server.login.socketPath, variables, stepFile);
+    const faults = serverFaults(await factsOf(server, GtidSet.EMPTY)).map(({ what, todo }) => `${what} (${todo})`);
+    if (faults.length > 0) {
+      throw new PhxError('MYSQL_UNSUITABLE', `A cluster cannot use what the scripts have made: ${faults.join('; ')}`);
+    }
+    // The account stays, because it is the definer of the scripts' views and routines.
+    await server.query("ALTER USER IF EXISTS 'root'@'localhost' ACCOUNT LOCK");
+    // Root loses the same privileges in every cluster, so only the other accounts are reported.
+    const adopted = await changeAccounts(server, { ...node, say: (line) => line.includes("'root'@") || say(line) });
+    await server.stop();
+    await removeOwnBinlog(datadir);
+    const file: AdoptedFile = { format: 1, ...adopted, binlogs: { path: paths.binlogIndex, lines: [] } };
+    await writeDurably(adoptedFileOf(dataDir), `${JSON.stringify(file, null, 2)}\n`);
+    await rename(datadir, paths.datadir);
+    await syncDirectory(dataDir);
+  } finally {
+    await server.kill();
+    await rm(datadir, { recursive: true, force: true });
+  }
+}
+
+async function createAccounts(server: OfflineServer, variables: Variables, partialRevokes: boolean): Promise<void> {
+  const { rootPassword, database, user, password } = variables;
+  const run = (variable: string, statement: string): Promise<unknown> =>
+    server.query(statement).catch((error: unknown) => {
+      // The error itself is left out, because it holds the statement and so the password.
+      throw new PhxError('CONFIG_INVALID', `MySQL refuses ${variable}: ${reasonOf(error)}`);
+    });
+  for (const root of ["'root'@'localhost'", "'root'@'%'"]) {
+    await run('MYSQL_ROOT_PASSWORD', `CREATE USER ${root} IDENTIFIED BY ${sqlText(rootPassword)}`);
+    await server.query(`GRANT ALL ON *.* TO ${root} WITH GRANT OPTION`);
+  }
+  if (database !== '') await run('MYSQL_DATABASE', `CREATE DATABASE IF NOT EXISTS ${quotedName(database)}`);
+  if (user === '' || password === '') return;
+  await run('MYSQL_USER', `CREATE USER ${sqlText(user)}@'%' IDENTIFIED BY ${sqlText(password)}`);
+  // Without partial_revokes, the name in a GRANT is a pattern.
+  const schema = partialRevokes ? database : database.replaceAll(/[_%\\]/g, '\\$&');
+  if (database !== '') await run('MYSQL_DATABASE', `GRANT ALL ON ${quotedName(schema)}.* TO ${sqlText(user)}@'%'`);
+}

@@ -1,0 +1,15 @@
+// Runs `phxsql internal container TASK ARGS`. Only the image's entry point (deploy/container/entrypoint.sh) calls it.
+
+import { PhxError } from '../../base/errors.ts';
+import { exitOnError } from '../exit.ts';
+
+const [task, ...args] = process.argv.slice(4);
+
+await exitOnError(async () => {
+  if (task === 'node') return (await import('./node.ts')).runContainerNode(args);
+  if (task !== 'init' && task !== 'restore') {
+    throw new PhxError('CONFIG_INVALID', 'The task must be node, init or restore.');
+  }
+  await (await import('./compose-setup.ts')).runSetup(task, args);
+  process.exit(0);
+});

@@ -1,0 +1,47 @@
+// Runs the node of a container: a member of a cluster if it has a configuration, and otherwise a single node.
+
+import { existsSync, readdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { PhxError } from '../../base/errors.ts';
+import { readNodeConfig } from '../../node/config/config.ts';
+import { runNode } from '../commands/node/node.ts';
+import { say } from '../output.ts';
+import { CONFIG_FILE, hasInDataDir, SCRIPTS_DIR, SINGLE_DIR, stepFileIn } from './places.ts';
+import { givenVariables } from './variables.ts';
+
+export async function runContainerNode(args: readonly string[]): Promise<void> {
+  const file = process.env['PHXSQL_CONFIG'] || CONFIG_FILE;
+  const underCompose = process.env['PHXSQL_COMPOSE'] === 'node';
+  const isSingle = !underCompose && file === CONFIG_FILE && (!existsSync(file) || existsSync(SINGLE_DIR));
+  if (isSingle) await (await import('./single-node.ts')).prepareSingleNode(args);
+  else checkMember(file, args);
+  // The node's processes and hooks need not inherit the passwords.
+  for (const name of givenVariables(process.env)) delete process.env[name];
+  const config = readNodeConfig(file);
+  if (underCompose && config.join?.kind === 'voter') {
+    if (!hasInDataDir('mysql')) {
+      say(
+        `Node ${config.node} has no data yet, so it waits to copy another node's. If the data of all nodes is lost, restore a backup into a new project.`,
+      );
+    }
+    void (await import('./vote.ts')).obtainVote(config, config.join.election);
+  }
+  await runNode(file);
+}
+
+function checkMember(file: string, args: readonly string[]): void {
+  if (existsSync(stepFileIn(dirname(file)))) {
+    throw new PhxError('CONFIG_INVALID', 'The service `setup` has not finished preparing this cluster.', {
+      hint: 'See `docker compose logs setup`, and run `docker compose up` again.',
+    });
+  }
+  if (args.length > 0) {
+    throw new PhxError('CONFIG_INVALID', "Only a single node takes mysqld's options as arguments.", {
+      hint: 'Use `phxsql config set`, which changes all nodes.',
+    });
+  }
+  const ignored = [...givenVariables(process.env), ...(readdirSync(SCRIPTS_DIR).length > 0 ? [SCRIPTS_DIR] : [])];
+  for (const name of ignored) {
+    say(`warning: a member of a cluster ignores ${name}. Under Compose, give it to the service \`setup\`.`);
+  }
+}

@@ -1,0 +1,116 @@
+// Prepares the cluster of one node that `docker run` gives when the container has no configuration.
+
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { nodeId } from '../../base/brands.ts';
+import { PhxError } from '../../base/errors.ts';
+import { writeAtomically } from '../../base/system/durable-file.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { readNodeConfig } from '../../node/config/config.ts';
+import { renderNodeConfig } from '../../node/config/config-render.ts';
+import { DEFAULT_PORTS } from '../../node/config/config-schema.ts';
+import { provideReadToken } from '../../node/monitor/read-token.ts';
+import { provideAuthority } from '../../node/pki/certificates.ts';
+import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '../../node/pki/paths.ts';
+import { DirLock } from '../../node/process/dir-lock.ts';
+import { provideClusterCertificates } from '../local/cluster-certificates.ts';
+import { newPassword, nodeDirOf } from '../local/cluster-dir.ts';
+import { withoutDistinctIds } from '../local/new-node-settings.ts';
+import { say } from '../output.ts';
+import { createFirstData } from './first-data.ts';
+import { reportUnfinishedStep } from './init-scripts.ts';
+import {
+  CONFIG_FILE,
+  DATA_DIR,
+  hasInDataDir,
+  OPTIONS_DIR,
+  refuseMysqlVolume,
+  SINGLE_DIR,
+  stepFileIn,
+} from './places.ts';
+import { readVariables } from './variables.ts';
+
+const SECRET_FILE = join(SINGLE_DIR, 'secret');
+const PASSWORD_FILE = join(SINGLE_DIR, 'root.password');
+const ARGUMENTS_FILE = join(dirname(CONFIG_FILE), 'arguments.cnf');
+
+/** `args` are options for mysqld. */
+export async function prepareSingleNode(args: readonly string[]): Promise<void> {
+  refuseMysqlVolume();
+  const options = optionLines(args);
+  await using _lock = await DirLock.take(DATA_DIR, () => null);
+  if (hasInDataDir('mysql') || hasInDataDir('store')) {
+    if (existsSync(SECRET_FILE)) return await configure(options);
+    throw new PhxError(
+      'CONFIG_INVALID',
+      `${DATA_DIR} holds other data than a single node's, and ${CONFIG_FILE} is missing.`,
+      {
+        hint: "Mount that node's configuration, or an empty volume for the data.",
+      },
+    );
+  }
+  const variables = readVariables(process.env);
+  if (!variables.choosesPassword) {
+    throw new PhxError('CONFIG_INVALID', `There is no ${CONFIG_FILE}, and no password for root.`, {
+      hint: 'Set MYSQL_ROOT_PASSWORD to get a single node. For a cluster, use `docker compose up`, or mount the files of `phxsql init --hosts`.',
+    });
+  }
+  for (const warning of variables.warnings) say(`warning: ${warning}`);
+  const stepFile = stepFileIn(SINGLE_DIR);
+  reportUnfinishedStep(stepFile);
+  mkdirSync(SINGLE_DIR, { recursive: true });
+  writeAtomically(SECRET_FILE, `${randomBytes(32).toString('hex')}\n`, 'durable');
+  writeAtomically(PASSWORD_FILE, `${variables.rootPassword || newPassword()}\n`, 'durable');
+  if (variables.rootPassword === '') say(`Root's generated password is in ${PASSWORD_FILE}.`);
+  await configure(options);
+  await createFirstData(readNodeConfig(CONFIG_FILE), variables, stepFile);
+  rmSync(stepFile);
+}
+
+/** Turns mysqld's arguments into the text of an option file. */
+export function optionLines(args: readonly string[]): string {
+  const lines = args.map((arg) => {
+    const [, name, value] = /^--(\w[\w.-]*)(?:=(.*))?$/.exec(arg) ?? [];
+    if (name === undefined) {
+      throw new PhxError(
+        'CONFIG_INVALID',
+        `Cannot read the argument "${arg}". Write mysqld's options as --name=value.`,
+      );
+    }
+    return value === undefined ? `${name}\n` : `${name}=${JSON.stringify(value)}\n`;
+  });
+  return lines.join('');
+}
+
+/** It runs at each start, so it also renews the certificates. */
+async function configure(options: string): Promise<void> {
+  const nodes = [{ id: nodeId(1), host: '127.0.0.1', ...DEFAULT_PORTS }];
+  const cluster = { name: 'phxsql', portOffset: 0, nodes, removed: [] };
+  const [caDir, nodeDir] = [caDirOf(SINGLE_DIR), nodeDirOf(SINGLE_DIR, 1)];
+  await provideAuthority(caDir, cluster.name, systemClock.wall());
+  await provideClusterCertificates(SINGLE_DIR, cluster, systemClock.wall());
+  writeAtomically(ARGUMENTS_FILE, options, 'fleeting');
+  const settings = {
+    proxy: { extra_rw_port: 3306, workers: 1 },
+    mysqld: { includedir: OPTIONS_DIR, include: ARGUMENTS_FILE },
+  };
+  const text = renderNodeConfig({
+    cluster: cluster.name,
+    node: nodeId(1),
+    nodes,
+    listen: '0.0.0.0',
+    dataDir: DATA_DIR,
+    secretFile: SECRET_FILE,
+    rootPasswordFile: PASSWORD_FILE,
+    tls: {
+      ca: caFileOf(caDir),
+      cert: nodeFileOf(nodeDir),
+      key: nodeFileOf(nodeDir),
+      mysql: mysqlCertificateOf(nodeDir),
+      admin: adminFileOf(caDir),
+    },
+    settings: provideReadToken(caDir, dirname(CONFIG_FILE), withoutDistinctIds(settings)),
+  });
+  writeAtomically(CONFIG_FILE, text.replace(/^#.*/, '# This file is written anew at each start.'), 'fleeting');
+}
