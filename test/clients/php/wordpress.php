@@ -8,7 +8,7 @@ define('ACTION', $argv[4]);
 define('TITLE', $argv[5]);
 
 define('ABSPATH', "$folder/");
-define('DB_HOST', "127.0.0.1:$port");
+define('DB_HOST', (getenv('DB_SERVER') ?: '127.0.0.1') . ":$port");
 define('DB_USER', getenv('DB_USER'));
 define('DB_PASSWORD', getenv('DB_PASSWORD'));
 define('DB_NAME', getenv('DB_NAME'));

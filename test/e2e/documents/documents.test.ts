@@ -9,6 +9,7 @@ import { Hosts } from '../../support/hosts.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
+import { COMPOSE_TASKS } from '../containers/compose-script.ts';
 import { BACKUPS } from './backup-script.ts';
 import { isRunElsewhere } from './run-elsewhere.ts';
 import {
@@ -51,6 +52,9 @@ const PAGES = [
 
 const steps: readonly Step[] = [
   ...[...FIRST_CLUSTER, ...EXAMPLES, ...BACKUPS, ...EXISTING_SERVER, ...MOVING_IN, ...CONTAINERS, ...DEVELOPERS],
+  ...Object.values(COMPOSE_TASKS)
+    .flat()
+    .map((command) => ({ command })),
   ...SEVERAL_HOSTS.flatMap(([, typed]) => typed),
   ...TUTORIAL,
 ];
@@ -198,16 +202,11 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
     }
   });
 
-  test('docs/INSTALL.md: in containers', async (context) => {
+  test('docs/DOCKER.md: without a registry', async (context) => {
     const missing = await dockerMissing();
     if (missing !== null) context.skip(missing);
     await startHosts();
-    const folder = checkout();
-    try {
-      await type(null, folder, CONTAINERS);
-    } finally {
-      await type(null, folder, [aside('docker compose -f deploy/compose.yaml down --volumes')]);
-    }
+    await type(null, checkout(), CONTAINERS);
   });
 
   test('CONTRIBUTING.md, docs/TESTING.md and docs/PERFORMANCE.md: what developers run', async () => {

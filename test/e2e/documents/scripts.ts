@@ -367,28 +367,13 @@ export const MOVING_IN: readonly Step[] = [
   { command: 'phxsql promote --force', codes: [1] },
 ];
 
-/** docs/INSTALL.md "In containers" and docs/UPGRADE.md: root, Docker. */
+/** The image without a registry, and chaos on it. They need root and Docker. */
 export const CONTAINERS: readonly Step[] = [
   aside('npm ci'),
   ...plain(`
     node deploy/base-image.ts
-    PHXSQL_APT_MIRROR=machine npm run image`),
-  // The remaining commands need this too, because containers may reach no other mirror.
-  aside('export PHXSQL_APT_MIRROR=machine'),
-  ...plain(`
-    npm run image
-    node deploy/docker-compose.ts
-    docker compose -f deploy/compose.yaml up -d`),
-  aside('until docker compose -f deploy/compose.yaml exec -T node1 phxsql master; do sleep 1; done > /dev/null 2>&1'),
-  ...plain(`
-    docker compose -f deploy/compose.yaml exec node1 phxsql status
-    docker compose -f deploy/compose.yaml exec node1 cat /etc/phxsql/root.password`),
-  {
-    command: `for node in node3 node2 node1; do
-docker compose -f deploy/compose.yaml up -d --no-deps --wait $node || break
-done`,
-  },
-  aside('docker compose -f deploy/compose.yaml down --volumes'),
+    PHXSQL_APT_MIRROR=machine npm run image
+    node deploy/docker-compose.ts`),
   until('npm run chaos -- --target docker', /\d+ s: \d+ ok/),
 ];
 
