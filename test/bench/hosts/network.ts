@@ -53,11 +53,12 @@ export class Network implements AsyncDisposable {
   readonly #unlinks: (() => void)[] = [];
   #closing: Promise<void> | undefined;
 
-  static async start(kind: NetworkKind, mtu: number = JUMBO_MTU): Promise<Network> {
+  /** Networks that exist at the same time differ in `index`, which gives their hosts other addresses. */
+  static async start(kind: NetworkKind, mtu: number = JUMBO_MTU, index = 0): Promise<Network> {
     const network = new Network();
     whenInterrupted(() => network[Symbol.asyncDispose]());
     try {
-      if (kind !== 'loopback') await network.#build(kind, mtu);
+      if (kind !== 'loopback') await network.#build(kind, mtu, 3 * index);
       return network;
     } catch (error) {
       await network[Symbol.asyncDispose]();
@@ -102,8 +103,8 @@ export class Network implements AsyncDisposable {
     rmSync(this.#dir, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
   }
 
-  async #build(kind: NetworkKind, mtu: number): Promise<void> {
-    this.#hosts = await Promise.all([this.#newHost(1), this.#newHost(2), this.#newHost(3)]);
+  async #build(kind: NetworkKind, mtu: number, before: number): Promise<void> {
+    this.#hosts = await Promise.all([this.#newHost(before + 1), this.#newHost(before + 2), this.#newHost(before + 3)]);
     const [a, b, c] = this.#hosts;
     for (const host of this.#hosts) this.#unlinks.push(linkDirectly([this.#here, host], mtu));
     const pairs = [[a, b] as const, [a, c] as const, [b, c] as const];

@@ -19,6 +19,7 @@ import { RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { eventually } from '../../support/wait.ts';
 import { longestGap } from '../../support/workloads/writers.ts';
 import { known, positive, refuse } from '../flags.ts';
+import { JUMBO_MTU } from '../hosts/links.ts';
 import { bestNetworkKind, Network, networkObstacle } from '../hosts/network.ts';
 import { median } from '../matrix.ts';
 import { copyLogs } from '../recovery/sites.ts';
@@ -71,15 +72,21 @@ const share = median(ours) / median(released);
 console.log(`\nThe gap is ${share.toFixed(2)} of the release's, and must be at most half.`);
 process.exit(share <= 0.5 ? 0 : 1);
 
+/** The set-ups take turns, because a machine's speed drifts. Only the one whose turn it is has clients. */
 async function measureAll(): Promise<ReadonlyMap<string, readonly number[]>> {
-  await using network = await Network.start(bestNetworkKind());
-  await network.setRoundTrip(roundTripMs);
-  const gaps = new Map<string, readonly number[]>();
+  await using running = new AsyncDisposableStack();
+  const series: { name: string; setUp: SetUp; gaps: number[] }[] = [];
   for (const name of names) {
-    await using setUp = await (name === 'group-replication' ? startPeer(network) : startBuild(network, name));
-    gaps.set(name, await measure(name, setUp));
+    const network = running.use(await Network.start(bestNetworkKind(), JUMBO_MTU, series.length));
+    await network.setRoundTrip(roundTripMs);
+    const setUp = running.use(await (name === 'group-replication' ? startPeer(network) : startBuild(network, name)));
+    await askMaster(setUp, 'CREATE TABLE acked (id CHAR(36) PRIMARY KEY)');
+    series.push({ name, setUp, gaps: [] });
   }
-  return gaps;
+  for (let i = 0; i < switchovers; i += 1) {
+    for (const { name, setUp, gaps } of series) gaps.push(await measure(name, setUp));
+  }
+  return new Map(series.map(({ name, gaps }) => [name, gaps]));
 }
 
 async function startBuild({ hosts }: Network, name: 'phxsql' | 'release'): Promise<SetUp> {
@@ -114,38 +121,38 @@ async function startPeer({ hosts }: Network): Promise<SetUp> {
   };
 }
 
-async function measure(name: string, { ports, master, switchTo }: SetUp): Promise<readonly number[]> {
-  const askMaster = async (sql: string): Promise<RowDataPacket[]> => {
-    const connection = await connect(ports[(await master()) - 1]!);
-    return (await connection.query<RowDataPacket[]>(sql).finally(() => connection.destroy()))[0];
-  };
-  await askMaster('CREATE TABLE acked (id CHAR(36) PRIMARY KEY)');
+async function askMaster({ ports, master }: SetUp, sql: string): Promise<RowDataPacket[]> {
+  const connection = await connect(ports[(await master()) - 1]!);
+  return (await connection.query<RowDataPacket[]>(sql).finally(() => connection.destroy()))[0];
+}
+
+/** Returns the gap of one switchover. */
+async function measure(name: string, setUp: SetUp): Promise<number> {
+  const { ports, master, switchTo } = setUp;
+  const to = ((await master()) % ports.length) + 1;
   const acks = new Map<string, number>();
   const stop = new AbortController();
   const writers = ports.map((at) => write(at, acks, stop.signal));
-  const gaps: number[] = [];
+  let before: number;
   try {
-    while (gaps.length < switchovers) {
-      const to = ((await master()) % ports.length) + 1;
-      await pause(STEADY_MS);
-      const before = acks.size;
-      await switchTo(to);
-      // Each client may still get one answer from the former master.
-      const enough = acks.size + ports.length;
-      await eventually('the new master takes writes', WAIT_MS_MAX, () => acks.size > enough);
-      const times = [...acks.values()].slice(before - 1);
-      const gapMs = longestGap(times);
-      const began = new Date(times.find((time, i) => times[i + 1] === time + gapMs)!);
-      gaps.push(gapMs);
-      console.log(`${name}, to node ${to}: ${gapMs} ms from ${began.toISOString()}`);
-    }
+    await eventually('the master takes writes', WAIT_MS_MAX, () => acks.size > 0);
+    await pause(STEADY_MS);
+    before = acks.size;
+    await switchTo(to);
+    // Each client may still get one answer from the former master.
+    const enough = acks.size + ports.length;
+    await eventually('the new master takes writes', WAIT_MS_MAX, () => acks.size > enough);
   } finally {
     stop.abort();
   }
   await Promise.all(writers);
-  for (const row of await askMaster('SELECT id FROM acked')) acks.delete(row['id']);
+  const times = [...acks.values()].slice(before - 1);
+  const gapMs = longestGap(times);
+  const began = new Date(times.find((time, i) => times[i + 1] === time + gapMs)!);
+  console.log(`${name}, to node ${to}: ${gapMs} ms from ${began.toISOString()}`);
+  for (const row of await askMaster(setUp, 'SELECT id FROM acked')) acks.delete(row['id']);
   if (acks.size > 0) throw new Error(`${name} has lost ${acks.size} acknowledged rows.`);
-  return gaps;
+  return gapMs;
 }
 
 /** Inserts rows until `signal` ends it, and notes in `acks` when each was acknowledged. */
