@@ -77,6 +77,14 @@ export function upgradeRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>
     : upgradeObjection(replies, (version) => version.localeCompare(own, 'en', { numeric: true }) > 0);
 }
 
+/** The nodes whose mysqld needs a restart for a cluster-wide setting. */
+export function awaitingRestart(replies: ReadonlyMap<NodeId, Reply>): readonly number[] {
+  return [...replies]
+    .filter(([, reply]) => 'status' in reply && (reply.status.view.agent?.settings?.pendingRestart.length ?? 0) > 0)
+    .map(([id]) => id)
+    .sort((a, b) => a - b);
+}
+
 /** The next node to restart. The master comes last, so that one switchover is enough. */
 export function nextToRestart(left: readonly number[], master: number | null): number {
   return left.find((node) => node !== master) ?? (left[0] as number);

@@ -29,6 +29,7 @@ import { NODE_STOP_MS } from '../../local/manager.ts';
 import { type StartedNode, startNode } from '../../local/node-start.ts';
 import {
   agreementRefusal,
+  awaitingRestart,
   isServing,
   mysqlVersionOf,
   nextToRestart,
@@ -102,6 +103,8 @@ export async function restartNodes(nodes: readonly number[], flags: RestartOptio
     done.push(node);
   }
   await report(flags.json, { restarted: done }, `restarted ${list(done)}`);
+  const waiting = flags.appliesConfig ? awaitingRestart((await collector.ask(ASK_MS_MAX)).replies) : [];
+  if (waiting.length > 0) say(`A restart is still needed on ${list(waiting)}. Run \`phxsql config apply\` there too.`);
   process.exit(0);
 }
 

@@ -5,6 +5,10 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { awaitingRestart } from '../../../cli/local/restart-plan.ts';
+import { sourceOf } from '../../../cli/status-source.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -50,7 +54,12 @@ describe.runIf(FULL)('a restart with clients', () => {
     const sessions = await Promise.all(nodes.map(({ split }) => session(split!)));
     await cluster.cli(['config', 'set', 'innodb_read_io_threads=3']);
     for (const { id } of nodes) edit(id, 'back_log = 70', 'back_log = 80');
+    const collector = new StatusCollector(sourceOf({ dir: cluster.dir }), systemClock);
+    onTestFinished(() => collector.close());
+    const waiting = async (): Promise<readonly number[]> => awaitingRestart((await collector.ask(10_000)).replies);
+    expect(await waiting()).toEqual([1, 2, 3]);
     await cluster.cli(['config', 'apply']);
+    expect(await waiting()).toEqual([]);
     for (const node of nodes) {
       expect(others(await cluster.node(node.id))).toEqual(others(node));
       expect(await cluster.adminQuery(node.id, 'SELECT @@back_log a, @@innodb_read_io_threads b')).toEqual([
