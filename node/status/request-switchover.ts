@@ -12,6 +12,8 @@ import type { StatusCollector, StatusSource } from './status-collector.ts';
 // This file asks the master for a switchover and waits for the result.
 
 const POLL_MS = 100;
+/** If the successor takes longer, it may have failed, and the other nodes are asked too. */
+const OPENING_MS_MAX = 1000;
 /** A busy machine may take longer to answer than `phxsql status` waits. */
 const FIRST_MS_MAX = 5_000;
 /** How many nodes are asked at most, when each refers to another. */
@@ -86,7 +88,9 @@ export async function requestSwitchover(
   if (outcome.accepted && drain === null) progress('The former master runs an older release, which does not drain.');
   if (!outcome.accepted) return await end('refused', outcome.reason, now);
   progress(`Node ${outcome.master} is elected, and is opening for writes.`);
-  const status = await serving(collector, outcome.epoch, began + timeoutMs + (drain?.tookMs ?? 0));
+  const deadline = began + timeoutMs + (drain?.tookMs ?? 0);
+  await untilOpened(collector, outcome, Math.min(OPENING_MS_MAX, deadline - systemClock.now()));
+  const status = await serving(collector, outcome.epoch, deadline);
   if (status.master === outcome.master) return await end('done', '', now);
   const reason = status.nodes.find(({ id }) => id === outcome.master)?.reason ?? '';
   return await end('unknown', `node ${outcome.master} was elected but does not accept writes yet: ${reason}`, now);
@@ -112,9 +116,23 @@ async function ask(
   }
 }
 
+/** Waits for the successor's own news, because asking every node for its status would delay the promotion. */
+async function untilOpened(
+  collector: StatusCollector,
+  { master, epoch }: SwitchoverOutcome,
+  ms: number,
+): Promise<void> {
+  await collector.each(async (client, node) => {
+    if (node !== master) return;
+    for await (const view of client.subscribe(AbortSignal.timeout(Math.max(0, Math.ceil(ms))))) {
+      if (view.epoch > epoch || (view.epoch === epoch && (!view.open || view.agent?.servingWrites))) return;
+    }
+  });
+}
+
 async function serving(collector: StatusCollector, epoch: number, deadline: number): Promise<ClusterStatus> {
   for (;;) {
-    // The new master cannot be open yet at first, and a question would only delay it.
+    // The clients that have waited for the new master go first.
     await delay(systemClock, POLL_MS);
     const status = await collector.collect();
     if ((status.master !== null && status.epoch >= epoch) || systemClock.now() >= deadline) return status;

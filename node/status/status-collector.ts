@@ -120,8 +120,8 @@ export class StatusCollector {
   }
 
   /** Makes another call to every known node, and leaves out those that do not answer. */
-  async each<T>(ask: (client: Client) => Promise<T>): Promise<readonly T[]> {
-    const asked = this.#nodes.map((node) => ask(this.#clientOf(node)));
+  async each<T>(ask: (client: Client, node: NodeId) => Promise<T>): Promise<readonly T[]> {
+    const asked = this.#nodes.map((node) => ask(this.#clientOf(node), node.id));
     return (await Promise.allSettled(asked)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
   }
 
