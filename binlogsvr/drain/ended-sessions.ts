@@ -15,7 +15,9 @@ export function sessionText({ id, account, address, ageMs, statement, statementM
     ...(statement === '' || age !== running ? [`in a transaction for ${age}`] : []),
     ...(statement === '' ? [] : [`running ${statement} for ${running}`]),
   ];
-  return `session ${id} of ${oneLine(account)} from ${address}, ${doing.join(' and ')}`;
+  // Only an address that a proxy has supplied has a port.
+  const origin = /[.\]][^:]*:\d+$/.test(address) ? address : `${address} (which may be a proxy)`;
+  return `session ${id} of ${oneLine(account)} from ${origin}, ${doing.join(' and ')}`;
 }
 
 /** Returns what a command prints about a drain. */

@@ -245,6 +245,7 @@ export class Switchover {
         if (over()) throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master during the drain`);
         if (!isConnected() || !agrees()) {
           const why = isConnected() ? succession.objection(to, epoch) : `node ${to} does not answer`;
+          this.#p.log.event('session', 'a switchover was called off during its drain', { to, reason: why });
           throw refused(`it was called off during the drain, and no transaction was ended: ${why}`);
         }
       } while (!isDone);

@@ -34,8 +34,8 @@ export async function confirmLongStatements(
     say(`warning: Node ${master} did not list its long statements. It may run an older release (${reasonOf(error)}).`);
     return { sessions: [], drainMs: 0 };
   });
-  const long = sessions.filter(({ statementMs }) => statementMs >= LONG_MS);
-  if (long.length === 0) return;
+  if (!sessions.some(({ statementMs }) => statementMs >= LONG_MS)) return;
+  const long = sessions.filter(({ ageMs }) => ageMs >= LONG_MS);
   say(`The switchover ends these sessions, unless they finish within ${durationText(drain ?? drainMs)}:`);
   for (const session of long) say(`  ${sessionText(session)}`);
   const terminal = createInterface({ input: process.stdin, output: process.stderr });

@@ -32,7 +32,7 @@ export function addSwitchoverCommand(program: Command): void {
     .option('--json', 'print the result as JSON')
     .option(
       '--drain <duration>',
-      'how long open transactions may take (default: [proxy] drain_ms, which is 1s)',
+      'how long open transactions may take, in seconds or with a unit (default: [proxy] drain_ms, which is 1s)',
       drainTime,
     )
     .option('--timeout <seconds>', 'give up after this long, not counting the drain', integer, 10)
