@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -87,4 +87,14 @@ test('mysqld never counts three replicas while every stream fails', async () => 
   expect(Math.max(...counts)).toBeLessThan(3);
   log.append = append;
   expect(await outcome).toBe('confirmed');
+});
+
+test('a stream that starts early appends nothing from a state that the store does not confirm', async () => {
+  const { mysqld, log, sync } = await startMaster();
+  const state = await log.settle(1);
+  const append = vi.spyOn(log, 'append');
+  sync.setTarget({ epoch: 0, socketPath: mysqld.socket });
+  sync.setTarget({ epoch: 1, socketPath: mysqld.socket }, { ...state, appendSeq: 0, file: null });
+  await mysqld.query('INSERT INTO d.t VALUES (1)');
+  expect(append.mock.calls[0]?.[1]).toBe(state.appendSeq);
 });
