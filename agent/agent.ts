@@ -20,7 +20,7 @@ import { LoopTimer, retryMs } from './loop-timer.ts';
 import { MysqldWatch, relate } from './mysqld/mysqld-watch.ts';
 import { DamagedData } from './recovery/damaged-data.ts';
 import type { Recloner } from './recovery/reclone.ts';
-import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
+import { becomeReplica, EndedAtStart, openForReads, recover, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
 import { hasNewSkips } from './recovery/skips.ts';
 import { RepairOrders } from './repair-orders.ts';
@@ -90,7 +90,7 @@ const STOP_ACTION_MS_MAX = 15_000;
 /**
  * Starts the agent, which manages the node's mysqld.
  *
- *      views (subscription, reports) ─┐                                  ┌─► recovery, settle   (recovery.ts)
+ *      views (subscription, reports) ─┐                                  ┌─► recovery           (recovery.ts)
  *      probes (mysqld-watch) ─────────┼─► observe ─► decide ─► perform ──┼─► campaign, fence, release, baseline
  *      exits (mysqld-server) ─────────┘      ▲     (pure)    one at a    ├─► promotion, demotion
  *                                            └─────────────── time ──────┘
@@ -420,11 +420,11 @@ class AgentRunner implements Agent {
         await recover(context, action.reason, action.suspects, action.logsReplicated);
         this.#ignored = await context.server.ignoredSettings();
         return;
-      case 'settle':
+      case 'becomeReplica':
         await this.#damageWatch.settling();
         if (await this.#replacesCrashingData()) return;
         this.#applierStop.setPermanent(false);
-        await settle(context, action.reason);
+        await becomeReplica(context, action.reason);
         await this.#recloner?.settled(context);
         this.#attachedAt = context.clock.now();
         return;
@@ -498,7 +498,7 @@ class AgentRunner implements Agent {
       case 'restartApplier':
         return await this.#tasks.housekeeping.applier.restart();
       case 'repairRows':
-        if (await this.#repair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });
+        if (await this.#repair.tryNext(context)) await this.#perform({ do: 'becomeReplica', reason: action.reason });
         return;
       case 'fail':
         this.#applierStop.setPermanent(true);
@@ -606,7 +606,7 @@ class AgentRunner implements Agent {
       this.#become('failed', reason);
       void this.#expose({ servingWrites: false, attachEpoch: 0 });
       if (watch.pid !== null) await takeOffline(this.#context);
-    } else if (action.do === 'settle' && error instanceof PhxError && error.code === 'TIMEOUT') {
+    } else if (action.do === 'becomeReplica' && error instanceof PhxError && error.code === 'TIMEOUT') {
       // This mysqld takes no writes, so during a pause it may stay as slow as it is.
       if (!isPaused(this.#context)) watch.condemn();
     }

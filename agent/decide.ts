@@ -119,7 +119,7 @@ export type Action =
    */
   | Readonly<{ do: 'recover'; reason: string; suspects: boolean; logsReplicated?: true }>
   /** mysqld runs, freshly recovered or adopted: compare it with the store and attach it as a replica. */
-  | Readonly<{ do: 'settle'; reason: string }>
+  | Readonly<{ do: 'becomeReplica'; reason: string }>
   /** Let readers into a replica that was kept offline. */
   | Readonly<{ do: 'openForReads' }>
   /** Kill the readers on a replica, because one of them may hold a lock that the appliers wait for. */
@@ -243,7 +243,7 @@ function decideSettle(o: Observation, mysqld: Running): Action {
     if (!sure) return wait(`checking again: ${difference.words}`);
     return { do: 'fail', reason: difference.words, remedy: 'reclone' };
   }
-  return { do: 'settle', reason: "comparing mysqld's transactions with the log" };
+  return { do: 'becomeReplica', reason: "comparing mysqld's transactions with the log" };
 }
 
 /**
@@ -357,17 +357,20 @@ export function troubleOfReplica(o: Observation): Action | null {
   const { difference, sure } = mysqld.xa ?? NO_DIFFERENCE;
   const ofXa = sure && ruleHolds('xa-prepared-as-logged') ? difference : null;
   if (ofXa?.kind === 'more') return kill(ofXa.words);
-  if (o.newSkips) return { do: 'settle', reason: SKIPPED };
+  if (o.newSkips) return { do: 'becomeReplica', reason: SKIPPED };
   if (o.mayRepairRows && o.view !== null) return { do: 'repairRows', reason: mysqld.channel?.error ?? '' };
   const diverged = divergence(mysqld) ?? ofXa?.words ?? null;
   if (diverged !== null) return { do: 'fail', reason: diverged, remedy: 'reclone' };
   if (mysqld.relation === 'extra' && mysqld.judged) {
-    // The local store may just be behind, as after damage. So settle asks a majority before it judges.
-    return { do: 'settle', reason: `mysqld has executed transactions that this node has not stored: ${mysqld.extra}` };
+    // The local store may just be behind, as after damage. So becomeReplica asks a majority before it judges.
+    return {
+      do: 'becomeReplica',
+      reason: `mysqld has executed transactions that this node has not stored: ${mysqld.extra}`,
+    };
   }
   const channel = mysqld.channel;
   if (failedInBatches(channel) && o.attachedMs > UNBATCH_MS && o.view?.needsClone === '') {
-    return { do: 'settle', reason: `${channel?.error}; that part of the log is sent again without batches` };
+    return { do: 'becomeReplica', reason: `${channel?.error}; that part of the log is sent again without batches` };
   }
   if (
     channel !== null &&
@@ -378,7 +381,7 @@ export function troubleOfReplica(o: Observation): Action | null {
     // Attaching again is useless, because the local log has purged what mysqld needs.
     if (o.view.needsClone !== '') return replaceData(o, 'behind', o.view.needsClone);
     const why = channel.error === '' ? '' : `: ${channel.error}`;
-    return { do: 'settle', reason: `replication stopped${why}; restarting replication` };
+    return { do: 'becomeReplica', reason: `replication stopped${why}; restarting replication` };
   }
   return null;
 }
@@ -490,7 +493,7 @@ function decideFailed(o: Observation): Action {
   }
   if (o.blockedAt && GtidSet.parse(o.view?.skipped ?? '').contains(o.blockedAt)) {
     const answers = o.mysqld.state === 'running' && !o.mysqld.condemned && o.mysqld.silentMs <= SILENT_MS_MAX;
-    return answers ? { do: 'settle', reason: SKIPPED } : kill(SKIPPED);
+    return answers ? { do: 'becomeReplica', reason: SKIPPED } : kill(SKIPPED);
   }
   if (o.remedy !== 'reclone') return wait(o.failure);
   const action = replaceData(o, 'diverged', o.failure);

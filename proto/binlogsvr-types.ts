@@ -93,7 +93,7 @@ export type SyncStatus = Message<
 export type AgentRole = 'stopped' | 'recovering' | 'replica' | 'promoting' | 'master' | 'demoting' | 'failed';
 
 /** One node's record of a change of master. */
-export type TurnAccount = Message<
+export type MasterChange = Message<
   Wire.Turn,
   'after',
   {
@@ -124,7 +124,7 @@ export type AgentReport = Message<
   | 'dataBytes',
   {
     role: AgentRole;
-    turns?: readonly TurnAccount[];
+    turns?: readonly MasterChange[];
     activity?: readonly ActivityNote[];
     damage?: readonly Damage[];
     following?: Following | null;
@@ -224,7 +224,7 @@ export type NodeStatus = Message<
   {
     view: View;
     members?: readonly MemberStatus[];
-    turns?: readonly TurnAccount[];
+    turns?: readonly MasterChange[];
     peers: readonly PeerStatus[];
     purge: PurgeStatus | null;
     flow?: FlowStatus | null;

@@ -49,7 +49,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
     this.#files = files;
     this.#material = readMaterial(files);
     this.#facts = factsOf(this.#material);
-    setInterval(() => this.look(), POLL_EVERY_MS).unref();
+    setInterval(() => this.poll(), POLL_EVERY_MS).unref();
   }
 
   get facts(): CertificateFacts {
@@ -77,7 +77,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
     this.#identityListeners.add(listener);
   }
 
-  look(): void {
+  poll(): void {
     let found: Material;
     try {
       found = readFiles(this.#files);

@@ -62,8 +62,8 @@ export class AppendGate implements AppendStore {
     return true;
   }
 
-  settle(epoch: number): ReturnType<AppendStore['settle']> {
-    return this.#store.settle(epoch);
+  awaitOlderAppends(epoch: number): ReturnType<AppendStore['awaitOlderAppends']> {
+    return this.#store.awaitOlderAppends(epoch);
   }
 
   /** A held append passes through as many promises as any other, so that the results keep their order too. */

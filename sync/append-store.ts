@@ -34,10 +34,10 @@ export interface AppendStore {
    * @throws PhxError WRONG_EPOCH if `epoch` has ended or belongs to another node; NO_QUORUM or TIMEOUT if that cannot
    * be determined now.
    */
-  settle(epoch: number): Promise<StoreState>;
+  awaitOlderAppends(epoch: number): Promise<StoreState>;
   /**
    * Resolves when the append has been applied or refused. Rejects when the outcome is unknown, and the caller must then
-   * call settle() again. Several appends may be in flight, and they are applied in the order of the calls.
+   * call awaitOlderAppends() again. Several appends may be in flight, and they are applied in the order of the calls.
    */
   append(epoch: number, follows: number, items: readonly StreamItem[]): Promise<AppendResult>;
 }
@@ -68,7 +68,7 @@ export function appendStoreOf(log: AppendLog): AppendStore {
     if (state.epoch !== epoch || !state.open) throw new PhxError('WRONG_EPOCH', 'this node is no longer the master');
   };
   return {
-    async settle(epoch): Promise<StoreState> {
+    async awaitOlderAppends(epoch): Promise<StoreState> {
       check(epoch);
       // Appends of an earlier stream may already have slots in the log, so their outcomes must be known first.
       await Promise.allSettled(inFlight);

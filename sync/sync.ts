@@ -45,7 +45,7 @@ export type SyncTarget = Readonly<{ epoch: number; socketPath: string }>;
  * Sync is `detached` without a target, `connecting` once it has one, and `attached` when the dump has started. If
  * connecting, the stream or an append fails, it waits 50 ms and connects again.
  *
- * A stream is never repaired. After any error sync drops it, asks the store for its state (`settle`), and starts a new
+ * A stream is never repaired. After any error sync drops it, asks the store for its state, and starts a new
  * stream exactly there, in the binlog file that the log is in. That file must therefore be known. So the first stream
  * of an epoch counts as attached, and mysqld is opened for writes, only once its file is in the log. Before that file
  * is appended, sync leaves its standing acks in mysqld (standing-acks.ts).
@@ -119,9 +119,9 @@ export class Sync {
     for (let early = expected; !signal.aborted; early = null) {
       try {
         this.#report({ state: 'connecting', epoch: target.epoch, reason: 'waiting for the state of the log' });
-        // Without a majority, settle() may wait for an earlier append until the store closes. The store closes only
+        // Without a majority, this may wait for an earlier append until the store closes. The store closes only
         // after sync has stopped, so this wait must be abortable.
-        const settled = unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
+        const settled = unlessAborted(signal, 'sync detached', this.#options.store.awaitOlderAppends(target.epoch));
         settled.catch(() => {}); // A stream that starts early gets the error later.
         const state = early ?? (await settled);
         const continuesEpoch = state.file?.epoch === target.epoch;

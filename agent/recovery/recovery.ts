@@ -57,7 +57,7 @@ const WAITERS_MS_MAX = 500;
  *                 (best effort: nobody must        │                                                          │
  *                  wait for a lease of the dead)   └─ not all ─► barrier, fence applied ─► compare ─► cut ─┐  │
  *                                                                (needs a majority)                        ▼  ▼
- *                  settle ◄── answers ◄── start mysqld, read-only, offline, no channel ◄── discard an unsynced binlog
+ *           becomeReplica ◄── answers ◄── start mysqld, read-only, offline, no channel ◄── discard an unsynced binlog
  *
  * This runs before every start of mysqld. Each step can be repeated. A step that cannot be done yet throws
  * RetryLaterError, and the whole function runs again.
@@ -255,7 +255,7 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
  * Makes a running, read-only mysqld a replica, if the store holds all that it has executed. Extra GTIDs are judged only
  * against a store that knows everything chosen (docs/SCHEDULES.md 11), so without a majority the node waits.
  */
-export async function settle(context: AgentContext, reason: string): Promise<void> {
+export async function becomeReplica(context: AgentContext, reason: string): Promise<void> {
   const { options, views, watch, log } = context;
   if (context.role() !== 'replica') context.become('recovering', reason);
   const probe = await watch.probeNow();
@@ -267,7 +267,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);
   });
-  if (await checkLastCommit(context, probe, view)) return await settle(context, reason);
+  if (await checkLastCommit(context, probe, view)) return await becomeReplica(context, reason);
   let { relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view));
   if (relation === 'extra' && ruleHolds('extra-behind-barrier')) {
     // A node in doubt does not serve.

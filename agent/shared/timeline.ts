@@ -3,7 +3,7 @@
 import { type MonoMs, monoMs } from '../../base/brands.ts';
 import { Histogram, SECONDS } from '../../base/histogram.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { TurnAccount, View } from '../../proto/binlogsvr-types.ts';
+import type { MasterChange, View } from '../../proto/binlogsvr-types.ts';
 
 /** The number of failovers and switchovers that are kept for the status. */
 export const TURNS_MAX = 16;
@@ -41,7 +41,7 @@ export class Timeline {
   readonly #log: Logger;
   readonly #durations: Durations;
   #kept: readonly Kept[] = [];
-  #accounts: readonly TurnAccount[] = [];
+  #accounts: readonly MasterChange[] = [];
   /** The newest epoch in the log, its master, and the master before that. */
   #seen = { epoch: 0, master: 0, before: 0 };
   /** The promotion that still awaits its first write, and the number of appends before it. */
@@ -57,7 +57,7 @@ export class Timeline {
   }
 
   /** Oldest first. */
-  get accounts(): readonly TurnAccount[] {
+  get accounts(): readonly MasterChange[] {
     return this.#accounts;
   }
 
@@ -125,16 +125,16 @@ export class Timeline {
   }
 }
 
-type Kept = Readonly<{ account: TurnAccount; began: MonoMs }>;
+type Kept = Readonly<{ account: MasterChange; began: MonoMs }>;
 
-function causeOf({ kind, marks }: TurnAccount): Cause {
+function causeOf({ kind, marks }: MasterChange): Cause {
   if (kind === 'switchover') return 'switchover';
   return marks.some(({ name }) => name === 'expired') ? 'lease_expired' : 'released';
 }
 
 /** One side of one change of master at a time. */
 class Track {
-  readonly #side: TurnAccount['side'];
+  readonly #side: MasterChange['side'];
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #keep: (turn: Kept) => void;
@@ -142,7 +142,7 @@ class Track {
   #beganWall = 0;
   #marks = new Map<string, number>();
 
-  constructor(side: TurnAccount['side'], clock: Clock, log: Logger, keep: (turn: Kept) => void) {
+  constructor(side: MasterChange['side'], clock: Clock, log: Logger, keep: (turn: Kept) => void) {
     this.#side = side;
     this.#clock = clock;
     this.#log = log;

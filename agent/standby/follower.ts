@@ -219,7 +219,7 @@ export class SourceFollower {
       (ms: number): Query =>
       async (sql) =>
         (await this.#run([sql], ms, signal))[0] ?? [];
-    await this.#fallback.look(within(POLL_MS_MAX));
+    await this.#fallback.poll(within(POLL_MS_MAX));
     await this.#fallback.restart(within(STATEMENT_MS_MAX));
   }
 

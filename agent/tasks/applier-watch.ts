@@ -93,7 +93,7 @@ export class ApplierWatch implements Task {
     const query = async (sql: string) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
     const leftOut = this.#ddl === null ? null : await cancelBlockedMaintenance(query);
     if (leftOut !== null) log.event('applier', leftOut);
-    await this.#fallback.look(query);
+    await this.#fallback.poll(query);
     if (!this.#isGuarded) return;
     const inTheWay = this.#guard.update(
       await this.#snapshots.without(this.#context, blockersIn(blockers)),

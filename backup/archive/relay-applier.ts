@@ -108,7 +108,7 @@ export class RelayApplier {
     while (Number(await this.#value(waited)) !== 0) {
       if (signal?.aborted) throw new PhxError('CANCELLED', 'The replay was interrupted.');
       await cancelBlockedMaintenance(query);
-      await this.#fallback.look(query);
+      await this.#fallback.poll(query);
       await this.#fallback.restart(query);
       if ((await this.#value(state)) === 'ON') continue;
       const [row = {}] = await this.#server.query(ERRORS_SQL);

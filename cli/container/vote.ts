@@ -26,7 +26,7 @@ export async function obtainVote({ node, file }: NodeConfig, election: ElectionR
   for (; ; await delay(clock, PAUSE_MS)) {
     const options = { access, clock, deadline: clock.now() + ATTEMPT_MS, say: (): void => {} };
     try {
-      if (statusIn(await access.look(), node)?.view.membership?.kind === 'removed') return;
+      if (statusIn(await access.poll(), node)?.view.membership?.kind === 'removed') return;
       if (memberIn(await reach(joined(node, ''), options), node)?.kind === 'learner') {
         await reach(serving(node, 'learner', ''), options);
         await reach(added(node, 'voter', election, ''), options);

@@ -44,7 +44,7 @@ export async function shrink(size: number, options: ReachOptions): Promise<void>
 /** Gives the nodes up to `size` their votes. A new node gets its vote only when its MySQL has the data. */
 export async function grow(size: number, options: ReachOptions): Promise<void> {
   const { access, say } = options;
-  const guarded = guardedBy(access, async () => requireSize(await access.look(), size));
+  const guarded = guardedBy(access, async () => requireSize(await access.poll(), size));
   for (const node of idsUpTo(size)) {
     const { missing, ...joins } = joined(node, HINT);
     // A pod with the volume of a removed node starts afresh by itself.
@@ -76,7 +76,7 @@ export async function healthOf(
   { access, clock }: ReachOptions,
 ): Promise<Readonly<{ seen: Seen; faults: readonly string[] }>> {
   for (const end = clock.now() + HEALTHY_MS_MAX; ; await delay(clock, LOOK_MS)) {
-    const seen = await access.look();
+    const seen = await access.poll();
     const faults = idsUpTo(size).flatMap((node) => {
       const fault = faultOf(seen, node);
       return fault === '' ? [] : [`node ${node}: ${fault}`];
@@ -116,7 +116,7 @@ function requireSize(seen: Seen, size: number): void {
 function guardedBy(access: MemberAccess, check: () => Promise<void>): MemberAccess {
   let failure: unknown = null;
   return {
-    look: () => (failure === null ? access.look() : Promise.reject(failure)),
+    poll: () => (failure === null ? access.poll() : Promise.reject(failure)),
     change: async (node, change, timeoutMs) => {
       await check().catch((error: unknown) => {
         failure = error;

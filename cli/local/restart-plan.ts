@@ -7,7 +7,7 @@ import { type ClusterStatus, membersIn, type NodeState } from '../../node/status
 import { upgradeObjection } from '../../node/status/upgrade-status.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 
-/** The status together with what each node said (StatusCollector.look). */
+/** The status together with what each node said (StatusCollector.poll). */
 type Looked = Readonly<{ status: ClusterStatus; replies: ReadonlyMap<NodeId, Reply> }>;
 
 /** A replica that lags more than this does not count as back yet. */

@@ -19,7 +19,7 @@ export class RemoteMembers implements MemberAccess, AsyncDisposable {
     this.#collector = new StatusCollector(source, clock);
   }
 
-  async look(): Promise<Seen> {
+  async poll(): Promise<Seen> {
     const { nodes, replies } = await this.#collector.ask();
     this.#seen = seenOf(nodes, replies);
     return this.#seen;

@@ -22,7 +22,7 @@ const SILENT_MS_MAX = 15_000;
 
 /** Polls the members and sends them changes. */
 export interface MemberAccess {
-  look(): Promise<Seen>;
+  poll(): Promise<Seen>;
   change(node: NodeId, change: MemberChange, timeoutMs: number): Promise<MemberOutcome>;
 }
 
@@ -59,7 +59,7 @@ export async function reach(goal: Goal, { access, clock, deadline, say }: ReachO
   let giveUpAt = clock.now() + SILENT_MS_MAX;
   let ask: NodeId | null = null;
   for (;;) {
-    const seen = await access.look();
+    const seen = await access.poll();
     const missing = goal.missing(seen);
     if (missing === '') return seen;
     if (seen.members.length > 0) giveUpAt = deadline;
@@ -80,7 +80,7 @@ export async function reach(goal: Goal, { access, clock, deadline, say }: ReachO
     let outcome = await firstOf(clock, call);
     while (outcome === null) {
       // A new node may take long to catch up, so show its progress.
-      const left = goal.missing(await access.look());
+      const left = goal.missing(await access.poll());
       if (left !== said && left !== '') say(`${what}: ${left}`);
       said = left;
       outcome = await firstOf(clock, call);

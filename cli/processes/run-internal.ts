@@ -1,4 +1,4 @@
-import { givenConfig, heedConfig } from '../../node/config/live-config.ts';
+import { applyConfig, givenConfig } from '../../node/config/live-config.ts';
 import { exitOnError } from '../exit.ts';
 import { setVerbose } from '../output.ts';
 
@@ -19,7 +19,7 @@ export function runInternal(run: (of: string) => Promise<void>): Promise<void> {
 function readUnlessGiven(file: string): void {
   const timer = setTimeout(async () => {
     const { readNodeConfig } = await import('../../node/config/config.ts');
-    heedConfig(readNodeConfig(file));
+    applyConfig(readNodeConfig(file));
   }, GIVEN_MS_MAX);
   void givenConfig().then(() => clearTimeout(timer));
 }

@@ -66,7 +66,7 @@ export class SerialFallback {
   }
 
   /** Is called a few times a second. It changes nothing in mysqld. */
-  async look(query: Query): Promise<void> {
+  async poll(query: Query): Promise<void> {
     const [before, found] = [this.#seen, await this.#find(query)];
     this.#seen = found;
     if (found === null) return;

@@ -136,7 +136,7 @@ export class Checker {
     try {
       // An alarm should end soon after a repair, even during a long rest.
       if (hasWork || this.#state.findings.length > 0) {
-        const collected = await this.#readers.look();
+        const collected = await this.#readers.poll();
         this.#takeNews(collected);
         if (hasWork) await this.#round(collected, mustList);
       }

@@ -84,7 +84,7 @@ export class Readers implements AsyncDisposable {
     return total;
   }
 
-  look(): Promise<Collected> {
+  poll(): Promise<Collected> {
     return this.#collector.ask(LOOK_MS);
   }
 
@@ -161,7 +161,7 @@ export class Readers implements AsyncDisposable {
   /** Writes an event into the journals of those of `nodes` that answer. */
   async note(nodes: readonly number[], text: string, facts: Readonly<Record<string, unknown>>): Promise<void> {
     await Promise.allSettled(
-      (await this.look()).nodes
+      (await this.poll()).nodes
         .filter(({ id }) => nodes.includes(id))
         .map((node) => this.#clientOf(node).noteVerify(text, facts, LOOK_MS)),
     );

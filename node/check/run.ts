@@ -100,7 +100,7 @@ export class Verification {
     let workedAt = clock.now();
     for (let failures = 0; ; ) {
       try {
-        const opened = await readers.open(await readers.look());
+        const opened = await readers.open(await readers.poll());
         this.#noteNodes(opened);
         const subjects = await this.#remaining(opened);
         if (subjects.length === 0) return this.#result();

@@ -14,7 +14,7 @@ const first = Promise.withResolvers<NodeConfig>();
 const listeners = new Set<(config: NodeConfig) => void>();
 
 /** Called with each configuration that the supervisor sends (component.ts). */
-export function heedConfig(config: NodeConfig): void {
+export function applyConfig(config: NodeConfig): void {
   first.resolve(config);
   for (const each of listeners) each(config);
 }

@@ -170,7 +170,7 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
       process.exit(1);
     },
   });
-  binlogsvr.replicatedLog.events.onChange(() => bootstrap.look(binlogsvr.replicatedLog.state.baseline !== null));
+  binlogsvr.replicatedLog.events.onChange(() => bootstrap.poll(binlogsvr.replicatedLog.state.baseline !== null));
   return binlogsvr;
 }
 

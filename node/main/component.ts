@@ -1,7 +1,7 @@
 /** What every component's process does for its supervisor: it answers it, stops on a signal, and dies with it. */
 import { isAliveMessage, type ToBinlogsvr } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { heedConfig, isConfigMessage } from '../config/live-config.ts';
+import { applyConfig, isConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage } from '../log-level.ts';
 import { isMeasureQuestion, type MeasureAnswer, type Sample } from '../metrics/measures.ts';
 import { ProcessMeasures } from '../metrics/of-process.ts';
@@ -58,7 +58,7 @@ export function answerSupervisor(name: string, samples: () => readonly Sample[] 
     } else if (isLevelMessage(message)) {
       heedLevel(message);
     } else if (isConfigMessage(message)) {
-      heedConfig(message.config);
+      applyConfig(message.config);
     } else if (isMeasureQuestion(message)) {
       const counted = [...own.samples(), ...samples()];
       say({ kind: 'measures', process: name, round: message.round, samples: counted } satisfies MeasureAnswer);
@@ -86,7 +86,7 @@ export function watchSupervisor(questions: Questions, clock: Clock, log: Logger,
   const { ppid } = process;
   let silence = NOT_ASKED;
   let before = 0;
-  const look = (): void => {
+  const poll = (): void => {
     const now = questions();
     silence = now === before ? asked(silence) : HEARD;
     before = now;
@@ -95,7 +95,7 @@ export function watchSupervisor(questions: Questions, clock: Clock, log: Logger,
       process.kill(ppid, 'SIGKILL');
       return;
     }
-    clock.after(askEveryMs, look);
+    clock.after(askEveryMs, poll);
   };
-  look();
+  poll();
 }

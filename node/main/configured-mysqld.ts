@@ -59,7 +59,7 @@ export class ConfiguredMysqld extends LocalMysqld {
     for (;;) {
       await delay(clock, LOOK_EVERY_MS);
       if (host.current() === null) continue;
-      await this.settings.look(isServing()).catch((error: unknown) => {
+      await this.settings.poll(isServing()).catch((error: unknown) => {
         log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });
       });
       this.#connection.destroy();

@@ -58,7 +58,7 @@ export class SingleNodeBootstrap {
   }
 
   /** Writes the marker once the log has a baseline. No other node can have joined before this is called. */
-  look(baseline: boolean): void {
+  poll(baseline: boolean): void {
     if (!baseline || !this.#alone || this.#founded) return;
     writeAtomically(
       this.#mark,

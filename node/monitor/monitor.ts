@@ -45,7 +45,7 @@ export type MonitorOptions = Readonly<{
   ask: (question: MeasureQuestion) => void;
   /** Asks this node's binlogsvr for its status. */
   ownStatus: (timeoutMs: number) => Promise<NodeStatus>;
-  collector: Pick<StatusCollector, 'look' | 'each'>;
+  collector: Pick<StatusCollector, 'poll' | 'each'>;
   clock: Clock;
   log: Logger;
 }>;
@@ -92,7 +92,7 @@ export class Monitor {
       }
     };
     this.#own = new Cached(own, OWN_STATUS_MS, clock);
-    this.#cluster = new Cached(() => collector.look(CLUSTER_TIMEOUT_MS), CLUSTER_MS, clock);
+    this.#cluster = new Cached(() => collector.poll(CLUSTER_TIMEOUT_MS), CLUSTER_MS, clock);
     this.#events = new Cached(() => this.#journals(), EVENTS_MS, clock);
   }
 
@@ -218,7 +218,7 @@ export class Monitor {
   }
 }
 
-type Poll = Awaited<ReturnType<StatusCollector['look']>>;
+type Poll = Awaited<ReturnType<StatusCollector['poll']>>;
 type Disk = Readonly<{ path: string; freeBytes: number; sizeBytes: number }>;
 
 async function disksOf(dataDir: string): Promise<readonly Disk[]> {

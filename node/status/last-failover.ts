@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/brands.ts';
 import { oneLine } from '../../base/text/one-line.ts';
-import type { TurnAccount } from '../../proto/binlogsvr-types.ts';
+import type { MasterChange } from '../../proto/binlogsvr-types.ts';
 import type { Reply } from './reply.ts';
 
 // This file reconstructs the last change of master from the nodes' reports.
@@ -9,7 +9,7 @@ import type { Reply } from './reply.ts';
 export type LastFailover = Readonly<{
   /** The epoch that began with it. */
   epoch: number;
-  kind: TurnAccount['kind'];
+  kind: MasterChange['kind'];
   /** 0 if no node remembers it. */
   from: number;
   to: number;
@@ -22,7 +22,7 @@ export type LastFailover = Readonly<{
 
 export type NodeAccount = Readonly<{
   node: number;
-  side: TurnAccount['side'];
+  side: MasterChange['side'];
   /** The time of its first mark by that node's wall clock, in ISO 8601. */
   beganAt: string;
   /** Milliseconds since then. */
@@ -57,7 +57,7 @@ function whyMaster({ epoch, kind, from, to, accounts }: LastFailover, next: Node
 
 /** Returns the newest change of master that any node reports, or null. A switchover that was undone does not count. */
 export function lastFailover(replies: ReadonlyMap<NodeId, Reply>): LastFailover | null {
-  const told: { node: number; turn: TurnAccount }[] = [];
+  const told: { node: number; turn: MasterChange }[] = [];
   for (const [node, reply] of replies) {
     if (!('status' in reply)) continue;
     for (const turn of reply.status.turns ?? []) {
@@ -68,7 +68,7 @@ export function lastFailover(replies: ReadonlyMap<NodeId, Reply>): LastFailover 
   const of = told.filter(({ turn }) => turn.epoch === epoch);
   const [first] = of;
   if (first === undefined) return null;
-  const side = (which: TurnAccount['side']) => of.filter(({ turn }) => turn.side === which).at(-1);
+  const side = (which: MasterChange['side']) => of.filter(({ turn }) => turn.side === which).at(-1);
   const next = side('next');
   return {
     epoch,
@@ -80,7 +80,7 @@ export function lastFailover(replies: ReadonlyMap<NodeId, Reply>): LastFailover 
   };
 }
 
-function account(node: number, { side, atWall, marks, end }: TurnAccount): NodeAccount {
+function account(node: number, { side, atWall, marks, end }: MasterChange): NodeAccount {
   const ms = Object.fromEntries(marks.map((mark) => [mark.name, mark.ms]));
   return { node, side, beganAt: new Date(atWall).toISOString(), ms, end };
 }

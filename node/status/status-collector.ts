@@ -57,11 +57,11 @@ export class StatusCollector {
   }
 
   async collect(timeoutMs = STATUS_TIMEOUT_MS): Promise<ClusterStatus> {
-    return (await this.look(timeoutMs)).status;
+    return (await this.poll(timeoutMs)).status;
   }
 
   /** Returns the status together with each node's reply. */
-  async look(
+  async poll(
     timeoutMs = STATUS_TIMEOUT_MS,
   ): Promise<Readonly<{ status: ClusterStatus; replies: Collected['replies'] }>> {
     const { cluster, nodeDirs } = this.#source;

@@ -67,12 +67,12 @@ export class Gate {
   /** An overdue gate passes nothing more, and only waits for the answer that is under way. */
   setOverdue(isOverdue: boolean): void {
     this.#isOverdue = isOverdue;
-    this.look();
+    this.poll();
   }
 
   fromClient(bytes: Buffer): void {
     this.#held.push(bytes);
-    this.look();
+    this.poll();
   }
 
   /** Called after bytes of mysqld were passed to the client. */
@@ -81,10 +81,10 @@ export class Gate {
     this.#mayPass = false;
     this.#askAgainMs = ASK_AGAIN_MS_MIN;
     this.#outdate();
-    this.look();
+    this.poll();
   }
 
-  look(): void {
+  poll(): void {
     if (this.#state !== 'watching') return;
     this.#cancelTimer();
     const { tracker, isFlushed, close } = this.#session;
@@ -98,7 +98,7 @@ export class Gate {
     if (state !== null) this.#mayPass = state === 'open' || state === 'unknown';
     if (this.#mayPass && !this.#isOverdue && this.isHolding) {
       this.#release();
-      this.look();
+      this.poll();
       return;
     }
     const hasItsAnswer = isFlushed() && (state === 'open' || (state === 'unknown' && tracker.answered));
@@ -133,7 +133,7 @@ export class Gate {
     const { clock, ask } = this.#options;
     const waitMs = this.#quietAt() - clock.now();
     if (waitMs > 0) {
-      this.#cancelTimer = clock.after(waitMs, () => this.look());
+      this.#cancelTimer = clock.after(waitMs, () => this.poll());
       return;
     }
     const chunks = this.#chunks;
@@ -141,7 +141,7 @@ export class Gate {
     void ask().then((state) => {
       this.#isAsking = false;
       if (chunks === this.#chunks) this.#reported = state;
-      this.look();
+      this.poll();
     });
   }
 

@@ -142,7 +142,7 @@ export class Splice implements WireOwner, ReadHolder {
     if (wire === this.#server) {
       if (this.#gate?.isHolding !== true) this.#client.resume();
     } else if (this.#held?.full !== true) this.#server.resume();
-    this.#gate?.look();
+    this.#gate?.poll();
   }
 
   #toServer(bytes: Buffer): void {

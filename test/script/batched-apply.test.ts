@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { settle } from '../../agent/recovery/recovery.ts';
+import { becomeReplica } from '../../agent/recovery/recovery.ts';
 import { promote } from '../../agent/roles/promotion.ts';
 import type { AppendItem } from '../../binlogsvr/state/values.ts';
 import { agentOf } from './scripted-agent.ts';
@@ -31,7 +31,7 @@ async function electedWithHole(): Promise<string> {
   for (let n = 1; n <= 17; n += 1) mysqld.committed.add(`${UUID}:${n}`);
   mysqld.child = { pid: 9, startedAt: 0 };
   context.watch.begin(9, 0);
-  await world.done(settle(context, "comparing mysqld's transactions with the log"));
+  await world.done(becomeReplica(context, "comparing mysqld's transactions with the log"));
   mysqld.committed.add(`${UUID}:34`);
   const executed = (await world.done(context.watch.probeNow()))?.gtidExecuted ?? '';
   expect(await world.done(world.lease(2).campaign(executed, epoch, 3000))).toMatchObject({ accepted: true });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { recover, settle } from '../../agent/recovery/recovery.ts';
+import { becomeReplica, recover } from '../../agent/recovery/recovery.ts';
 import { agentOf } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';
 import { mastered, takeOver, without } from './steps.ts';
@@ -30,7 +30,7 @@ async function comesBack() {
   const { context, mysqld } = agentOf(world, 1);
   mysqld.written = first.written;
   await world.done(recover(context, 'the agent began', false));
-  const settled = await world.done(settle(context, 'compares').then(() => 'replica', String));
+  const settled = await world.done(becomeReplica(context, 'compares').then(() => 'replica', String));
   const log = world.at(2).state.gtidSet;
   return {
     executedAndNotInTheLog: [...mysqld.committed].filter((gtid) => !log.contains(gtid)).length,

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { decide } from '../../agent/decide.ts';
-import { openForReads, recover, settle } from '../../agent/recovery/recovery.ts';
+import { becomeReplica, openForReads, recover } from '../../agent/recovery/recovery.ts';
 import { promote } from '../../agent/roles/promotion.ts';
 import type { AgentContext } from '../../agent/shared/context.ts';
 import type { AppendItem } from '../../binlogsvr/state/values.ts';
@@ -41,7 +41,7 @@ async function loggingReplica() {
   mysqld.uuid = LOGGED_UUID;
   mysqld.commit(T(1));
   await world.done(recover(context, 'mysqld does not run', false));
-  await world.done(settle(context, 'it has started'));
+  await world.done(becomeReplica(context, 'it has started'));
   expect((await next()).do).toBe('openForReads');
   await world.done(openForReads(context));
   expect((await next()).do).toBe('wait');
@@ -97,8 +97,10 @@ async function clientWrites() {
   const { world, context, mysqld, next } = await loggingReplica();
   mysqld.committed.add(`${mysqld.uuid}:${mysqld.uuid === LOGGED_UUID ? SECOND_NUMBER : 1}`);
   const skipsT2 = mysqld.committed.has(T(2).gtid);
-  if ((await next()).do !== 'settle') return { skipsT2, remedy: 'none' };
-  const remedy = settle(context, 'it has executed something else').catch((error: { remedy: string }) => error.remedy);
+  if ((await next()).do !== 'becomeReplica') return { skipsT2, remedy: 'none' };
+  const remedy = becomeReplica(context, 'it has executed something else').catch(
+    (error: { remedy: string }) => error.remedy,
+  );
   return { skipsT2, remedy: await world.done(remedy) };
 }
 

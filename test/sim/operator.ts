@@ -69,14 +69,14 @@ export class Operator {
     for (;;) {
       await delay(process.clock, random.below(2 * plan.everyMs));
       if (resting()) return;
-      await this.#look();
+      await this.#poll();
       if (resting()) return;
       const errands = this.#errands();
       if (errands.length > 0) await random.pick(errands)();
     }
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { nodes, clientOf } = this.#o;
     const ask = async ({ id }: SimNode): Promise<NodeStatus | null> => {
       try {

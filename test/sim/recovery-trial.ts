@@ -116,7 +116,7 @@ export class RecoveryTrial {
       tryWrite(kernel.random.pick(survivors));
       await kernel.runUntil(kernel.now + STEP_MS);
       if (fault === null) checker.keepsMaster(state().epoch === epoch && state().open);
-      if (!checker.look(history.acked, kernel.now)) continue;
+      if (!checker.poll(history.acked, kernel.now)) continue;
       const hasNewMaster = history.ackedUpTo > (log.electionOf(epoch + 1) ?? Number.POSITIVE_INFINITY);
       if (hasNewMaster || (fault === null && hasCommitted) || kernel.now > watchUntil) break;
     }

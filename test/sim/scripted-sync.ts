@@ -72,7 +72,7 @@ export class ScriptedSync {
   /** Appends until one append fails. */
   async #stream(server: Server): Promise<void> {
     const { epoch, process, isMaster } = this.#o;
-    const state = await this.#call(server, (store) => store.settle(epoch));
+    const state = await this.#call(server, (store) => store.awaitOlderAppends(epoch));
     this.#ack(this.#waiting.findLast(({ gtid }) => state.gtidSet.contains(gtid)));
     const window = new AppendWindow();
     const ended = Promise.withResolvers<void>();

@@ -241,7 +241,7 @@ export abstract class SimWorld {
   /** @throws SimFailure for the first check that fails */
   async run(): Promise<WorldResult> {
     const { kernel, tally } = this;
-    this.#look();
+    this.#poll();
     for (const node of this.nodes) node.power();
     if (this.random.chance(2, 3)) await this.setUp();
     await this.beforeFaults();
@@ -326,9 +326,9 @@ export abstract class SimWorld {
   }
 
   /** Checks the lease holders and calls lookCloser() every LOOK_MS. */
-  #look(): void {
+  #poll(): void {
     this.kernel.post(LOOK_MS, () => {
-      this.#look();
+      this.#poll();
       this.#ask();
       this.lookCloser();
     });
@@ -341,7 +341,7 @@ export abstract class SimWorld {
       const { epoch, remainingMs } = server.services.leaseReply();
       claims.push({ node: id, epoch, remainingMs });
     }
-    this.lease.look(claims);
+    this.lease.poll(claims);
   }
 
   protected async becomesWell(): Promise<void> {

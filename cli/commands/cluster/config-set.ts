@@ -61,7 +61,7 @@ class SettingsClient {
   }
 
   /** The newest settings that any node knows. @throws PhxError UNAVAILABLE if no node answers */
-  async look(): Promise<Cluster> {
+  async poll(): Promise<Cluster> {
     const { nodes, replies } = await this.#collector.ask(ASK_MS);
     const members = nodes.map((address) => {
       const reply = replies.get(address.id);
@@ -88,7 +88,7 @@ class SettingsClient {
     let why = '';
     let mayBeStored = false;
     for (;;) {
-      const { members, settings } = await this.look();
+      const { members, settings } = await this.poll();
       const change = changeOf(settings);
       if (JSON.stringify(afterChange(settings, change).values) === JSON.stringify(settings.values))
         return settings.version;
@@ -136,7 +136,7 @@ class SettingsClient {
   async outcomes(version: number): Promise<readonly NodeOutcome[]> {
     const deadline = systemClock.now() + this.#timeoutMs;
     for (;;) {
-      const { members } = await this.look();
+      const { members } = await this.poll();
       const views = members.flatMap(({ status }) => status?.view ?? []);
       const outcomes = members.map((member) => outcomeOf(member, version, views));
       if (outcomes.every(({ state }) => state !== 'waiting') || systemClock.now() >= deadline) return outcomes;
@@ -210,7 +210,7 @@ async function validate(
 
 async function change(names: readonly string[], set: readonly ClusterSetting[], flags: SetOptions): Promise<void> {
   const client = new SettingsClient(flags, flags.timeout);
-  const { settings: before } = await client.look();
+  const { settings: before } = await client.poll();
   const changeOf = replacing(names, set);
   if (set.length > 0) await validate(flags, afterChange(before, changeOf(before)), set);
   for (const name of set.length > 0 ? [] : names) {
@@ -228,7 +228,7 @@ async function change(names: readonly string[], set: readonly ClusterSetting[], 
     await client.outcomes(await client.store(replacing(names, previous)));
     throw new PhxError('CONFIG_INVALID', `${refusals.join('\n')}\nThe change was undone on all nodes.`);
   }
-  await show(flags, (await client.look()).settings, nodes);
+  await show(flags, (await client.poll()).settings, nodes);
   process.exit(nodes.some(({ state }) => state === 'waiting') ? 1 : 0);
 }
 
@@ -261,7 +261,7 @@ export async function unsetSettings(keys: readonly string[], flags: SetOptions):
 }
 
 export async function listSettings(flags: ConfigOptions): Promise<void> {
-  const { members, settings } = await new SettingsClient(flags, 0).look();
+  const { members, settings } = await new SettingsClient(flags, 0).poll();
   await show(
     flags,
     settings,

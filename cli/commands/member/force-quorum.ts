@@ -41,7 +41,7 @@ export async function forceQuorum(survivors: readonly number[], flags: ForceOpti
   const source = { ...sourceOf(flags), patienceMs: 0 };
   const deadline = systemClock.now() + flags.timeout * 1000;
   await using access = new RemoteMembers(source, systemClock);
-  const seen = await access.look();
+  const seen = await access.poll();
   const lost = plan(seen, survivors);
   for (const line of warnings(seen, survivors, lost)) say(line);
   if (!flags.othersAreLostForEver) {
@@ -138,7 +138,7 @@ async function serving(
 ): Promise<void> {
   const collector = new StatusCollector(source, systemClock);
   for (let said = ''; ; ) {
-    const { status, replies } = await collector.look();
+    const { status, replies } = await collector.poll();
     // The lost voters are still members, so the merged status would say that there is no majority.
     const master = survivors.find((node) => serves(replies.get(node as NodeId)));
     if (master !== undefined) {

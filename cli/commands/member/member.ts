@@ -41,7 +41,7 @@ export type RemoveOptions = MemberOptions & Readonly<{ deleteData?: true }>;
 /** `phxsql member list` */
 export async function memberListed(flags: MemberOptions): Promise<void> {
   const access = new RemoteMembers(sourceOf(flags), systemClock);
-  const seen = await access.look();
+  const seen = await access.poll();
   if (seen.members.length === 0) {
     requireKnown(seen.replies);
     const why = [...seen.replies.values()].map((reply) =>
@@ -99,7 +99,7 @@ export async function setMaintenance(on: boolean, node: number, flags: MemberOpt
 /** `phxsql learner remove`: refuses any other kind of member. */
 export async function learnerRemove(node: number, flags: RemoveOptions): Promise<void> {
   const access = new RemoteMembers(sourceOf(flags), systemClock);
-  const member = memberIn(await access.look(), node);
+  const member = memberIn(await access.poll(), node);
   if (member !== undefined && member.kind !== 'learner') {
     throw new PhxError('MEMBER_REFUSED', `Node ${node} is a ${member.kind}, not a learner.`, {
       hint: `Remove it with \`phxsql member remove ${node}${whereFlag(flags)}\`.`,
@@ -181,7 +181,7 @@ async function removeRemote(node: number, flags: RemoveOptions, file: string): P
 /** `known` says that the node has a directory here, although it may never have become a member. */
 async function removeMember(node: number, flags: RemoveOptions, known: boolean): Promise<Seen> {
   const { access, options } = begin(flags, sourceOf(flags));
-  const before = await access.look();
+  const before = await access.poll();
   if (!known && before.members.length > 0 && memberIn(before, node) === undefined) throw noMember(before, node);
   return reach(removed(node, again(`remove ${node}`, flags)), options);
 }
@@ -230,7 +230,7 @@ async function replace(old: number, by: number, join: JoinConfig, hint: string, 
  */
 async function joinInPlaceOf(old: number, by: number | undefined, flags: MemberOptions): Promise<JoinConfig> {
   await using access = new RemoteMembers(sourceOf(flags), systemClock);
-  const seen = await access.look();
+  const seen = await access.poll();
   const member = memberIn(seen, old) ?? (by === undefined ? undefined : memberIn(seen, by));
   if (member !== undefined)
     return { kind: member.kind, election: member.kind === 'voter' ? member.election : 'neutral' };
@@ -265,9 +265,9 @@ function watching(access: MemberAccess, config: NodeConfig): MemberAccess {
     `Node ${config.node} ${started ? 'is starting in the background' : 'is running'}, with its data in ${config.dataDir}.`,
   );
   return {
-    look: () => {
+    poll: () => {
       check();
-      return access.look();
+      return access.poll();
     },
     change: (node, change, timeoutMs) => access.change(node, change, timeoutMs),
   };
@@ -276,7 +276,7 @@ function watching(access: MemberAccess, config: NodeConfig): MemberAccess {
 /** Returns the ids of all members, including those that joined from elsewhere and have no directory here. */
 async function takenIds(flags: MemberOptions): Promise<readonly number[]> {
   await using access = new RemoteMembers(sourceOf(flags), systemClock);
-  return (await access.look()).members.map(({ node }) => node);
+  return (await access.poll()).members.map(({ node }) => node);
 }
 
 function begin(flags: MemberOptions, source: StatusSource): { access: RemoteMembers; options: ReachOptions } {

@@ -130,7 +130,7 @@ async function check(
       hint: 'Name the node whose data is wrong.',
     });
   }
-  const { status, replies } = await collector.look(ASK_MS_MAX);
+  const { status, replies } = await collector.poll(ASK_MS_MAX);
   const known = status.nodes.map(({ id }) => id);
   const wanted = all ? known : nodes;
   for (const node of wanted) {
@@ -194,7 +194,7 @@ async function restart(
   node: number,
   flags: RestartOptions,
 ): Promise<void> {
-  const looked = await collector.look(ASK_MS_MAX);
+  const looked = await collector.poll(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null) throw new PhxError('MEMBER_REFUSED', `Cannot restart node ${node}: ${refusal}`);
   const objection = flags.force ? null : upgradeRefusal(node, looked.replies);
@@ -269,7 +269,7 @@ async function bounce(
         if (isAlone) ours ??= startNode(readNodeConfig(config));
         return `Node ${node} has not started again. Start it with: phxsql node --config FILE`;
       }
-      const looked = await collector.look();
+      const looked = await collector.poll();
       const rollback = rollbackOf(looked, node);
       if (rollback !== '' && isServing(looked, node)) {
         throw new PhxError('CONFIG_INVALID', `MySQL on node ${node} does not start with the new settings: ${rollback}`);

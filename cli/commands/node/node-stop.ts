@@ -49,7 +49,7 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
     );
   }
   const collector = new StatusCollector(source, systemClock);
-  const looked = await collector.look(ASK_MS_MAX);
+  const looked = await collector.poll(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null && !flags.force) {
     throw new PhxError('MEMBER_REFUSED', `Cannot stop node ${node}: ${refusal}`, {
@@ -77,7 +77,7 @@ export async function startStopped(which: number | undefined, flags: NodeStopOpt
   if (flags.config === undefined) await mark(flags, node, false);
   await until(flags.timeout * 1000, async () => {
     check();
-    const why = notBack(await collector.look(), node);
+    const why = notBack(await collector.poll(), node);
     return why === null ? null : `Node ${node} was started, but is not healthy yet: ${why}`;
   });
   await report(flags.json, { node, stopped: false }, `node ${node} is up`);

@@ -40,7 +40,7 @@ async function store(source: StatusSource, request: PauseRequest, flags: PauseOp
   const failed: number[] = [];
   let mayBeStored = false;
   for (;;) {
-    const { status, replies } = await collector.look();
+    const { status, replies } = await collector.poll();
     const views = [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
     const view = chooseProposer(views, failed);
     const target = status.nodes.find(({ id }) => id === view?.node);

@@ -74,7 +74,7 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
   const wanted = wrongNodes(first, named, from, whereFlag(flags));
   const left = [...wanted];
   while (left.length > 0) {
-    const { status, replies } = await collector.look(ASK_MS);
+    const { status, replies } = await collector.poll(ASK_MS);
     if (status.master === null) {
       throw new PhxError('NO_MASTER', `Cannot repair, because writes are stopped: ${status.writesStopped}`, {
         hint: AGAIN_HINT,

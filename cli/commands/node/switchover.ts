@@ -44,7 +44,7 @@ const POLL_MS = 100;
 export async function makeWay(
   source: StatusSource,
   collector: StatusCollector,
-  { status, replies }: Awaited<ReturnType<StatusCollector['look']>>,
+  { status, replies }: Awaited<ReturnType<StatusCollector['poll']>>,
   node: number,
   what: string,
   flags: Readonly<{ force?: true; yes?: true }>,

@@ -18,11 +18,11 @@ export async function finalizeUpgrade(flags: FinalizeOptions): Promise<void> {
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
   const end = systemClock.now() + (source.patienceMs ?? 0);
-  let { status, replies } = await collector.look(FINALIZE_MS_MAX);
+  let { status, replies } = await collector.poll(FINALIZE_MS_MAX);
   // The node that was upgraded last opens all its objects once, and has usually only just begun.
   while (!flags.force && isStillChecking(replies) && systemClock.now() < end) {
     await delay(systemClock, AGAIN_MS);
-    ({ status, replies } = await collector.look(FINALIZE_MS_MAX));
+    ({ status, replies } = await collector.poll(FINALIZE_MS_MAX));
   }
   const { master, nodes } = status;
   const rpc = nodes.find(({ id }) => id === master)?.rpc;

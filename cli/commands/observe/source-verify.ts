@@ -33,7 +33,7 @@ export async function verifySource(flags: SourceVerifyFlags): Promise<void> {
   requireLoad(flags.load);
   const began = { now: systemClock.now(), wall: systemClock.wall() };
   await using cluster = await StandbyClient.open(flags);
-  const { name, login } = await loginAtSource(followedIn(await cluster.look()), cluster.security, flags);
+  const { name, login } = await loginAtSource(followedIn(await cluster.poll()), cluster.security, flags);
   sayLines(`Comparing the standby's master with its source at ${name}.\n${LOCKS}`);
   const say = (line: string): void => sayLines(oneLine(line));
   using snapshots = new StandbySnapshots(login, standbyOf(cluster), say);
@@ -64,11 +64,11 @@ function followedIn({ source, following }: StandbyState): Source {
 function standbyOf(cluster: StandbyClient): Standby {
   return {
     master: async () => {
-      const state = await cluster.look();
+      const state = await cluster.poll();
       followedIn(state);
       return () => logIn(cluster.addressOf(state), { security: cluster.security, triesAdminPort: true });
     },
-    requireFollowing: async () => void followedIn(await cluster.look()),
+    requireFollowing: async () => void followedIn(await cluster.poll()),
   };
 }
 
@@ -105,7 +105,7 @@ async function loginAtSource(
 /** The result is printed even if the cluster cannot note it. */
 async function note(cluster: StandbyClient, times: Pick<Source, 'verifiedAt' | 'differedAt'>): Promise<void> {
   try {
-    const state = await cluster.look();
+    const state = await cluster.poll();
     if (state.source?.promoting !== false) return;
     if (await cluster.change(state, encodeSource({ ...state.source, ...times }))) return;
     throw new PhxError('UNAVAILABLE', 'The cluster did not confirm it.');

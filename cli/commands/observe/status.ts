@@ -28,7 +28,7 @@ export async function showStatus(flags: StatusOptions): Promise<void> {
   const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 }, systemClock);
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
   if (flags.lastFailover) return await showLastFailover(collector, timeoutMs, flags.json === true);
-  const { status, replies } = await collector.look(timeoutMs);
+  const { status, replies } = await collector.poll(timeoutMs);
   // If no node answered in time, this machine is probably too busy, which says nothing about the nodes.
   const busy = flags.timeout === undefined && [...replies.values()].every(isLate);
   const shown = busy ? await collector.collect(BUSY_MS_MAX) : status;

@@ -31,7 +31,7 @@ const STILL_WRITES = [
 ] as const;
 
 export type CatchUpOptions = Readonly<{
-  look: () => Promise<Pick<StandbyState, 'following' | 'logged'>>;
+  poll: () => Promise<Pick<StandbyState, 'following' | 'logged'>>;
   clock: Clock;
   timeoutMs: number;
   say: (line: string) => void;
@@ -105,11 +105,11 @@ export class CatchUp {
    * It does not fail at the deadline.
    */
   async asFarAsPossible(executed: GtidSet | null): Promise<void> {
-    const { look, clock } = this.#options;
+    const { poll, clock } = this.#options;
     let last = GtidSet.EMPTY;
     let movedAt = clock.now();
     while (clock.now() < this.#deadline) {
-      const { following, logged } = await look();
+      const { following, logged } = await poll();
       if (following === null || executed?.isSubsetOf(logged)) return;
       if (following.lagMs > 0 || !logged.equals(last)) movedAt = clock.now();
       last = logged;
@@ -130,7 +130,7 @@ export class CatchUp {
 
   /** @throws PhxError UNAVAILABLE if the standby has stopped before it has all of `executed` */
   async #lacking(executed: GtidSet): Promise<Readonly<{ lacks: GtidSet; hint?: string }>> {
-    const { following, logged } = await this.#options.look();
+    const { following, logged } = await this.#options.poll();
     const lacks = executed.subtract(logged);
     if (lacks.isEmpty || !following?.error) return { lacks };
     const hint = 'Fix the cause that `phxsql status` shows. --force promotes the cluster without them.';

@@ -14,7 +14,7 @@ export async function follow(url: string, flags: FollowFlags): Promise<void> {
   await using cluster = await StandbyClient.open(flags);
   const given = await GivenSource.examine(url, flags.passwordFile);
   const { executed, purged } = await given.position();
-  const state = await cluster.look();
+  const state = await cluster.poll();
   if (state.source === null) throw notAStandby();
   if (state.source.promoting) throw new PhxError('MEMBER_REFUSED', 'Nothing was changed: a promotion is under way.');
   const faults = [

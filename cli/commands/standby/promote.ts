@@ -24,7 +24,7 @@ const OPEN_MS_MAX = 120_000;
 
 export async function promote(flags: PromoteOptions): Promise<void> {
   await using cluster = await StandbyClient.open(flags);
-  const { source } = await cluster.look();
+  const { source } = await cluster.poll();
   if (source === null) throw notAStandby();
   if ((flags.stopSourceWrites || flags.whenReadOnly) && source.kind === 'phxsql') {
     const flag = flags.whenReadOnly ? '--when-read-only' : '--stop-source-writes';
@@ -47,7 +47,7 @@ export async function promote(flags: PromoteOptions): Promise<void> {
   });
   if (source.promoting) warnIfGiven(['--stop-source-writes', '--when-read-only'], 'on a promotion that has begun');
   else await catchUp(cluster, watch, flags);
-  const last = await cluster.look();
+  const last = await cluster.poll();
   const end = await openForWrites(cluster);
   const position = (await watch?.position().catch(() => null)) ?? null;
   const outcome = outcomeOf(last.source ?? source, end, last.following, position);
@@ -57,7 +57,7 @@ export async function promote(flags: PromoteOptions): Promise<void> {
 }
 
 async function catchUp(cluster: StandbyClient, watch: SourceWatch | null, flags: PromoteOptions): Promise<void> {
-  const waits = new CatchUp({ look: () => cluster.look(), clock: systemClock, timeoutMs: flags.timeout * 1000, say });
+  const waits = new CatchUp({ poll: () => cluster.poll(), clock: systemClock, timeoutMs: flags.timeout * 1000, say });
   if (watch === null || flags.force) return await waits.asFarAsPossible((await watch?.position())?.executed ?? null);
   try {
     if (flags.stopSourceWrites) {
@@ -80,7 +80,7 @@ async function openForWrites(cluster: StandbyClient): Promise<StandbyState> {
   const deadline = systemClock.now() + OPEN_MS_MAX;
   for (let why = ''; ; await delay(systemClock, POLL_MS)) {
     try {
-      const state = await cluster.look();
+      const state = await cluster.poll();
       const { source, following } = state;
       if (source === null && following === null) return state;
       why = following?.error || 'the master has not opened yet';

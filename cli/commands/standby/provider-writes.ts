@@ -21,7 +21,7 @@ export class ProviderWrites {
   }
 
   /** Returns those that it has seen since the first call. One that it misses only makes the source look busier. */
-  async look(): Promise<GtidSet> {
+  async poll(): Promise<GtidSet> {
     const from = this.#from;
     this.#from = await this.#session.binlogStatus();
     if (from === undefined || from['File'] !== this.#from?.['File'] || from['Position'] === this.#from?.['Position'])

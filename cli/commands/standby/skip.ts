@@ -18,7 +18,7 @@ export async function skipOnStandby(gtids: GtidSet, where: Where, isConfirmed: b
   await using cluster = await StandbyClient.open(where);
   const deadline = systemClock.now() + SKIP_MS_MAX;
   for (; systemClock.now() < deadline; await delay(systemClock, POLL_MS)) {
-    const state = await cluster.look();
+    const state = await cluster.poll();
     const { source, following, logged } = state;
     if (source === null) throw notAStandby();
     const skipped = skippedOf(source);

@@ -49,7 +49,7 @@ export class SourceWatch implements Disposable {
     // The GTIDs are read second, so that they include whatever was committed before the source became read-only.
     const modes = await Promise.all(this.#sessions.map((session) => this.#modeOf(session)));
     const sets = await Promise.all(this.#sessions.map((session) => session.gtids('executed')));
-    const ignored = await Promise.all(this.#provider.map((writes) => writes.look()));
+    const ignored = await Promise.all(this.#provider.map((writes) => writes.poll()));
     const union = (some: readonly GtidSet[]): GtidSet => some.reduce((all, set) => all.union(set), GtidSet.EMPTY);
     return {
       executed: union(sets).subtract(union(ignored)),

@@ -41,7 +41,7 @@ export class StandbyClient implements AsyncDisposable {
   }
 
   /** Waits for a master while a majority is there to elect one. @throws PhxError NO_MASTER */
-  async look(): Promise<StandbyState> {
+  async poll(): Promise<StandbyState> {
     const deadline = systemClock.now() + NO_MASTER_MS_MAX;
     for (;;) {
       const views = await this.#views();

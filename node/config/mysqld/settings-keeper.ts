@@ -152,7 +152,7 @@ export class SettingsKeeper {
   }
 
   /** Called regularly while mysqld runs, one call at a time. It sends no statement unless a setting has changed. */
-  async look(isServing: boolean): Promise<void> {
+  async poll(isServing: boolean): Promise<void> {
     const { mysqlVersion } = this.#options;
     if (isServing && !this.#hasServed) {
       this.#hasServed = true;

@@ -8,7 +8,7 @@ import { ServerRefused } from '../connections/server-connection.ts';
 import type { Servers } from '../servers/servers.ts';
 import { SessionOver } from '../servers/session-opener.ts';
 import type { TextMode } from '../sql/lexer.ts';
-import { settle } from '../state/master-reports.ts';
+import { readPendingState } from '../state/master-reports.ts';
 import type { OwnAnswers } from '../statement/own-answers.ts';
 import { type Permission, permissionOfCommand, permissionOfText } from './allowed-commands.ts';
 
@@ -51,7 +51,7 @@ async function keepReadOnly({ state, master: link }: Servers): Promise<void> {
   if (master === null) return;
   try {
     // The OK of our own SET would swallow what the master has yet to report about a failed statement.
-    if (state.unreported) await settle(state, master);
+    if (state.unreported) await readPendingState(state, master);
     if ((await link.readOnly?.prepare(master)) === false) {
       throw new SessionOver('a connection to the read-only port began a transaction that could write');
     }

@@ -5,7 +5,7 @@ import type { BackendSession } from '../connections/backend-session.ts';
 import { CommitWatch } from '../consistency/commit-watch.ts';
 import { ReadPosition } from '../consistency/read-position.ts';
 import { SessionTableLocks } from '../consistency/table-locks.ts';
-import { settle } from '../state/master-reports.ts';
+import { readPendingState } from '../state/master-reports.ts';
 import type { SessionState } from '../state/session-state.ts';
 import type { ServersHost } from './host.ts';
 import type { Killer } from './kill.ts';
@@ -90,7 +90,7 @@ export class Servers implements Killer {
     if (!own) return this.#opener.visit(target, act);
     try {
       // The OK of a statement of ours would swallow what the master has yet to report about a failed statement.
-      if (own.isMaster) await settle(this.state, own, true);
+      if (own.isMaster) await readPendingState(this.state, own, true);
       return await act(own);
     } finally {
       if (own.lost !== null) own.connection.onLost(own.lost, null, false);

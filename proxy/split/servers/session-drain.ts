@@ -3,7 +3,7 @@
 import { reasonOf } from '../../../base/errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { askLastResults } from '../state/last-results.ts';
-import { settle } from '../state/master-reports.ts';
+import { readPendingState } from '../state/master-reports.ts';
 import type { SessionState } from '../state/session-state.ts';
 import type { ServersHost } from './host.ts';
 
@@ -95,7 +95,7 @@ export class SessionDrain {
     try {
       // A statement that failed may have opened a transaction or changed the session without saying so.
       const rowCountCleared = client.unreported || master.rowCountCleared;
-      await settle(client, master, true);
+      await readPendingState(client, master, true);
       if (!this.#canMove) return;
       const results = await askLastResults(master, { rowCountCleared, warns: client.lastStatement.mayHaveWarnings });
       if (results.heldLocks) {
@@ -103,7 +103,7 @@ export class SessionDrain {
         return master.connection.fail('it is switching over');
       }
       await client.lostLocks.leavesUnlocked(master);
-      if (client.collation === 'unknown') await settle(client, master);
+      if (client.collation === 'unknown') await readPendingState(client, master);
       client.keep(master, results);
       this.#link.lostInUse(master);
       master.connection.close();

@@ -7,13 +7,17 @@ import { type Statement, UNKNOWN_STATEMENT } from '../sql/classify.ts';
 import { REPORT_COLLATION, type SessionState } from './session-state.ts';
 
 /** Whether the master has to report something before it runs `statement`, whose answer would hide it. */
-export function mustSettle({ unreported, collation, engines }: SessionState, statement: Statement): boolean {
+export function mustReadState({ unreported, collation, engines }: SessionState, statement: Statement): boolean {
   if (statement.follows) return false;
   return engines.pending || collation !== 'reported' || (unreported && statement.selfContained[0] === true);
 }
 
 /** With `keepWarnings`, whatever would clear the warnings waits. Rejects as a query does. */
-export async function settle(state: SessionState, master: BackendSession, keepWarnings = false): Promise<void> {
+export async function readPendingState(
+  state: SessionState,
+  master: BackendSession,
+  keepWarnings = false,
+): Promise<void> {
   if (state.unreported) learnFromOwnQuery(state, (await master.command(Buffer.from([COMMAND.PING]))).ok);
   if (keepWarnings) return;
   if (state.engines.pending) await state.engines.restore(master);

@@ -13,7 +13,7 @@ import type { Servers } from '../servers/servers.ts';
 import { SessionOver } from '../servers/session-opener.ts';
 import type { Statement } from '../sql/classify.ts';
 import { isRefusedForEngine } from '../state/engine-substitution.ts';
-import { handOverTracking, learnFromOwnQuery, mustSettle, settle } from '../state/master-reports.ts';
+import { handOverTracking, learnFromOwnQuery, mustReadState, readPendingState } from '../state/master-reports.ts';
 import { REACH } from '../state/views.ts';
 import {
   chooseReplica,
@@ -204,7 +204,7 @@ export class Runner {
         const lost = whatIsLost(servers, statement);
         if (lost !== '') return this.answers.error(command, 1105, 'HY000', lost);
         if (repeats && (await mayHaveWritten(servers, statement, master))) return this.#channel.destroy();
-        if (mustSettle(state, statement)) await settle(state, master, keepsWarnings(command));
+        if (mustReadState(state, statement)) await readPendingState(state, master, keepsWarnings(command));
         if (statement.tracking.length > 0) await handOverTracking(state, master, statement.tracking);
         // A query of ours would clear the warnings or row counts that a statement asks for if it `follows`.
         if (!statement.follows && state.lostVariables.concerns(statement))
@@ -266,7 +266,8 @@ export class Runner {
     if (failed && keepsWarnings(command) && typeof last === 'object' && !last.isMaster)
       await this.#failOn(last, command);
     else noteServer(servers, master, shape, command, failed);
-    if (mayAskCollation(servers, statement)) await this.#afterAnswer(master, () => settle(servers.state, master));
+    if (mayAskCollation(servers, statement))
+      await this.#afterAnswer(master, () => readPendingState(servers.state, master));
     if (statement.namedLocks) await this.#afterAnswer(master, () => noteNamedLocks(servers, master));
   }
 

@@ -11,7 +11,7 @@ import { wasInterrupted } from '../connections/server-connection.ts';
 import { Watermark } from '../consistency/watermark.ts';
 import type { Servers } from '../servers/servers.ts';
 import type { Statement } from '../sql/classify.ts';
-import { learnFromOwnQuery, settle } from '../state/master-reports.ts';
+import { learnFromOwnQuery, readPendingState } from '../state/master-reports.ts';
 import { notePosition } from './note-state.ts';
 
 /** Only with 'reached' may the replica answer. In every other case the master runs the read. */
@@ -81,7 +81,7 @@ async function askMaster(servers: Servers): Promise<boolean> {
     if (selected !== null) master.noteExecuted(Watermark.of(selected));
     const listed = answer === null ? master.isComplete(report) : selected !== null;
     learnFromOwnQuery(state, report);
-    await settle(state, master);
+    await readPendingState(state, master);
     notePosition(servers, master, listed);
     return listed;
   } catch (error) {

@@ -54,7 +54,7 @@ export class FakeBinlogsvr implements BinlogsvrClient {
       connect: mysqldSource({ user: INTERNAL_ACCOUNTS.sync, password: internalPassword(clusterSecret, 'sync') }),
       pid: process.pid,
       store: {
-        settle: (epoch) => this.log.settle(epoch),
+        awaitOlderAppends: (epoch) => this.log.awaitOlderAppends(epoch),
         append: async (epoch, follows, items) => {
           const result = await this.log.append(epoch, follows, items);
           this.#changed();

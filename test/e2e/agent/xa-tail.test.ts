@@ -113,7 +113,7 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
     );
     await node.isReplica();
     await caughtUp();
-    expect(node.said('settle failed')).toEqual([]);
+    expect(node.said('becomeReplica failed')).toEqual([]);
     expect(await preparedNow()).toBe(1);
     expect(await node.one('SELECT GROUP_CONCAT(id) FROM xa.t')).toBe('2');
     await onDisk(1);

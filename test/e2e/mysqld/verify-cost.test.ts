@@ -194,7 +194,7 @@ test('verify asks a distant node about many small tables at once, and finds the 
   const far = await server.open(60_000, await link.listen(), 2);
   const opened = { epoch: 1, readers: [reader, far], leftOut: new Map() } as const;
   const readers: Partial<Readers> = {
-    look: async () => ({ nodes: [], replies: new Map() }),
+    poll: async () => ({ nodes: [], replies: new Map() }),
     open: async () => opened,
     note: async () => {},
     inSnapshot: async (_, __, work) => {

@@ -91,7 +91,7 @@ test('mysqld never counts three replicas while every stream fails', async () => 
 
 test('a stream that starts early appends nothing from a state that the store does not confirm', async () => {
   const { mysqld, log, sync } = await startMaster();
-  const state = await log.settle(1);
+  const state = await log.awaitOlderAppends(1);
   const append = vi.spyOn(log, 'append');
   sync.setTarget({ epoch: 0, socketPath: mysqld.socket });
   sync.setTarget({ epoch: 1, socketPath: mysqld.socket }, { ...state, appendSeq: 0, file: null });

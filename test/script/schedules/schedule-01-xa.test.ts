@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { decide } from '../../../agent/decide.ts';
 import { attachStatements } from '../../../agent/mysqld/replica-channel.ts';
 import { XA_DOUBT_MS } from '../../../agent/mysqld/xa.ts';
-import { recover, settle } from '../../../agent/recovery/recovery.ts';
+import { becomeReplica, recover } from '../../../agent/recovery/recovery.ts';
 import { promote } from '../../../agent/roles/promotion.ts';
 import type { AppendItem } from '../../../binlogsvr/state/values.ts';
 import type { World } from '../../unit/binlogsvr/log-world.ts';
@@ -51,8 +51,8 @@ async function takesOver(world: World, agent: ScriptedAgent): Promise<readonly s
     did.push(action.do === 'recover' && action.logsReplicated ? 'recover, to log what it replicates' : action.do);
     if (action.do === 'recover') {
       await world.done(recover(context, action.reason, action.suspects, action.logsReplicated));
-    } else if (action.do === 'settle') {
-      await world.done(settle(context, action.reason));
+    } else if (action.do === 'becomeReplica') {
+      await world.done(becomeReplica(context, action.reason));
       if (!mysqld.committed.has(T(2).gtid)) mysqld.prepare(X, T(2)); // The log sends T2 again.
     } else if (action.do === 'campaign') {
       campaignedIn = action.epoch;
@@ -96,7 +96,7 @@ async function failover(): Promise<readonly string[]> {
 test('1a: a candidate restarts once, and an XA COMMIT after the failover is logged', async () => {
   expect(await failover()).toEqual([
     'recover, to log what it replicates',
-    'settle',
+    'becomeReplica',
     'campaign',
     'promote',
     'open for writes',
@@ -191,7 +191,7 @@ async function killedReplica(resolved: boolean) {
   if (resolved) mysqld.resolve(X, T(4));
   await world.done(recover(context, 'mysqld ended', false));
   await world.done(context.views.refresh());
-  await world.done(settle(context, "comparing mysqld's transactions with the log"));
+  await world.done(becomeReplica(context, "comparing mysqld's transactions with the log"));
   const sent = [T(1), T(2), T(3), T(4)].filter(({ gtid }) => !mysqld.committed.has(gtid)).map(({ gtid }) => gtid);
   return { filledIn: mysqld.journal.filter((line) => line.startsWith('counts')), sent };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { recover, settle } from '../../../agent/recovery/recovery.ts';
+import { becomeReplica, recover } from '../../../agent/recovery/recovery.ts';
 import { crcOf } from '../../unit/binlogsvr/log-world.ts';
 import { agentOf } from '../scripted-agent.ts';
 import { FIRST_UUID, logged, T } from '../scripted-mysqld.ts';
@@ -66,7 +66,7 @@ async function committedUnderAnotherContent() {
   mysqld.commit(T(1), T(2), T(3));
   await world.done(recover(context, 'mysqld ended by itself', false));
   return await world.done(
-    settle(context, 'compares').then(
+    becomeReplica(context, 'compares').then(
       () => 'serves',
       (error: Error) => `${error.name}: ${error.message}`,
     ),
@@ -144,7 +144,7 @@ async function oneAutoCnf() {
   const { context, mysqld } = agentOf(world, 1);
   mysqld.written = first.written;
   await world.done(recover(context, 'the machine is back', false));
-  const settled = await world.done(settle(context, 'compares').then(() => 'serves', String));
+  const settled = await world.done(becomeReplica(context, 'compares').then(() => 'serves', String));
   const keepsX = mysqld.committed.has(T(3).gtid);
   return { shared, accepted, settled, keepsX, stillShared: mysqld.uuid === second.uuid };
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../../agent/decide.ts';
-import { settle } from '../../../agent/recovery/recovery.ts';
+import { becomeReplica } from '../../../agent/recovery/recovery.ts';
 import { World } from '../../unit/binlogsvr/log-world.ts';
 import { agentOf, type ScriptedAgent } from '../scripted-agent.ts';
 import { logged, T } from '../scripted-mysqld.ts';
@@ -41,7 +41,9 @@ async function serverWithData() {
   await world.done(world.lease(founder).baseline(executed, 2000));
   await world.until('2 knows', () => world.at(2).state.baseline !== null);
   const campaigned = await fate(world, world.lease(2).campaign(agents[1].mysqld.gtidExecuted, 0, 2000));
-  const judged = await world.done(settle(agents[0].context, 'compares').then(String, (error: Error) => error.name));
+  const judged = await world.done(
+    becomeReplica(agents[0].context, 'compares').then(String, (error: Error) => error.name),
+  );
   return { decided: [first.do, second.do], campaigned, judged, data: agents[0].mysqld.committed.size };
 }
 
@@ -102,7 +104,7 @@ async function storeBehind() {
   const agent = agentOf(world, 3);
   for (const n of [1, 2]) agent.mysqld.write(T(n));
   await running(world, agent);
-  const settled = settle(agent.context, 'compares').then(
+  const settled = becomeReplica(agent.context, 'compares').then(
     () => 'replica',
     (error: Error) => error.name,
   );

@@ -14,7 +14,7 @@ const logAt = (world: World, node: number): string => world.at(node).state.gtidS
 async function attached() {
   const world = await mastered();
   const store = appendStoreOf(world.at(1));
-  const { appendSeq } = await world.done(store.settle(1));
+  const { appendSeq } = await world.done(store.awaitOlderAppends(1));
   await world.done(store.append(1, appendSeq, [FILE]));
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   return { world, store };
@@ -77,7 +77,7 @@ async function appendOfAFormerProcess() {
   await world.boot(1);
   await world.until('1 knows its epoch', () => world.at(1).state.epoch === 1);
   const restarted = appendStoreOf(world.at(1));
-  const { appendSeq } = await world.done(restarted.settle(1));
+  const { appendSeq } = await world.done(restarted.awaitOlderAppends(1));
   expect(await fate(world, restarted.append(1, appendSeq, items(1)))).toBe('accepted');
   world.kill(1);
   world.network.heal();
@@ -141,7 +141,7 @@ test('a new stream waits for the outcome of every append in flight', async () =>
   const { world, store } = await attached();
   const slow = world.network.hold({ from: 1, kind: 'accept' });
   for (const gno of [1, 2, 3]) void store.append(1, gno, items(gno));
-  const settled = store.settle(1);
+  const settled = store.awaitOlderAppends(1);
   await world.run(100);
   slow.release();
   expect((await world.done(settled)).appendSeq).toBe(4);

@@ -10,7 +10,7 @@ export class LeaseChecker {
   #held = 0;
 
   /** Takes the current claims of all live nodes. A frozen node claims nothing until it thaws. */
-  look(claims: readonly LeaseClaim[]): void {
+  poll(claims: readonly LeaseClaim[]): void {
     this.#looks += 1;
     const holders = claims.filter(({ remainingMs }) => remainingMs > 0);
     if (holders.length > 0) this.#held += 1;

@@ -20,7 +20,7 @@ export class RecoveryChecker {
   }
 
   /** `acked` counts all acknowledged writes. Returns true if there is a new one. */
-  look(acked: number, now: number): boolean {
+  poll(acked: number, now: number): boolean {
     check(now - this.#ackedAt <= this.limitMs, () => `no write for more than ${this.limitMs} ms: ${this.#situation}`);
     if (acked === this.#acked) return false;
     [this.#acked, this.#ackedAt] = [acked, now];

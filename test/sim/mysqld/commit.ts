@@ -115,7 +115,7 @@ export class CommitPipeline {
       void this.#commit();
     }
     this.#flushing = false;
-    this.#look();
+    this.#poll();
   }
 
   async #commit(): Promise<void> {
@@ -136,7 +136,7 @@ export class CommitPipeline {
     }
     this.#committing = false;
     for (const free of this.#free.splice(0)) free();
-    this.#look();
+    this.#poll();
   }
 
   /** Returns the smallest unused transaction number of this server's UUID. */
@@ -147,7 +147,7 @@ export class CommitPipeline {
     return this.#nextGno;
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.idle) for (const idle of this.#idle.splice(0)) idle();
   }
 }

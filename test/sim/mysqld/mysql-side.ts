@@ -148,7 +148,7 @@ class ServedLog implements LogSource {
 export function counted(store: AppendStore, tally: Tally): AppendStore {
   let inFlight = 0;
   return {
-    settle: (epoch) => store.settle(epoch),
+    awaitOlderAppends: (epoch) => store.awaitOlderAppends(epoch),
     append(...request) {
       inFlight += 1;
       if (inFlight > 1) tally.add('append behind another in flight');

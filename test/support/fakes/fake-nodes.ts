@@ -53,7 +53,7 @@ export class FakeNodes {
       get busyMs() {
         return new Map([[1, fake.busyMs]]);
       },
-      look: async () => this.#collected(),
+      poll: async () => this.#collected(),
       open: async () => this.#opened(),
       inSnapshot: (opened, pinned, work) => {
         this.pins.push(pinned === null ? '' : subjectText(pinned));

@@ -37,7 +37,7 @@ export class MemoryLog implements LogSource, AppendStore {
     return applied;
   }
 
-  async settle(epoch: number): Promise<StoreState> {
+  async awaitOlderAppends(epoch: number): Promise<StoreState> {
     if (this.state.epoch !== epoch || !this.state.open) throw new PhxError('WRONG_EPOCH', `epoch ${epoch} is over`);
     return { appendSeq: this.state.appendSeq, gtidSet: this.state.gtidSet, file: this.state.file };
   }

@@ -107,13 +107,13 @@ test.each<[string, Partial<Observation>, Action['do'], RegExp]>([
     replica({
       channel: { receiver: 'ON', applier: false, error: 'applier error 1114: the table is full', conflict: '' },
     }),
-    'settle',
+    'becomeReplica',
     /1114/,
   ],
   [
     'a statement the applier refuses: attached again',
     replica({ channel: PARSE_ERROR, refusals: REFUSALS_MAX - 1 }),
-    'settle',
+    'becomeReplica',
     /1064/,
   ],
   [
@@ -125,7 +125,7 @@ test.each<[string, Partial<Observation>, Action['do'], RegExp]>([
   [
     'the applier stopped for another reason, behind many refusals',
     replica({ channel: { ...PARSE_ERROR, error: 'applier error 1205', refusal: '' }, refusals: REFUSALS_MAX }),
-    'settle',
+    'becomeReplica',
     /1205/,
   ],
   [

@@ -134,11 +134,16 @@ table('replica', [
     'wait',
     null,
   ],
-  ['has what the store has not', observe({ mysqld: running({ relation: 'extra', extra: 'x:1' }) }), 'settle', /x:1/],
+  [
+    'has what the store has not',
+    observe({ mysqld: running({ relation: 'extra', extra: 'x:1' }) }),
+    'becomeReplica',
+    /x:1/,
+  ],
   [
     'applier stopped',
     observe({ mysqld: running({ channel: channel({ applier: false, error: 'applier error 1397: XAER_NOTA' }) }) }),
-    'settle',
+    'becomeReplica',
     /1397/,
   ],
   [
@@ -319,7 +324,7 @@ table('agent just started', [
     'wait',
     null,
   ],
-  ['a replica: compared before it serves', started({}), 'settle', null],
+  ['a replica: compared before it serves', started({}), 'becomeReplica', null],
   ['a replica with commits waiting', started({ mysqld: running({ waitingMs: 5 }) }), 'recover', null],
   ['the open master of this very epoch', started({ view: mine(), mysqld: writable() }), 'resume', null],
   [
@@ -349,7 +354,7 @@ table('recovering, broken off, failed', [
     'recover',
     null,
   ],
-  ['the new one runs', observe({ role: 'recovering' }), 'settle', null],
+  ['the new one runs', observe({ role: 'recovering' }), 'becomeReplica', null],
   ['the new one is silent', observe({ role: 'recovering', mysqld: running({ probe: null }) }), 'wait', null],
   ['open after a promotion that was given up', observe({ role: 'recovering', mysqld: writable() }), 'recover', null],
   ['promotion broken off', observe({ role: 'promoting', view: mine(), masterEpoch: 5 }), 'recover', null],

@@ -103,10 +103,10 @@ describe('phxsql', () => {
     'a component that loads slowly reads the file only if no configuration is sent (%o)',
     async ({ isSent, outcome }) => {
       const slowProxy = `
-      import { heedConfig } from '../config/live-config.ts';
+      import { applyConfig } from '../config/live-config.ts';
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100);
       export const runProxy = () => void process.on('message', (config) => {
-        heedConfig(config);
+        applyConfig(config);
         setTimeout(() => process.send('given'), 200);
       });`;
       const hooks = `

@@ -33,17 +33,17 @@ export class SemiSync {
 
   ack(position: BinlogPosition): void {
     if (!reaches(this.#reply, position)) this.#reply = position;
-    this.#look();
+    this.#poll();
   }
 
   ackInAdvance(serverId: number): void {
     this.#standing.add(serverId);
-    this.#look();
+    this.#poll();
   }
 
   giveUp(): void {
     this.off = true;
-    this.#look();
+    this.#poll();
   }
 
   /** Resolves when `position` is acked. There is no timeout. */
@@ -51,11 +51,11 @@ export class SemiSync {
     return new Promise((resolve) => {
       this.#wanted = position;
       this.#release = resolve;
-      this.#look();
+      this.#poll();
     });
   }
 
-  #look(): void {
+  #poll(): void {
     const release = this.#release;
     if (release === null || this.#wanted === null) return;
     const acks = this.#standing.size + Number(reaches(this.#reply, this.#wanted));

@@ -47,7 +47,7 @@ describe('an applier error', () => {
   };
 
   test('in a batched stream has the stretch sent again, and only in an unbatched one costs the node its data', () => {
-    expect([decision(true), decision(false)]).toEqual(['settle', 'fail']);
+    expect([decision(true), decision(false)]).toEqual(['becomeReplica', 'fail']);
   });
 
   test('without batch-error-is-retried-unbatched the node is cloned for what a batch alone may have caused', () => {

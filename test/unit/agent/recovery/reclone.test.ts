@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Recloner } from '../../../../agent/recovery/reclone.ts';
-import { EndedAtStart, recover, settle } from '../../../../agent/recovery/recovery.ts';
+import { becomeReplica, EndedAtStart, recover } from '../../../../agent/recovery/recovery.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { DEFAULT_RECLONE_POLICY, type RecloneKind } from '../../../../mysqld/clone/reclone-plan.ts';
 import { agentOf, type ScriptedAgent } from '../../../script/scripted-agent.ts';
@@ -73,7 +73,7 @@ class Scene {
   async comeBack(): Promise<void> {
     const { context } = this.agent;
     await this.world.done(recover(context, 'mysqld does not run', false));
-    await this.world.done(settle(context, 'compares'));
+    await this.world.done(becomeReplica(context, 'compares'));
     await this.world.done(this.#life.settled(context));
   }
 
@@ -118,7 +118,7 @@ describe('a node that diverged', () => {
     let unwanted = true;
     Object.assign(context.server, { unwanted: async () => unwanted });
     const attached = (): Promise<unknown> =>
-      scene.world.done(settle(context, 'compares').catch((error: unknown) => error));
+      scene.world.done(becomeReplica(context, 'compares').catch((error: unknown) => error));
     expect(await attached()).toMatchObject({ remedy: 'reclone', message: expect.stringMatching(/--new-data/) });
     // With the data goes what was asked of it.
     scene.host.offer(2, LOGGED);

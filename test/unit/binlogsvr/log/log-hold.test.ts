@@ -146,7 +146,7 @@ describe('held appends', () => {
       code: null,
       reason: '',
     });
-    const gate = new AppendGate({ settle: (epoch) => log.settle(epoch), append }, clock);
+    const gate = new AppendGate({ awaitOlderAppends: (epoch) => log.awaitOlderAppends(epoch), append }, clock);
     const id = await gate.close(500);
     const waiting = [gate.append(1, 0, []), gate.append(1, 1, [])];
     gate.open(id);

@@ -22,7 +22,7 @@ class FakeCluster implements MemberAccess {
   wantedVoters = 5;
   afterChange: () => void = () => {};
 
-  look: MemberAccess['look'] = async () => {
+  poll: MemberAccess['poll'] = async () => {
     const members = [...this.kinds].map(([node, kind]) => ({ node, kind }) as MemberStatus);
     const status = { members, configVersion: 1 + this.changes.length, wantedVoters: this.wantedVoters };
     const replyOf = (node: number) => {

@@ -31,13 +31,13 @@ function site(endMs: number, lagMs: number, isFinal: boolean, change: Partial<Fo
     lagMs: 0,
     ...change,
   };
-  const look = async () => ({ following, logged: upTo(Math.max(0, Math.min(endMs, now - lagMs))) });
+  const poll = async () => ({ following, logged: upTo(Math.max(0, Math.min(endMs, now - lagMs))) });
   const position = async () => {
     const hasEnded = isFinal && now >= endMs;
     return { executed: upTo(Math.min(endMs, now)), isReadOnly: hasEnded, isFinal: hasEnded };
   };
   const source = { position };
-  return { waits: new CatchUp({ look, clock, timeoutMs: 10_000, say: () => {} }), source, now: () => now };
+  return { waits: new CatchUp({ poll, clock, timeoutMs: 10_000, say: () => {} }), source, now: () => now };
 }
 
 test('promote waits for a read-only source only until the log has its transactions', async () => {

@@ -136,11 +136,11 @@ describe('the record of how a node began', () => {
   it('keeps a node that bootstrapped alone from bootstrapping again after it has lost its store', () =>
     inDir((dataDir) => {
       const first = new SingleNodeBootstrap({ ...lone, dataDir });
-      first.look(false);
+      first.poll(false);
       expect([first.joins, first.listens]).toEqual([false, true]);
       // Its data would be replaced by that of whoever calls.
       expect(new SingleNodeBootstrap({ ...lone, dataDir, adopted: true }).listens).toBe(false);
-      first.look(true);
+      first.poll(true);
       expect(new SingleNodeBootstrap({ ...lone, dataDir }).joins).toBe(true);
       // With others in its configuration those are asked, as ever.
       expect(new SingleNodeBootstrap({ ...lone, dataDir, alone: false }).joins).toBe(false);

@@ -43,7 +43,7 @@ class Scene {
         epoch,
         security: { clusterSecret: 'a secret', tls: null },
         config: checkConfigOf(checkSchema.parse({})),
-        collector: { ask: () => nodes.readers.look() },
+        collector: { ask: () => nodes.readers.poll() },
         save: async (json) => {
           expect(judgeCheck({ check: { version: 0, json: '' } }, { version: 0, json })).toHaveProperty('change');
           if (epoch === this.#epoch) nodes.json = json;

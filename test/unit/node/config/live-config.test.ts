@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
 import { readNodeConfig } from '../../../../node/config/config.ts';
 import { RELOADED, settingTables } from '../../../../node/config/config-schema.ts';
-import { heedConfig, LiveConfig } from '../../../../node/config/live-config.ts';
+import { applyConfig, LiveConfig } from '../../../../node/config/live-config.ts';
 import { ReloadedFile, reloadOf } from '../../../../node/config/reloaded-file.ts';
 
 const BASE = 'cluster = "c"\nnode = 1\ndata_dir = "d"\nsecret_file = "s"\n[[nodes]]\nid = 1\nhost = "127.0.0.1"\n';
@@ -32,7 +32,7 @@ describe('a configuration that is read again', () => {
     const { waitingMax } = limits;
     config.write('[proxy]\nmax_waiting = 12\n');
     expect(limits.waitingMax).toBe(waitingMax);
-    heedConfig(readNodeConfig(config.path));
+    applyConfig(readNodeConfig(config.path));
     expect(limits.waitingMax).toBe(12);
     expect({ ...limits }).toMatchObject({ waitingMax: 12, greetingMs: 7 });
     expect(() => Object.assign(limits, { waitingMax: 3 })).toThrow(TypeError);

@@ -48,14 +48,14 @@ function newAgent(mysqld: UserSettings, isRunning = false, mysqlVersion = '8.4.2
 async function serving(mysqld: UserSettings): Promise<SettingsKeeper> {
   const keeper = newAgent(mysqld);
   await keeper.beforeStart();
-  await keeper.look(true);
+  await keeper.poll(true);
   return keeper;
 }
 
 /** Returns the statements that the change leads to. */
 async function setForCluster(keeper: SettingsKeeper, mysqld: UserSettings): Promise<string[]> {
   config = { ...config, clusterWide: { version: config.clusterWide.version + 1, mysqld, failures: [] } };
-  await keeper.look(true);
+  await keeper.poll(true);
   return statements.splice(0);
 }
 
@@ -74,7 +74,7 @@ describe('a mysqld that does not start', () => {
   it('gets its last good settings, keeps them, and tells why', async () => {
     const keeper = await afterOneFailure();
     expect([keeper.forStart, keeper.warnings]).toEqual([good, []]);
-    await keeper.look(true);
+    await keeper.poll(true);
     expect(keeper.warnings).toEqual([expect.stringContaining('no such time zone')]);
     keeper.exited(ABORTED);
     await keeper.beforeStart();
@@ -134,7 +134,7 @@ describe('cluster-wide options of mysqld', () => {
     });
     expect(await setForCluster(keeper, { back_log: 7 })).toEqual([]);
     await keeper.beforeStart();
-    await keeper.look(true);
+    await keeper.poll(true);
     expect([keeper.forStart, keeper.warnings]).toEqual([{ back_log: 7 }, []]);
   });
 
@@ -144,7 +144,7 @@ describe('cluster-wide options of mysqld', () => {
     await expect(setForCluster(keeper, { wait_timeout: 1 })).rejects.toThrow('connection lost');
     expect(keeper.report.version).toBe(0);
     errors = [];
-    await keeper.look(true);
+    await keeper.poll(true);
     expect(keeper.report).toMatchObject({ version: 1, failures: [] });
   });
 });
@@ -185,7 +185,7 @@ describe('an unsafe value that an earlier release accepted', () => {
   it('is reset in a mysqld that runs with it', async () => {
     servedWith(unsafe);
     config = { mysqld: unsafe, clusterWide: { version: 0, mysqld: {}, failures: [] } };
-    await newAgent(unsafe, true).look(true);
+    await newAgent(unsafe, true).poll(true);
     expect(statements).toEqual(['innodb_flush_log_at_timeout = DEFAULT']);
   });
 
@@ -231,7 +231,7 @@ describe('innodb_native_foreign_keys', () => {
     const keeper = newAgent(mysqld, false, mysqlVersion);
     await keeper.beforeStart();
     writeFileSync(join(dataDir, 'run', 'my.cnf'), '');
-    await keeper.look(true);
+    await keeper.poll(true);
     return keeper.forStart;
   }
   const ranUnderRelease = (mysqlVersion: string | null): void => {
@@ -265,7 +265,7 @@ it('[server] memory gives the sizes that no other setting gives, and they return
   const keeper = newAgent({ 'loose-innodb-redo-log-capacity': '1G' });
   config = { ...config, memoryBytes: 4 * 2 ** 30 };
   await keeper.beforeStart();
-  await keeper.look(true);
+  await keeper.poll(true);
   expect(keeper.forStart).toEqual({
     innodb_buffer_pool_size: '2304M',
     innodb_buffer_pool_instances: 2,

@@ -117,7 +117,7 @@ describe('the authority of a cluster', () => {
     const [ca, cert] = [caFileOf(caDirOf(dir)), nodeFileOf(nodeDirOf(dir, 1))];
     const shown = (mysqlCa: string) => {
       const tls = { cluster: cluster.name, ca, cert, key: cert, mysql: cert, mysqlCa };
-      certificateFiles(tls).look();
+      certificateFiles(tls).poll();
       return certificateStatus(tls, late).map(({ endsInMs, renewal }) => [Math.round(endsInMs / DAY), renewal]);
     };
     await renew(dir, cluster, NOW);

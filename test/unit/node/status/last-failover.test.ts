@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { lastFailover, lastFailoverText, mastershipOf } from '../../../../node/status/last-failover.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
-import type { NodeStatus, TurnAccount } from '../../../../proto/binlogsvr-types.ts';
+import type { MasterChange, NodeStatus } from '../../../../proto/binlogsvr-types.ts';
 
-const turn = (epoch: number, side: TurnAccount['side'], marks: Readonly<Record<string, number>>): TurnAccount => ({
+const turn = (epoch: number, side: MasterChange['side'], marks: Readonly<Record<string, number>>): MasterChange => ({
   kind: 'failover',
   side,
   epoch,
@@ -12,7 +12,7 @@ const turn = (epoch: number, side: TurnAccount['side'], marks: Readonly<Record<s
   marks: Object.entries(marks).map(([name, ms]) => ({ name, ms })),
   end: side === 'next' ? 'open for writes' : 'stepped down as master',
 });
-const replies = (turns: Readonly<Record<number, readonly TurnAccount[] | null>>) =>
+const replies = (turns: Readonly<Record<number, readonly MasterChange[] | null>>) =>
   new Map(
     Object.entries(turns).map(([node, told]): [ReturnType<typeof nodeId>, Reply] => [
       nodeId(Number(node)),
@@ -46,7 +46,7 @@ Each node counts from its own first step. The clocks of the nodes may differ.`);
 
 test('status says since when the master has been master, and why', () => {
   const at = Date.UTC(2026, 0, 2, 3, 4, 5, 678) + 7 + 90;
-  const why = (next: Partial<TurnAccount>, former: readonly TurnAccount[] = []) =>
+  const why = (next: Partial<MasterChange>, former: readonly MasterChange[] = []) =>
     mastershipOf(7, replies({ 1: former, 2: [{ ...NEXT, ...next }] }));
   expect(why({}, [FORMER])).toEqual({ since: new Date(at).toISOString(), why: 'mysqld of node 1 ended' });
   expect(why({ after: 1 })?.why).toBe('node 1 stepped down');

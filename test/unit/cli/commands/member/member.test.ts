@@ -179,7 +179,7 @@ class FakeMembers implements MemberAccess {
     this.#changed = changed;
     this.#doneAfter = doneAfter;
   }
-  async look(): Promise<Seen> {
+  async poll(): Promise<Seen> {
     return this.state;
   }
   async change(node: NodeId, _change: MemberChange): Promise<MemberOutcome> {
@@ -258,7 +258,7 @@ describe('a member change is repeated until the log shows it', () => {
     const silentForAMinute = (): MemberAccess => {
       const looks = [three(), ...Array.from({ length: 200 }, () => seen({ 1: DOWN, 2: DOWN }))];
       const members = new FakeMembers(after, after, 1);
-      return { look: async () => looks.shift() ?? after, change: (node, change) => members.change(node, change) };
+      return { poll: async () => looks.shift() ?? after, change: (node, change) => members.change(node, change) };
     };
     expect((await run(silentForAMinute(), goal, 200)).now).toBe(after);
     await expect(run(silentForAMinute(), goal, 30)).rejects.toThrow(/no member of the cluster answers/);
@@ -271,7 +271,7 @@ describe('a member change is repeated until the log shows it', () => {
     const members = new FakeMembers(behind(10), three(voter, 3), 1);
     let looks = 0;
     const looking: MemberAccess = {
-      look: async () => (looks < 4 ? behind(10 + 20 * looks++) : members.look()),
+      poll: async () => (looks < 4 ? behind(10 + 20 * looks++) : members.poll()),
       change: (node, change) =>
         new Promise((resolve) => {
           const again = (): void => {

@@ -37,7 +37,7 @@ class Pem implements Disposable {
     this.cert = cert;
     writeFileSync(this.#file, `${cert}\n${key}`);
     this.files ??= new CertificateFiles({ ca: this.#file, cert: this.#file, key: this.#file });
-    this.files.look();
+    this.files.poll();
   }
 
   [Symbol.dispose](): void {
