@@ -53,9 +53,8 @@ const NEED_TOOLS = [
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
-  'test/e2e/cluster/{adopt,reprovision,row-apply,split,upgrade,xa-failover}.test.ts',
+  'test/e2e/cluster/{reprovision,row-apply,split,upgrade,xa-failover}.test.ts',
   'test/e2e/{backup/partial-restore,backup/point-in-time,failures/power-cut,standby/promotion}.test.ts',
-  'test/e2e/check/no-false-alarms.test.ts',
 ];
 
 const PARTS = ['test/*.test.ts', 'test/{unit,script,sim}/**/*.test.ts'];

@@ -50,7 +50,7 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'scheduler resume': ['test/e2e/backup/point-in-time.test.ts', /'scheduler', 'resume'/],
   promote: ['test/e2e/standby/move.full.test.ts', /'promote', '--stop-source-writes'/],
   follow: ['test/e2e/standby/lost-source.full.test.ts', /'follow', source\.url/],
-  init: ['test/e2e/cluster/adopt.test.ts', /'init', '--adopt'/],
+  init: ['test/e2e/cluster/adopt.full.test.ts', /'init', '--adopt'/],
   verify: ['test/e2e/commands/verify.full.test.ts', /'verify', '--json'/],
   repair: ['test/e2e/check/check.full.test.ts', /'repair', '--from'/],
   'shards config': ['test/e2e/commands/shards.full.test.ts', /'shards', 'config'/],
