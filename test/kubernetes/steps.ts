@@ -199,7 +199,9 @@ export const UNDER_LOAD: Readonly<Record<string, Step>> = {
         await assert.rejects(namespace.helm(['rollback', DB, '1']), refusal);
       });
       await namespace.healthy(DB);
-      await upgrade(namespace, { skipChecks: false });
+      // Helm leaves a refused rollback pending, and takes no upgrade until another one has finished.
+      await namespace.helm(['rollback', DB, '1', ...WAIT]);
+      await upgrade(namespace, {});
       assert.equal(await lastPod(), before, 'A refused change has restarted a pod.');
     },
   },
