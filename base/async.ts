@@ -3,7 +3,7 @@ import { PhxError } from './errors.ts';
 import type { Clock } from './ports.ts';
 
 /** Resolves after `ms`, or rejects with CANCELLED when `signal` fires first. */
-export function delay(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
+export function delay(clock: Pick<Clock, 'after'>, ms: number, signal?: AbortSignal): Promise<void> {
   if (signal === undefined) return new Promise((resolve) => void clock.after(ms, resolve));
   return new Promise((resolve, reject) => {
     if (signal.aborted) {
