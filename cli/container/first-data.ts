@@ -8,7 +8,7 @@ import { silentLogger } from '../../base/ports.ts';
 import { syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { firstAccountStatements } from '../../mysqld/accounts/first-account.ts';
 import { serverFaults } from '../../mysqld/datadir/adoption.ts';
 import { changeAccounts, factsOf, removeOwnBinlog, startArgs } from '../../mysqld/host/adopt-datadir.ts';
 import { type AdoptedFile, adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
@@ -94,10 +94,7 @@ async function createAccounts(server: OfflineServer, variables: Variables, parti
     await run('MYSQL_ROOT_PASSWORD', `CREATE USER ${root} IDENTIFIED BY ${sqlText(rootPassword)}`);
     await server.query(`GRANT ALL ON *.* TO ${root} WITH GRANT OPTION`);
   }
-  if (database !== '') await run('MYSQL_DATABASE', `CREATE DATABASE IF NOT EXISTS ${quotedName(database)}`);
-  if (user === '' || password === '') return;
-  await run('MYSQL_USER', `CREATE USER ${sqlText(user)}@'%' IDENTIFIED BY ${sqlText(password)}`);
-  // Without partial_revokes, the name in a GRANT is a pattern.
-  const schema = partialRevokes ? database : database.replaceAll(/[_%\\]/g, '\\$&');
-  if (database !== '') await run('MYSQL_DATABASE', `GRANT ALL ON ${quotedName(schema)}.* TO ${sqlText(user)}@'%'`);
+  const account = { database, user: password === '' ? '' : user, password };
+  for (const { about, sql } of firstAccountStatements(account, { partialRevokes, userMayExist: false }))
+    await run(about === 'user' ? 'MYSQL_USER' : 'MYSQL_DATABASE', sql);
 }

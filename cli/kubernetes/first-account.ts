@@ -4,18 +4,16 @@ import type { RowDataPacket } from 'mysql2/promise';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import type { NodeAddress, TlsFiles } from '../../base/topology.ts';
+import { type FirstAccount, firstAccountStatements } from '../../mysqld/accounts/first-account.ts';
 import { mysqlTls } from '../../mysqld/host/mysql-tls.ts';
-import { AGENT_SQL_MODE, sqlText } from '../../mysqld/sql-text.ts';
-
-/** The names have only letters, digits and underscores. Either may be ''. */
-export type Account = Readonly<{ database: string; user: string; password: string }>;
+import { AGENT_SQL_MODE } from '../../mysqld/sql-text.ts';
 
 /** It is safe to repeat. A user that exists, for example in restored data, gets the password. */
 export async function createAccount(
   { host, rw: port }: NodeAddress,
   tls: TlsFiles,
   rootPassword: string,
-  { database, user, password }: Account,
+  account: FirstAccount,
 ): Promise<void> {
   try {
     const root = await connectToMysql({
@@ -27,15 +25,9 @@ export async function createAccount(
     });
     try {
       await root.query(`SET sql_mode = '${AGENT_SQL_MODE}'`);
-      if (database !== '') await root.query(`CREATE DATABASE IF NOT EXISTS \`${database}\``);
-      if (user === '') return;
-      for (const verb of ['CREATE USER IF NOT EXISTS', 'ALTER USER'])
-        await root.query(`${verb} '${user}'@'%' IDENTIFIED BY ${sqlText(password)}`);
-      if (database === '') return;
       const [[server]] = await root.query<RowDataPacket[]>('SELECT @@partial_revokes AS literal');
-      // Without partial_revokes, an underscore in a GRANT matches any character.
-      const schema = server?.['literal'] ? database : database.replaceAll('_', '\\_');
-      await root.query(`GRANT ALL ON \`${schema}\`.* TO '${user}'@'%'`);
+      const options = { partialRevokes: Boolean(server?.['literal']), userMayExist: true };
+      for (const { sql } of firstAccountStatements(account, options)) await root.query(sql);
     } finally {
       root.destroy();
     }
