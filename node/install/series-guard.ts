@@ -11,6 +11,7 @@ import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.t
 import { seriesOfFile } from '../../mysqld/host/file-header.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import type { NodeConfig } from '../config/config.ts';
+import { bannerOf, judgeVersion } from './mysqld-probe.ts';
 
 const NAMED_MAX = 20;
 const OVERRIDE = 'To upgrade anyway, set `check_upgrade = false` under [server].';
@@ -20,6 +21,25 @@ const passedFileOf = (dataDir: string): string => join(nodePaths(dataDir).runDir
 /** Records the outcome of the latest check for this version, so that the node does not repeat one that has passed. */
 export function noteUpgradeCheck(dataDir: string, version: string, hasPassed: boolean): void {
   writeAtomically(passedFileOf(dataDir), hasPassed ? version : '', 'durable');
+}
+
+/**
+ * A package may replace mysqld while its node runs. Only a start of the node tries the upgrade, and tells the other
+ * nodes of the new series.
+ *
+ * @throws PhxError MYSQL_UNSUITABLE
+ */
+export async function requireUnchangedSeries(install: MysqlInstall): Promise<void> {
+  const path = install.command.at(-1) ?? 'mysqld';
+  const version = judgeVersion(path, await bannerOf(install));
+  if (seriesOf(version) === seriesOf(install.version)) return;
+  throw new PhxError(
+    'MYSQL_UNSUITABLE',
+    `mysqld is not started, because ${path} has changed from MySQL ${install.version} to ${version}.`,
+    {
+      hint: `Install MySQL ${seriesOf(install.version)} again. To upgrade instead, run \`phxsql node restart\`, or stop and start a cluster on one machine.`,
+    },
+  );
 }
 
 /** mysqld must not be running. @throws PhxError MYSQL_UNSUITABLE, and then the data is unchanged */

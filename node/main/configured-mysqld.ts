@@ -8,6 +8,7 @@ import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import type { LiveConfig } from '../config/live-config.ts';
 import { SettingsKeeper } from '../config/mysqld/settings-keeper.ts';
+import { requireUnchangedSeries } from '../install/series-guard.ts';
 
 const LOOK_EVERY_MS = 500;
 const STATEMENT_MS_MAX = 10_000;
@@ -49,6 +50,7 @@ export class ConfiguredMysqld extends LocalMysqld {
   }
 
   override async configure(...args: Parameters<LocalMysqld['configure']>): Promise<void> {
+    await requireUnchangedSeries(this.#options.mysqlInstall);
     await this.settings.beforeStart();
     await super.configure(...args);
   }

@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import { shellWord } from '../../../base/text/wording.ts';
+import { seriesOfFile } from '../../../mysqld/host/file-header.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
@@ -58,6 +60,13 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
       config,
       readFileSync(config, 'utf8').replace(/^mysql_install_file = .*$/m, `mysql_install_file = "${file}"`),
     );
+  }
+
+  /** Puts this server at a path that is the same for every version, as a package does. */
+  function asPackage(server: MysqlInstall): MysqlInstall {
+    const path = join(home, 'mysqld');
+    writeFileSync(path, `#!/bin/sh\nexec ${server.command.map(shellWord).join(' ')} "$@"\n`, { mode: 0o755 });
+    return { ...server, command: [path] };
   }
 
   async function mastersLast(): Promise<number[]> {
@@ -122,8 +131,20 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     expect(await cluster.refused('node', 'restart', String(first))).toMatch(
       /would become unreadable: table shop.hashed/,
     );
-    install(first, middle);
+    install(first, asPackage(middle));
     await cluster.cli(['node', 'start', String(first)]);
+  });
+
+  test('A package that is replaced under a running node does not upgrade the data when mysqld restarts.', async () => {
+    const [first = 0] = await mastersLast();
+    asPackage(newest);
+    process.kill((await cluster.node(first)).pids.mysqld!, 'SIGTERM');
+    await eventually('the refusal', 60_000, async () =>
+      (await cluster.node(first)).reason.includes(`has changed from MySQL 8.4.2 to ${newest.version}`),
+    );
+    expect(seriesOfFile(join(cluster.nodeDir(first), 'mysql', 'mysql.ibd'))).toBe('8.4');
+    asPackage(middle);
+    await cluster.healthy();
   });
 
   test('A node that is upgraded all the same reports the table, and the upgrade stops there.', async () => {
