@@ -11,4 +11,6 @@ case "${1:-}" in
     ;;
   bash | sh | phxsql | mysql* | /*) exec "$@" ;;
 esac
+# This tells `phxsql node restart` which process must not end.
+export PHXSQL_MAIN_PID=$$
 exec phxsql "$@"

@@ -40,7 +40,7 @@ import {
 } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
-
+import { keepsContainerAlive, requestFullRestart } from './restart-in-place.ts';
 import { makeWay } from './switchover.ts';
 
 // `phxsql node restart`: the rolling restart, which `phxsql config apply` also uses.
@@ -81,7 +81,7 @@ const LEFT_HINT =
  * any time.
  *
  *   enough others? ─► master: switchover ─► SIGTERM to its supervisor ─► gone ─► started again ─► healthy ─► next
- *                                       └► config apply: the supervisor restarts its children ─┘
+ *                                       └► config apply, container: it restarts its children ──┘
  */
 export async function restartNodes(nodes: readonly number[], flags: RestartOptions): Promise<void> {
   const source = sourceOf(flags);
@@ -245,10 +245,17 @@ async function bounce(
   const began = systemClock.now();
   const pid = readLivePids(dataDir).supervisor;
   const before = pid === null ? null : identify(pid);
-  const state = before !== null && appliesConfig ? readApplyState(dataDir, before) : null;
+  const staysUp = before !== null && (appliesConfig || keepsContainerAlive(before.pid));
+  const state = staysUp ? readApplyState(dataDir, before) : null;
   if (before !== null && state !== null) {
-    const refusal = await askToApply(node, dataDir, before, state.answered);
-    if (refusal !== null) return { code: 'CONFIG_INVALID', message: refusal, onlyLags: false };
+    if (!appliesConfig) requestFullRestart(dataDir);
+    say(`node ${node}: ${appliesConfig ? 'applying the configuration' : 'restarting inside its container'}`);
+    const answer = await askToApply(node, dataDir, before, state.answered);
+    if (answer !== null && 'refusal' in answer) {
+      const message = `Node ${node} refuses the new configuration: ${answer.refusal}`;
+      return { code: 'CONFIG_INVALID', message, onlyLags: false };
+    }
+    if (answer !== null && appliesConfig) say(`node ${node}: ${RESTARTED[answer.restarted]}`);
   } else if (before !== null) {
     say(`node ${node}: stopping (process ${before.pid})`);
     signalProcess(before, 'SIGTERM');
@@ -286,26 +293,21 @@ async function bounce(
   return null;
 }
 
-/** Waits until the supervisor has ended the old processes, or has ended itself. Returns why it refuses, or null. */
+/** Waits until the supervisor has ended the old processes. Returns its answer, or null if it has ended itself. */
 async function askToApply(
   node: number,
   dataDir: string,
   supervisor: ProcessId,
   answered: number,
-): Promise<string | null> {
+): Promise<ApplyOutcome | null> {
   const outcome = (): ApplyOutcome | null => {
     const state = readApplyState(dataDir, supervisor);
     return state !== null && state.answered > answered ? state.last : null;
   };
-  say(`node ${node}: applying the configuration`);
   signalProcess(supervisor, APPLY_SIGNAL);
   const silent = `Cannot restart node ${node}: its supervisor, process ${supervisor.pid}, does not answer`;
   await until(NODE_STOP_MS, async () => (outcome() === null && isAlive(supervisor) ? silent : null), LEFT_HINT);
-  const answer = outcome();
-  if (answer === null) return null;
-  if ('refusal' in answer) return `Node ${node} refuses the new configuration: ${answer.refusal}`;
-  say(`node ${node}: ${RESTARTED[answer.restarted]}`);
-  return null;
+  return outcome();
 }
 
 /** Writes in place, so that the file keeps its owner, its mode and any link to it. Returns why it cannot, or null. */

@@ -24,6 +24,7 @@ import { ClusterWatch } from '../../../proxy/routing/cluster-watch.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { endAllOf } from '../../local/manager.ts';
 import { checkSeries, checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
+import { takeRestartRequest } from './restart-in-place.ts';
 
 /**
  * The supervisor's process outlives every `config apply`. So that command needs nobody to start the node again, and in
@@ -70,6 +71,7 @@ export class RunningNode {
   }
 
   async #apply(): Promise<ApplyOutcome> {
+    const restartsAll = takeRestartRequest(this.#setup.config.dataDir);
     let next: NodeSetup;
     try {
       next = await this.#checkFile();
@@ -77,7 +79,7 @@ export class RunningNode {
       this.#log.event('node', 'the configuration was not applied', { reason: reasonOf(error) });
       return { refusal: adviceOf(error) };
     }
-    const scope = restartScope(this.#setup, next);
+    const scope = restartsAll ? 'node' : restartScope(this.#setup, next);
     await (scope === 'node' ? this.#restartAll(next) : this.#restartMysqld(next));
     return { restarted: scope };
   }
