@@ -65,8 +65,10 @@ function lackingSeries(replies: ReadonlyMap<number, Reply>, reports: readonly No
     : null;
 }
 
-function sharingWarnings(all: readonly NodeReport[]): string[] {
-  const misses = (a: NodeReport, b: NodeReport): boolean => a.visitors?.includes(b.node) === false;
+type Visit = Pick<NodeReport, 'node' | 'target' | 'visitors'>;
+
+export function sharingWarnings(all: readonly Visit[]): string[] {
+  const misses = (a: Visit, b: Visit): boolean => a.visitors?.includes(b.node) === false;
   const apart = all.filter((a) => all.some((b) => misses(a, b) && misses(b, a)));
   if (apart[0] === undefined) return [];
   const nodes = nodeList(apart.map(({ node }) => node));

@@ -33,6 +33,7 @@ import { requireKnown, sourceOf } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { type ConfigOptions, filesOf } from './config.ts';
 import { parseAssignments, plainName, storedName } from './setting-names.ts';
+import { sharingFaults } from './shared-target.ts';
 
 export type SetOptions = ConfigOptions & Readonly<{ timeout: number }>;
 
@@ -180,6 +181,19 @@ function replacing(names: readonly string[], set: readonly ClusterSetting[]): (n
   };
 }
 
+const targetIn = (settings: readonly ClusterSetting[]): string =>
+  settings.find(({ name }) => name === 'backup.target')?.value ?? '';
+
+/** The file is valid by itself, so the error does not name it. */
+function requireValidWith(file: string, values: readonly ClusterSetting[]): void {
+  try {
+    nodeConfigOf(withOwnSettings(readSettingsFile(file).settings, values), file);
+  } catch (error) {
+    if (!(error instanceof PhxError) || !error.message.startsWith(`${file}:`)) throw error;
+    throw new PhxError(error.code, `Nothing was changed${error.message.slice(file.length)}`);
+  }
+}
+
 /** Checks the settings that the nodes of this machine would run with. */
 async function validate(
   flags: ConfigOptions,
@@ -188,9 +202,9 @@ async function validate(
 ): Promise<void> {
   checkUserSettings(mysqldOptionsOf(set));
   const configs = filesOf(flags).map((file) => readNodeConfig(file));
-  for (const { file } of configs) nodeConfigOf(withOwnSettings(readSettingsFile(file).settings, values), file);
+  for (const { file } of configs) requireValidWith(file, values);
   const config = configs.find(({ join }) => join?.kind !== 'witness');
-  const target = set.find(({ name }) => name === 'backup.target')?.value ?? '';
+  const target = targetIn(set);
   const location = target === '' || config === undefined ? null : parseTargetUrl(target, dirname(config.file));
   if (location?.kind === 'directory') await requireWritable(location.path);
   if (!set.some(isMysqldSetting)) return;
@@ -223,6 +237,11 @@ async function change(names: readonly string[], set: readonly ClusterSetting[], 
       .filter(({ name }) => names.includes(name))
       .map(({ name, reason }) => `Node ${node} refuses ${name}: ${reason}`),
   );
+  if (refusals.length === 0 && targetIn(set) !== '') {
+    const statuses = async (): Promise<NodeStatus[]> =>
+      (await client.poll()).members.flatMap(({ status }) => status ?? []);
+    refusals.push(...(await sharingFaults(targetIn(set), filesOf(flags), statuses)).map((fault) => `${fault}.`));
+  }
   if (refusals.length > 0 && set.length > 0) {
     const previous = before.values.filter(({ name }) => names.includes(plainName(name)));
     await client.outcomes(await client.store(replacing(names, previous)));

@@ -131,7 +131,9 @@ describe.runIf(FULL)('settings of a cluster', () => {
   test('config set refuses a bad setting, or undoes it', async () => {
     const before = await cluster.cli(['config', 'list']);
     expect(await cluster.refused('config', 'set', 'max_conections=1')).toContain('did you mean max_connections?');
-    expect(await cluster.refused('config', 'set', 'log.cap_gib=1')).toContain('must be more than keep_gib');
+    expect(await cluster.refused('config', 'set', 'log.cap_gib=1')).toContain(
+      'Nothing was changed: log.cap_gib: 1 must be more than keep_gib',
+    );
     expect(await cluster.refused('config', 'set', 'default_time_zone=Mars/Olympus')).toMatch(/time zone.*undone/s);
     expect(await cluster.cli(['config', 'list'])).toBe(before);
   });
