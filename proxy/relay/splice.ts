@@ -1,10 +1,10 @@
 // This file relays the bytes of one session between its client and its server.
 
 import type { Clock } from '../../base/ports.ts';
+import { copyOf } from '../../base/system/direct-io.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeLoginTimeOut, encodeRefusal, encodeSessionOver } from '../net/client-error.ts';
-import { copyOf } from '../net/direct-io.ts';
 import type { Wire, WireOwner } from '../net/wire.ts';
 import { HeldReads } from '../routing/held-reads.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';

@@ -6,10 +6,10 @@ import { setImmediate as loopTurn } from 'node:timers/promises';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
+import { copyOf, readInto, tryWriteTo } from '../../../base/system/direct-io.ts';
 import { ByteQueue } from '../../../mysql/byte-queue.ts';
 import { CompressedStream, type Compression } from '../../../mysql/protocol/compressed.ts';
 import { PACKET_PAYLOAD_MAX } from '../../../mysql/protocol/packet.ts';
-import { copyOf, readInto, tryWriteTo } from '../../net/direct-io.ts';
 
 /** How much is read ahead of what the session needs. The rest stays in the kernel. */
 const READ_AHEAD_BYTES = 64 * 1024;

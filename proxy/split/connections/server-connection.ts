@@ -5,6 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
+import { copyOf, tryWriteTo } from '../../../base/system/direct-io.ts';
 import { isLoopback } from '../../../base/topology.ts';
 import { CAPABILITY, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import { type ClientLoginOptions, type LoginCredentials, logIn } from '../../../mysql/protocol/client-login.ts';
@@ -16,7 +17,6 @@ import { type QueryResult, ResultReader } from '../../../mysql/protocol/result-r
 import { parseEofAsOk, parseTrackedOk, type TrackedOk } from '../../../mysql/protocol/session-track.ts';
 import { encodeQueryFor } from '../../../mysql/protocol/statement.ts';
 import type { ConnectionIds } from '../../net/connection-ids.ts';
-import { copyOf, tryWriteTo } from '../../net/direct-io.ts';
 import { lookup } from '../../net/lookup.ts';
 import { type HeaderSource, headerFor } from '../../net/proxy-header.ts';
 import { HeldReads } from '../../routing/held-reads.ts';

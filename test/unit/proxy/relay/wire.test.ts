@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { readInto, tryWriteTo } from '../../../../proxy/net/direct-io.ts';
+import { readInto, tryWriteTo } from '../../../../base/system/direct-io.ts';
 import { Wire } from '../../../../proxy/net/wire.ts';
 import { until } from '../fakes.ts';
 

@@ -2,13 +2,13 @@
  * Reads and writes a net.Socket without TLS past Node's streams. That saves the statement-aware port about a fifth of
  * its processor time for point selects. The stream still handles the end, errors and back-pressure.
  *
- * Like wire.ts this relies on the insides of Node 24 and 26, and the proxy's tests fail if they change.
+ * Like proxy/net/wire.ts this relies on the insides of Node 24 and 26, and the proxy's tests fail if they change.
  */
 
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { PhxError } from '../../base/errors.ts';
+import { PhxError } from '../errors.ts';
 
 type Inside = { _handle: { fd: number; useUserBuffer(buffer: Buffer): void } | null } & Record<symbol, unknown>;
 
