@@ -1,4 +1,4 @@
-/** Measures whether the memory of our processes stays flat under everything that a cluster does all day. */
+/** Measures whether the live heap of our processes stays flat under everything that a cluster does all day. */
 import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,17 +20,19 @@ const USAGE = `usage: node test/bench/probes/memory.ts [options]
 
 A cluster on loopback takes inserts at a steady rate. Meanwhile clients connect and disconnect at every port, a consumer
 reads the binlog, the log is archived and purged, and the metrics and the status page are fetched.
-Each of our processes may grow by 5 % in the second half of the run. Otherwise the exit status is 1.
+The live heap is what a full garbage collection leaves. The exit status is 1 if it grows by more than 1 MiB in any of our
+processes in the second half of the run.
 
   --minutes N  the length of the run (default 60)
   --rate N     inserts a second (default 200)`;
 
-const GROWTH_MAX = 0.05;
-const SAMPLE_MS = 5000;
+/** Compiled code and requests in flight are on the heap too, so it is never exactly flat. */
+const GROWTH_MIB_MAX = 1;
+const SAMPLES = 60;
 const SCRAPE_MS = 5000;
 const CONNECT_MS = 300;
 const WRITE_SECONDS = 30;
-/** Memory rises and falls between garbage collections, so a size is the median over this share of the run. */
+/** A size is the median over this share of the run. */
 const WINDOW = 1 / 12;
 const LAST_ROW = 'the last row of the soak';
 
@@ -62,9 +64,15 @@ async function processesOf(cluster: TestCluster): Promise<ReadonlyMap<number, st
   return names;
 }
 
-/** Pages of files are left out, because the kernel takes them back as it likes. This throws if the process has ended. */
-const ownMiB = (pid: number): number =>
-  Number(/^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
+/** Returns the last samples that live-heap.ts has written for a process. This throws if the process has ended. */
+function liveMiB(dir: string, pid: number): readonly number[] {
+  process.kill(pid, 0);
+  return readFileSync(join(dir, String(pid)), 'utf8')
+    .trim()
+    .split('\n')
+    .slice(-SAMPLES)
+    .map(Number);
+}
 
 async function connectOnce(nodes: readonly NodeStatus[], turn: number): Promise<void> {
   const ports = nodes.flatMap(({ rw, ro, split }) => [rw, ro, split ?? rw]);
@@ -95,30 +103,35 @@ async function consume(cluster: TestCluster, { dump, gtidExecuted }: NodeStatus)
   await client.skipTo(LAST_ROW).finally(() => client.close());
 }
 
-/** Prints each process's size over the run, and returns whether all were flat in the second half. */
+/** Prints each process's live heap over the run, and returns whether all were flat in the second half. */
 function report(samples: ReadonlyMap<string, readonly number[]>): boolean {
   const shares = [1 / 6, 2 / 6, 3 / 6, 4 / 6, 5 / 6, 1];
   const heads = shares.map((share) => `${Math.round(share * minutes)} min`);
-  const row = table('MiB of the process after'.padEnd(40), ...heads, 'second half');
+  const row = table('MiB of live heap after'.padEnd(40), ...heads, 'second half');
   let isFlat = true;
   for (const [name, mib] of samples) {
     const at = (share: number): number => median(mib.slice((share - WINDOW) * mib.length, share * mib.length));
-    const growth = at(1) / at(1 / 2) - 1;
-    isFlat &&= growth <= GROWTH_MAX;
-    row(name, ...shares.map((share) => at(share).toFixed(1)), `${(growth * 100).toFixed(1)} %`);
+    const growth = at(1) - at(1 / 2);
+    isFlat &&= growth <= GROWTH_MIB_MAX;
+    row(name, ...shares.map((share) => at(share).toFixed(1)), growth.toFixed(1));
   }
   return isFlat;
 }
 
 using target = mkdtempDisposableSync(join(tmpdir(), 'phx-soak-'));
-const rig = await startOurs({ config: `[log]\nkeep_gib = 0.05\n[backup]\ntarget = "${target.path}"\n` });
+using heaps = mkdtempDisposableSync(join(tmpdir(), 'phx-heaps-'));
+const startEnv = {
+  NODE_OPTIONS: `--import=${new URL('live-heap.ts', import.meta.url)}`,
+  LIVE_HEAP_DIR: heaps.path,
+  LIVE_HEAP_EVERY_MS: String((minutes * 60_000) / SAMPLES),
+};
+const rig = await startOurs({ startEnv, config: `[log]\nkeep_gib = 0.05\n[backup]\ntarget = "${target.path}"\n` });
 try {
   const { cluster, endpoint } = rig;
   await prepare(endpoint);
   await rig.catchUp();
   const { nodes } = await cluster.status();
   const processes = await processesOf(cluster);
-  const samples = new Map([...processes.values()].map((name) => [name, [] as number[]]));
   console.log(`The run takes ${minutes} minutes, and watches ${processes.size} processes.`);
   let isOver = false;
   const failures: string[] = [];
@@ -148,8 +161,8 @@ try {
     consume(cluster, (await cluster.replicas())[0] as NodeStatus),
     repeat(CONNECT_MS, (turn) => connectOnce(nodes, turn).catch((error) => failures.push(String(error)))),
     repeat(SCRAPE_MS, () => scrape(nodes).catch((error) => failures.push(String(error)))),
-    repeat(SAMPLE_MS, () => processes.forEach((name, pid) => void samples.get(name)?.push(ownMiB(pid)))),
   ]);
+  const samples = new Map([...processes].map(([pid, name]) => [name, liveMiB(heaps.path, pid)]));
   if (failures.length > 0) console.log(`${failures.length} requests failed:`, new Set(failures));
   console.log(await cluster.cli(['events', '--since', `${minutes}m`, '--kind', 'writes']));
   process.exitCode = report(samples) ? 0 : 1;
