@@ -7,7 +7,7 @@ const [LEFT, RIGHT, TOP, BOTTOM] = [60, WIDTH - 30, 70, HEIGHT - 50];
 const COLOURS = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00'] as const;
 const RATE_STEPS_MAX = 8;
 /** A set-up that cannot keep up has a latency of seconds, which would flatten all others. Its line leaves the chart. */
-const LATENCY_MS_MAX = 500;
+export const LATENCY_MS_MAX = 500;
 /** The axes are marked at 1, 2 and 5 times a power of ten. */
 const MARKS = [0.01, 0.1, 1, 10, 100, 1000, 10_000, 100_000].flatMap((power) => [power, 2 * power, 5 * power]);
 

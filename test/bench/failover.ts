@@ -10,7 +10,6 @@ import type { FailingRig } from './rigs/rig.ts';
 
 /** The faults that are done to the master, by their names in chaos/run/fault.ts. Killed processes restart at once. */
 export const FAULTS: Readonly<Record<string, string>> = {
-  switchover: 'a planned switchover',
   'term-mysqld': "SIGTERM to the master's mysqld",
   'kill-mysqld': "kill -9 of the master's mysqld",
   'pause-node': "the master's node freezes",
@@ -19,7 +18,7 @@ export const FAULTS: Readonly<Record<string, string>> = {
 /** The pause between two attempts of a client, which limits the precision of a gap. */
 const PACE_MS = 20;
 const LOOK_MS = 250;
-const WAIT_MS_MAX = 180_000;
+const WAIT_MS_MAX = 60_000;
 /** This many writes must be acknowledged before a fault, and again afterwards before the gap counts as over. */
 const STEADY_WRITES = 50;
 
@@ -36,10 +35,9 @@ export async function measureGaps({ start, port }: FailingRig): Promise<Record<s
   const clients = nodes.map(({ id }) => write(new Link(target, port, id, [], DATABASE), acks, over.signal));
   const gapsMs: Record<string, number> = {};
   try {
-    for (const [kind, title] of Object.entries(FAULTS)) {
-      gapsMs[kind] = await gapAt(kind, target, acks);
-      console.log(`  ${title}: ${gapsMs[kind]} ms`);
-    }
+    for (const kind of Object.keys(FAULTS)) gapsMs[kind] = await gapAt(kind, target, acks);
+    // The recovery of the last node must not disturb the set-up that is measured next.
+    await untilWell(target, WAIT_MS_MAX);
   } finally {
     over.abort();
     await Promise.all(clients);
@@ -50,8 +48,12 @@ export async function measureGaps({ start, port }: FailingRig): Promise<Record<s
 async function createTable(target: ChaosTarget): Promise<void> {
   const link = new Link(target, 'rw', 0, []);
   await link.open();
-  await link.query(`CREATE DATABASE ${DATABASE}`, [], 'commit');
-  await link.query(`CREATE TABLE ${DATABASE}.written (id BIGINT AUTO_INCREMENT PRIMARY KEY)`, [], 'commit');
+  await link.query(`CREATE DATABASE IF NOT EXISTS ${DATABASE}`, [], 'commit');
+  await link.query(
+    `CREATE TABLE IF NOT EXISTS ${DATABASE}.written (id BIGINT AUTO_INCREMENT PRIMARY KEY)`,
+    [],
+    'commit',
+  );
   link.drop();
 }
 

@@ -1,21 +1,23 @@
-/** Measures PhxSQL beside its peers on this machine, one set-up after the other. */
+/** Measures PhxSQL beside its peers on this machine. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { refuse } from './flags.ts';
 import { bestNetworkKind, Network, type NetworkKind, networkObstacle } from './hosts/network.ts';
 import { commitNow, machine } from './machine.ts';
-import { type Plan, passesLeft, type Results } from './matrix.ts';
+import { type Plan, type Results, sameTask, withSamples } from './matrix.ts';
 import { parseOptions, USAGE } from './options.ts';
-import { PassRunner } from './pass.ts';
-import { expectedSeconds, planOf, USUAL_RTT_MS } from './plans.ts';
-import { writeChart, writeIntoPage, writeResults } from './publish.ts';
-import { report } from './report.ts';
-import { rigNamed } from './rigs/all.ts';
+import { plansOf, USUAL_RTT_MS } from './plans.ts';
+import { publish } from './publish.ts';
+import { reportOfAll } from './report.ts';
 import { ours } from './rigs/ours.ts';
+import { Runner } from './runner.ts';
 import { soak } from './soak.ts';
+import { expectedSeconds, Repeats, secondsOfTurn, secondsToStart, turnsLeft } from './turns.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+/** Repeats may lengthen a plan by this share, or by the seconds if that is more. */
+const [REPEAT_SHARE, REPEAT_SECONDS_MIN] = [0.1, 30];
 
 const options = parseOptions(process.argv.slice(2));
 const state = options.state ?? join(ROOT, '.bench', `${options.name}.json`);
@@ -23,8 +25,8 @@ const state = options.state ?? join(ROOT, '.bench', `${options.name}.json`);
 if (options.action === 'help') console.log(USAGE);
 else if (options.action === 'soak') await runSoak();
 else if (options.action === 'report') write();
-else await runPlan();
-process.exit(0);
+else await runPlans();
+process.exit();
 
 function networkKind(): NetworkKind {
   const obstacle = options.loopback ? '--loopback was given' : networkObstacle();
@@ -42,42 +44,64 @@ async function runSoak(): Promise<void> {
   await soak(running, threads?.[0] ?? 64, intervals, seconds).finally(running.down);
 }
 
-async function runPlan(): Promise<void> {
-  const plan = planOf({ ...options.choice, network: networkKind() });
-  if (plan.runs.length + plan.backlog.length + plan.gaps.length === 0) {
+async function runPlans(): Promise<void> {
+  const plans = plansOf({ ...options.choice, network: networkKind() });
+  if (plans.every(({ runs, idle, backlog, gaps }) => [runs, idle, backlog, gaps].flat().length === 0)) {
     refuse('These options leave nothing to measure. --help lists the rows and their round trips.');
   }
-  await using network = await Network.start(plan.network);
-  const before = resumed(plan) ?? { plan, machine: machine(), roundTrips: await roundTrips(plan, network), passes: [] };
-  const results = await measure(before, network);
-  if (results.passes.length > 0) console.log(`\n${report(results)}`);
+  const all = resumed(plans) ?? (await emptyResults(plans));
+  const seconds = all.reduce((sum, results) => sum + expectedSeconds(results), 0);
+  console.log(`The run takes about ${Math.ceil(seconds / 60)} minutes. Its results are kept in ${state}.`);
+  for (const [i, before] of all.entries()) {
+    for await (const results of measure(before)) {
+      all[i] = results;
+      save(all);
+    }
+  }
+  console.log(`\n${reportOfAll(all)}`);
+  const left = all.flatMap(turnsLeft).length;
+  if (left > 0) console.log(`\n${left} rounds are missing. The same command measures them.`);
 }
 
-function saved(): Results | null {
-  return existsSync(state) ? (JSON.parse(readFileSync(state, 'utf8')) as Results) : null;
+function save(all: readonly Results[]): void {
+  mkdirSync(dirname(state), { recursive: true });
+  writeFileSync(`${state}.new`, `${JSON.stringify(all)}\n`);
+  renameSync(`${state}.new`, state);
+}
+
+/** Returns the results of each plan. A file in another format has none. */
+function saved(): Results[] {
+  const read: unknown = existsSync(state) ? JSON.parse(readFileSync(state, 'utf8')) : [];
+  return Array.isArray(read) ? read : [];
 }
 
 function write(): void {
-  const results = saved() ?? refuse(`nothing has been measured into ${state}: give the same command without --report`);
-  console.log(report(results));
-  writeResults(results, options.out ?? join(ROOT, 'test', 'bench', 'results'), options.name);
-  if (options.name === 'curve') writeChart(results, options.out ?? join(ROOT, 'docs'));
-  if (options.name === 'rows' && options.out === undefined) writeIntoPage(results, join(ROOT, 'docs'));
+  const all = saved();
+  if (all.length === 0) refuse(`nothing has been measured into ${state}: give the same command without --report`);
+  console.log(reportOfAll(all));
+  publish(all, options.name, ROOT, options.out);
 }
 
-/** Returns the results to go on with, if the same plan was stopped halfway at the same commit. */
-function resumed(plan: Plan): Results | null {
+/** Returns the results to go on with, if the same plans were stopped halfway at the same commit. */
+function resumed(plans: readonly Plan[]): Results[] | null {
+  if (!existsSync(state)) return null;
   const before = saved();
-  if (before === null) return null;
-  const isSame = JSON.stringify(before.plan) === JSON.stringify(plan) && before.machine.commit === commitNow();
-  if (isSame && passesLeft(plan, before.passes).length > 0) return before;
+  const isSame = JSON.stringify(before.map(({ plan }) => plan)) === JSON.stringify(plans);
+  if (isSame && before[0]?.machine.commit === commitNow() && before.flatMap(turnsLeft).length > 0) return before;
   const kept = `${state}.${Date.now()}`;
   renameSync(state, kept);
   console.error(`The earlier results are kept as ${kept}.`);
   return null;
 }
 
-async function roundTrips({ runs, faultRttMs }: Plan, network: Network): Promise<Results['roundTrips']> {
+async function emptyResults(plans: readonly Plan[]): Promise<Results[]> {
+  const all: Results[] = [];
+  for (const plan of plans) all.push({ plan, machine: machine(), roundTrips: await roundTrips(plan), samples: [] });
+  return all;
+}
+
+async function roundTrips({ runs, faultRttMs, network: kind }: Plan): Promise<Results['roundTrips']> {
+  await using network = await Network.start(kind);
   const chosen = runs.length === 0 ? [faultRttMs] : runs.map(({ rttMs }) => rttMs).sort((a, b) => a - b);
   const measured: [number, number][] = [];
   for (const ms of new Set(chosen)) {
@@ -87,23 +111,27 @@ async function roundTrips({ runs, faultRttMs }: Plan, network: Network): Promise
   return measured;
 }
 
-async function measure(before: Results, network: Network): Promise<Results> {
+/** Yields the results so far after each turn. */
+async function* measure(before: Results): AsyncGenerator<Results> {
   const { plan } = before;
-  const end = performance.now() + (options.minutes ?? Number.POSITIVE_INFINITY) * 60_000;
-  const left = passesLeft(plan, before.passes);
-  const seconds = left.reduce((sum, { rig }) => sum + expectedSeconds(plan, rig), 0);
-  console.log(`${left.length} passes are left, about ${Math.ceil(seconds / 60)} minutes`);
-  using runner = new PassRunner(plan, network);
+  const fits = (seconds: number): boolean =>
+    process.uptime() + seconds <= (options.minutes ?? Number.POSITIVE_INFINITY) * 60;
+  const planned = turnsLeft(before);
+  if (planned[0] === undefined || !fits(secondsToStart(plan) + secondsOfTurn(plan, planned[0]))) return;
+  await using runner = new Runner(
+    plan,
+    new Repeats(Math.max(REPEAT_SHARE * expectedSeconds(before), REPEAT_SECONDS_MIN)),
+  );
+  await runner.start();
   let results = before;
-  for (const [i, { rig, round }] of left.entries()) {
-    if (performance.now() + expectedSeconds(plan, rig) * 1000 > end) {
-      console.log(`${left.length - i} passes are left: the same command goes on`);
-      break;
-    }
-    results = { ...results, passes: [...results.passes, await runner.run(rigNamed(rig), round)] };
-    mkdirSync(dirname(state), { recursive: true });
-    writeFileSync(`${state}.new`, `${JSON.stringify(results)}\n`);
-    renameSync(`${state}.new`, state);
+  for (const { task, round } of planned) {
+    // Rigs may have left the chart meanwhile.
+    const turn = turnsLeft(results).find((left) => left.round === round && sameTask(left.task, task));
+    if (turn === undefined) continue;
+    if (!fits(secondsOfTurn(plan, turn))) return;
+    const samples = await runner.take(turn);
+    if (samples.length < turn.rigs.length) process.exitCode = 1;
+    results = withSamples(results, samples);
+    yield results;
   }
-  return results;
 }

@@ -1,5 +1,6 @@
 import type { NetworkKind } from './hosts/network.ts';
 import type { Machine } from './machine.ts';
+import { totalOf } from './proc-usage.ts';
 import type { Pace, SysbenchResult, Workload } from './sysbench.ts';
 
 /** One run of sysbench. */
@@ -13,70 +14,84 @@ export type Run = Pace &
     port?: 'split';
     /** With a delay added to every sync. */
     slowFsync?: true;
+    /** It is a point of the chart. */
+    curve?: true;
   }>;
 
-/** The plan of a benchmark. Each of `rounds` rounds starts every rig once, and makes all runs on it. */
+export type Task = Run | 'idle' | 'backlog' | 'gaps';
+
+/** The rigs that run side by side, and what is measured on them in each of `rounds` rounds. */
 export type Plan = Readonly<{
   network: NetworkKind;
   rigs: readonly string[];
   runs: readonly Run[];
-  /** The rigs whose backlog is measured, and those whose write gaps are. */
+  /** The rigs that are measured without clients, those whose backlog is measured, and those whose write gaps are. */
+  idle: readonly string[];
   backlog: readonly string[];
   gaps: readonly string[];
-  /** The round trip while those two are measured. */
+  /** The round trip while those three are measured. */
   faultRttMs: number;
   rounds: number;
   seconds: number;
+  /** How long builds of PhxSQL are warmed up. */
+  warmUpSeconds: number;
   /** TOML tables for our nodes. */
   settings: string;
 }>;
 
-export type Cell = Run &
-  Readonly<{
-    result: SysbenchResult;
-    /** The run's CPU seconds by role, without sysbench itself. */
-    cpu: Readonly<Record<string, number>>;
-    /** MiB at its end, by role. */
-    pss: Readonly<Record<string, number>>;
-    /** How long the replicas took after it to execute what they lacked. */
-    catchUpMs: number;
-    /** The share of the processors' time that the hypervisor took. */
-    stolen: number;
-    /** With `slowFsync`: how many syncs were delayed, by role. */
-    delayedSyncs?: Readonly<Record<string, number>>;
-  }>;
+export type Cell = Readonly<{
+  result: SysbenchResult;
+  /** The run's CPU seconds by role, without sysbench itself. */
+  cpu: Readonly<Record<string, number>>;
+  /** MiB at its end, by role. */
+  pss: Readonly<Record<string, number>>;
+  /** How long the replicas took after it to execute what they lacked. */
+  catchUpMs: number;
+  /** With `slowFsync`: how many syncs were delayed, by role. */
+  delayedSyncs?: Readonly<Record<string, number>>;
+}>;
 
-/** The results of bringing one rig up once. */
-export type Pass = Readonly<{
-  rig: string;
-  round: number;
-  commit: string;
-  at: string;
-  fsyncsPerSecond: number;
-  load: number;
-  cells: readonly Cell[];
+/** Each task gives only its own figures. */
+export type Figures = Readonly<{
+  cell?: Cell;
+  /** The cores that the waiting set-ups and the handicap took during that cell (neighbours.ts). */
+  neighbourCores?: number;
+  /** The cores that it used without clients, by role. */
+  idleCores?: Readonly<Record<string, number>>;
   /** The transactions a second at which a replica worked off a backlog (backlog.ts). */
-  backlogTps?: number;
+  backlogTps?: number | undefined;
   /** For each fault, how long no write was acknowledged (failover.ts). Only rigs that fail over have it. */
   gapsMs?: Readonly<Record<string, number>>;
 }>;
+
+/** `stolen` is the share of the processors' time that the hypervisor took. */
+export type Sample = Figures & Readonly<{ rig: string; task: Task; round: number; stolen: number }>;
 
 export type Results = Readonly<{
   plan: Plan;
   machine: Machine;
   /** Each round trip of the plan, and what it measured on the idle hosts. */
   roundTrips: readonly (readonly [chosenMs: number, measuredMs: number])[];
-  passes: readonly Pass[];
+  samples: readonly Sample[];
 }>;
 
-/** Returns the missing passes in their order of execution, which interleaves the rigs. */
-export function passesLeft(plan: Plan, done: readonly Pass[]): readonly Readonly<{ rig: string; round: number }>[] {
-  const wanted = Array.from({ length: plan.rounds }, (_, i) => plan.rigs.map((rig) => ({ rig, round: i + 1 }))).flat();
-  return wanted.filter(({ rig, round }) => !done.some((pass) => pass.rig === rig && pass.round === round));
+export const samplesOf = ({ samples }: Results, rig: string, task: Task): readonly Sample[] =>
+  samples.filter((sample) => sample.rig === rig && sameTask(sample.task, task));
+
+/** Adds samples, in place of earlier ones of the same rig, task and round. */
+export function withSamples(results: Results, added: readonly Sample[]): Results {
+  const isReplaced = (old: Sample): boolean =>
+    added.some(({ rig, task, round }) => old.rig === rig && old.round === round && sameTask(old.task, task));
+  return { ...results, samples: [...results.samples.filter((old) => !isReplaced(old)), ...added] };
 }
 
+export const sameTask = (a: Task, b: Task): boolean =>
+  typeof a === 'string' || typeof b === 'string' ? a === b : sameRun(a, b);
+
 export function sameRun(a: Run, b: Run): boolean {
-  return (['rttMs', 'workload', 'threads', 'rate', 'port', 'slowFsync'] as const).every((key) => a[key] === b[key]);
+  return (['rttMs', 'workload', 'threads', 'rate', 'port', 'slowFsync', 'curve'] as const).every(
+    (key) => a[key] === b[key],
+  );
 }
 
 export function titleOfRun({ workload, threads, rate, port, slowFsync }: Run): string {
@@ -102,24 +117,27 @@ export type Rounds = Readonly<{
   catchUpMs: readonly number[];
   /** Transactions a second until the replicas had executed them all. This rate can be kept up without falling behind. */
   sustained: readonly number[];
-  /** The CPU microseconds that one transaction cost the processes of these roles. */
-  cpuMicros: (roles: RegExp) => readonly number[];
 }>;
 
 /** The figures of one run on one rig, or null if it was not run. */
-export function roundsOf({ passes }: Results, rig: string, run: Run): Rounds | null {
-  const cells = passes.filter((pass) => pass.rig === rig).flatMap((pass) => pass.cells.filter((c) => sameRun(c, run)));
+export function roundsOf(results: Results, rig: string, run: Run): Rounds | null {
+  const cells = samplesOf(results, rig, run).flatMap(({ cell }) => cell ?? []);
   if (cells.length === 0) return null;
-  const cpuSeconds = ({ cpu }: Cell, roles: RegExp): number =>
-    Object.entries(cpu).reduce((sum, [role, seconds]) => sum + (roles.test(role) ? seconds : 0), 0);
   return {
     tps: cells.map(({ result }) => result.tps),
     meanMs: cells.map(({ result }) => result.latencyMs.avg),
     p99Ms: cells.map(({ result }) => result.latencyMs.p99),
     catchUpMs: cells.map(({ catchUpMs }) => catchUpMs),
     sustained: cells.map(({ result, catchUpMs }) => result.transactions / (result.seconds + catchUpMs / MS_PER_SECOND)),
-    cpuMicros: (roles) => cells.map((cell) => (cpuSeconds(cell, roles) * 1e6) / Math.max(1, cell.result.transactions)),
   };
+}
+
+/** The processor time of these roles in each round. It is in ms for one transaction, or for one second without clients. */
+export function cpuMsOf(results: Results, rig: string, task: Task, roles?: RegExp): readonly number[] {
+  return samplesOf(results, rig, task).map(
+    ({ cell, idleCores = {} }) =>
+      (totalOf(cell?.cpu ?? idleCores, roles) * MS_PER_SECOND) / (cell?.result.transactions || 1),
+  );
 }
 
 /** Takes the lower middle value of an even number, so that the result is always a figure that was measured. */

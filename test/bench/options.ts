@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { known, milliseconds, positive, positives, refuse } from './flags.ts';
 import { titleOfRun } from './matrix.ts';
-import { type Choice, ROW_NAMES, ROWS, USUAL_RTT_MS } from './plans.ts';
+import { type Choice, ROW_NAMES, ROWS, TARGET_ROWS, USUAL_RTT_MS } from './plans.ts';
 import { RIGS } from './rigs/all.ts';
 import { programIn } from './rigs/other-builds.ts';
 import { WORKLOADS } from './sysbench.ts';
@@ -14,29 +14,33 @@ const RIG_NAMES = RIGS.map(({ name }) => name);
 
 export const USAGE = `usage: npm run bench -- [options]
 
-Without options it measures these rows for PhxSQL, its release, semi-sync and Group Replication, in three interleaved rounds:
+Without options it measures the targets beside the release, and then these rows and the chart beside semi-sync and
+Group Replication. Everything has three interleaved rounds.
 
-${ROWS.map((run, i) => `  ${i + 1}        ${`${run.rttMs} ms`.padEnd(8)}${titleOfRun(run)}`).join('\n')}
+${ROWS.map((run, i) => `  ${String(i + 1).padEnd(9)}${`${run.rttMs} ms`.padEnd(8)}${titleOfRun(run)}`).join('\n')}
+  idle     the processor time without clients
   backlog  how fast a replica works off a backlog (only builds of PhxSQL, unless --rows names it)
-  gaps     how long writes pause at four faults (the same)
+  gaps     how long writes pause at three faults (the same)
+  targets  stands for ${TARGET_ROWS.join(',')}
 
 Each set-up runs on three hosts in network namespaces. Without root it runs on loopback, with no delay.
-A pass starts one set-up, loads its tables, measures it and takes it down. A run that was stopped goes on where it was.
+The set-ups run side by side and take turns. After a stop or a failure, the same command measures what is missing.
 
   --rows R,…         only these rows
   --rtt MS,…         only the rows with these round trips; with --rows or a matrix, runs those at these round trips
   --only A,…         only these set-ups: ${RIG_NAMES.join(', ')}
   --checkout DIR     adds the PhxSQL of another checkout as a set-up; may be repeated
   --rounds N  --seconds N (of a run)
+  --warm-up N        the seconds for which builds of PhxSQL are warmed up (default 60)
   --no-failover      leaves out the write gaps
   --settings FILE    TOML tables for every node of ours, except those of the release
   --split            uses our statement-aware port, and every statement commits by itself
   --slow-fsync       adds 1 ms to every fsync of every set-up
   --loopback         uses no namespaces, even as root
-  --minutes M        begins no pass that is expected to end later than that
-  --state FILE       where results are kept after each pass (default .bench/rows.json, curve.json, full.json, quick.json or chosen.json)
+  --minutes M        begins no round that is expected to end later than that
+  --state FILE       where results are kept after each round (default .bench/rows.json, curve.json, full.json, quick.json or chosen.json)
   --report           measures nothing, and writes the results of the same command into test/bench/results/ or into --out DIR;
-                     the table of all rows and the chart of --curve also go into docs/
+                     the tables of the default run and the chart also go into docs/
 
 A matrix runs every workload with every number of clients at every rate, by default at ${USUAL_RTT_MS} ms. These options choose one:
 
@@ -70,6 +74,7 @@ const FLAGS = {
   checkout: { type: 'string', multiple: true },
   rounds: TEXT,
   seconds: TEXT,
+  'warm-up': TEXT,
   'no-failover': SWITCH,
   settings: TEXT,
   split: SWITCH,
@@ -109,6 +114,7 @@ export function parseOptions(args: readonly string[]): Options {
     rates: given('rates', positives),
     rounds: given('rounds', positive),
     seconds: given('seconds', positive),
+    warmUpSeconds: given('warm-up', positive),
     split: flags.split,
     slowFsync: flags['slow-fsync'],
     noFailover: flags['no-failover'],

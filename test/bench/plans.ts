@@ -17,12 +17,27 @@ export const ROWS: readonly Run[] = [
   { rttMs: 0.3, workload: 'oltp_insert', threads: 64 },
   { rttMs: 20, workload: 'oltp_insert', threads: 64, rate: 300 },
   { rttMs: 20, workload: 'oltp_write_only', threads: 16 },
+  { rttMs: 4, workload: 'oltp_insert', threads: 64, rate: 50 },
+  { rttMs: 4, workload: 'oltp_insert', threads: 64, rate: 200 },
 ];
-export const ROW_NAMES: readonly string[] = [...ROWS.map((_, i) => String(i + 1)), 'backlog', 'gaps'];
+export const ROW_NAMES: readonly string[] = [
+  ...ROWS.map((_, i) => String(i + 1)),
+  'idle',
+  'backlog',
+  'gaps',
+  'targets',
+];
+/** `--rows targets` stands for these, in which a build is compared with the release. */
+export const TARGET_ROWS: readonly string[] = ['2', '4', '10', '11', 'idle', 'gaps'];
+/** Their runs are longer, because a difference of a tenth counts there. */
+const TARGET_SECONDS = 6;
+/** Idle set-ups are watched for as long as this many runs. */
+export const RUNS_PER_IDLE = 3;
+const WARM_UP_SECONDS = 60;
 
 export const USUAL_RTT_MS = 4;
-/** Set-ups that are compared with each other follow each other closely, because a machine's speed drifts. */
-const USUAL_RIGS = ['release', 'phxsql', 'semi-sync', 'group-replication'];
+const WITH_PEERS = ['phxsql', 'semi-sync', 'group-replication'];
+const USUAL_RIGS = ['release', ...WITH_PEERS];
 const USUAL_LENGTH = { rounds: 3, seconds: 4 };
 
 type Matrix = Pick<Plan, 'rigs' | 'rounds' | 'seconds'> &
@@ -40,10 +55,10 @@ const MATRICES = {
   },
   // It has so many clients that their number does not limit the highest rate.
   curve: {
-    rigs: ['phxsql', 'semi-sync', 'group-replication'],
+    rigs: WITH_PEERS,
     workloads: ['oltp_insert'],
     threads: [200],
-    rates: [100, 300, 600, 900, 1200, 1600, 2000, 2500, 3000],
+    rates: [100, 300, 600, 1000, 1500, 2200, 3000],
     ...USUAL_LENGTH,
   },
   chosen: { rigs: USUAL_RIGS, workloads: ['oltp_insert'], threads: [64], ...USUAL_LENGTH },
@@ -62,36 +77,55 @@ export type Choice = Pick<Plan, 'network' | 'settings'> &
     rates?: readonly number[] | undefined;
     rounds?: number | undefined;
     seconds?: number | undefined;
+    warmUpSeconds?: number | undefined;
     split?: boolean;
     slowFsync?: boolean;
     noFailover?: boolean;
   }>;
 
+const hasAllRows = ({ matrix, rows, rttsMs }: Choice): boolean => (matrix ?? rows ?? rttsMs) === undefined;
+
+/**
+ * The default run has two plans. PhxSQL first runs beside the release, and then beside its peers, so that the figures
+ * which are published lose no processor time to a waiting release.
+ */
+export function plansOf(choice: Choice): readonly Plan[] {
+  if (!hasAllRows(choice) || choice.rigs !== undefined) return [planOf(choice)];
+  const withPeers = planOf({ ...choice, rigs: WITH_PEERS, noFailover: true });
+  return [
+    planOf({ ...choice, rigs: ['release', 'phxsql'], rows: ['targets'] }),
+    { ...withPeers, runs: [...withPeers.runs, ...planOf({ ...choice, matrix: 'curve' }).runs] },
+  ];
+}
+
 export function planOf(choice: Choice): Plan {
-  const { network, settings, rows, rttsMs } = choice;
+  const { network, settings, rttsMs } = choice;
+  const rows = choice.rows?.flatMap((row) => (row === 'targets' ? TARGET_ROWS : row));
   const base: Matrix = MATRICES[choice.matrix ?? 'chosen'];
   const rigs = [...new Set([...(choice.checkouts ?? []), ...(choice.rigs ?? base.rigs)])];
   const how = {
     ...(choice.split ? ({ port: 'split', autocommit: true } as const) : {}),
     ...(choice.slowFsync ? ({ slowFsync: true } as const) : {}),
+    ...(choice.matrix === 'curve' ? ({ curve: true } as const) : {}),
   };
-  const runs = (choice.matrix === undefined ? chosenRows(choice) : combinations(choice, base)).map(
+  const runs = (choice.matrix === undefined ? chosenRows({ ...choice, rows }) : combinations(choice, base)).map(
     (run): Run => ({ ...run, ...how, rttMs: possibleRtt(network, run.rttMs) }),
   );
   // The peers get a fault only if it is asked for by name, so that the default run stays short.
-  const hasAllRows = choice.matrix === undefined && rows === undefined && rttsMs === undefined;
   const rigsFor = (row: string): readonly string[] =>
-    rows?.includes(row) ? rigs : rigs.filter((rig) => hasAllRows && isOurBuild(rig));
+    rows?.includes(row) ? rigs : rigs.filter((rig) => hasAllRows(choice) && isOurBuild(rig));
   const gaps = choice.matrix === 'full' ? rigs : rigsFor('gaps');
   return {
     network,
     rigs,
     runs: runs.filter((run, i) => runs.findIndex((other) => sameRun(run, other)) === i).sort(byOrder),
+    idle: hasAllRows(choice) ? rigs : rigsFor('idle'),
     backlog: rigsFor('backlog'),
     gaps: choice.noFailover ? [] : gaps,
     faultRttMs: possibleRtt(network, rttsMs?.[0] ?? USUAL_RTT_MS),
     rounds: choice.rounds ?? base.rounds,
-    seconds: choice.seconds ?? base.seconds,
+    seconds: choice.seconds ?? (choice.rows?.includes('targets') ? TARGET_SECONDS : base.seconds),
+    warmUpSeconds: choice.warmUpSeconds ?? WARM_UP_SECONDS,
     settings,
   };
 }
@@ -119,22 +153,12 @@ function combinations(choice: Choice, base: Matrix): readonly Run[] {
 }
 
 /**
- * Inserts come last, so that the other workloads find tables of about the same size in every set-up. Among those
- * others, fixed rates follow tight loops, so that they do not measure code that V8 is still compiling.
+ * Inserts come last, so that the other workloads find tables of about the same size in every set-up. Light loads come
+ * before heavy ones, so that they do not pay for the pages that those leave to be flushed.
  */
 function byOrder(a: Run, b: Run): number {
   const isInsert = ({ workload }: Run): number => Number(workload === 'oltp_insert');
-  const isLate = (run: Run): number => Number(run.rate !== undefined && !isInsert(run));
-  return isInsert(a) - isInsert(b) || isLate(a) - isLate(b) || a.rttMs - b.rttMs;
-}
-
-/** Estimates in seconds: starting and loading a set-up, what a run takes beyond its own time, and the four faults. */
-const [UP_SECONDS, RUN_EXTRA_SECONDS, GAPS_SECONDS] = [20, 1.5, 30];
-/** Writing a backlog and working it off takes about as long as this many runs. */
-const RUNS_PER_BACKLOG = 2;
-
-/** How long one pass of a rig is expected to take. */
-export function expectedSeconds({ runs, backlog, gaps, seconds }: Plan, rig: string): number {
-  const count = runs.length + (backlog.includes(rig) ? RUNS_PER_BACKLOG : 0);
-  return UP_SECONDS + count * (seconds + RUN_EXTRA_SECONDS) + (gaps.includes(rig) ? GAPS_SECONDS : 0);
+  const load = ({ rate }: Run): number => rate ?? Number.MAX_SAFE_INTEGER;
+  const isUnusual = ({ rttMs }: Run): number => Number(rttMs !== USUAL_RTT_MS);
+  return isInsert(a) - isInsert(b) || isUnusual(a) - isUnusual(b) || a.rttMs - b.rttMs || load(a) - load(b);
 }

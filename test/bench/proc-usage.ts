@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { statFieldsOf } from '../support/process-stat.ts';
 import type { RigProcess } from './rigs/rig.ts';
 
@@ -29,7 +29,38 @@ export function usageOf(processes: readonly RigProcess[]): Usage {
   return { cpu, rss, pss };
 }
 
-export const cpuSeconds = (pid: number): number => ticksOf(pid, 11) / TICKS_PER_SECOND;
+/**
+ * The scheduler counts nanoseconds, but forgets the threads that have ended. The ticks include those threads, but are
+ * too coarse for an idle process. Neither count is ever too high, so the larger one is the better one.
+ */
+export function cpuSeconds(pid: number): number {
+  const nanoseconds = readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanosecondsOf(pid, thread), 0);
+  return Math.max(nanoseconds / 1e9, ticksOf(pid, 11) / TICKS_PER_SECOND);
+}
+
+function nanosecondsOf(pid: number, thread: string): number {
+  try {
+    return Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1'), 10);
+  } catch {
+    return 0; // The thread has just ended, or the kernel keeps no such statistics.
+  }
+}
+
+/** Returns a function that gives the CPU seconds since now, by role. It throws if a process has ended. */
+export function watchCpu(processes: readonly RigProcess[]): () => Record<string, number> {
+  const before = processes.map(({ pid }) => cpuSeconds(pid));
+  return () => {
+    const used: Record<string, number> = {};
+    for (const [i, { role, pid }] of processes.entries()) used[role] = (used[role] ?? 0) + cpuSeconds(pid) - before[i]!;
+    return used;
+  };
+}
+
+/** Matches the roles of all processes but mysqld. */
+export const OWN_ROLES = /^(?!mysqld)/;
+
+export const totalOf = (byRole: Readonly<Record<string, number>>, roles: RegExp = /./): number =>
+  Object.entries(byRole).reduce((sum, [role, value]) => sum + (roles.test(role) ? value : 0), 0);
 
 /** Covers the child processes that this one has waited for, and theirs. */
 export const childrenCpuSeconds = (): number => ticksOf('self', 13) / TICKS_PER_SECOND;

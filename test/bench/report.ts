@@ -1,13 +1,24 @@
 // Turns results into Markdown.
 
 import { FAULTS } from './failover.ts';
-import { median, type Pass, type Results, type Run, roundsOf, titleOfRoundTrip, titleOfRun } from './matrix.ts';
-import { isOurBuild } from './plans.ts';
-import { ownPssMiB } from './proc-usage.ts';
+import {
+  type Cell,
+  cpuMsOf,
+  median,
+  type Results,
+  type Run,
+  roundsOf,
+  samplesOf,
+  titleOfRoundTrip,
+  titleOfRun,
+} from './matrix.ts';
+import { isOurBuild, RUNS_PER_IDLE } from './plans.ts';
+import { OWN_ROLES, ownPssMiB } from './proc-usage.ts';
 import { rigNamed } from './rigs/all.ts';
 import { percent, STOLEN_SHARE_MAX } from './stolen-time.ts';
+import { turnsLeft } from './turns.ts';
 
-/** The set-up that all ratios refer to. */
+/** The set-up that the published ratios refer to. */
 const BASE = 'semi-sync';
 
 const CPU_COLUMNS: Readonly<Record<string, RegExp>> = {
@@ -15,10 +26,11 @@ const CPU_COLUMNS: Readonly<Record<string, RegExp>> = {
   "replicas' mysqlds": /^mysqld replicas/,
   binlogsvrs: /^binlogsvr/,
   proxies: /^(proxy|haproxy|mysqlrouter)/,
-  'the rest': /^(agent|supervisor|monitor)/,
+  agents: /^agent/,
+  'the rest': /^(supervisor|monitor)/,
 };
 
-const SHORT_PARTS = [machineText, stolenTimeText, ratioTable, faultTable];
+const SHORT_PARTS = [machineText, neighbourText, stolenTimeText, ratioTable, faultTable];
 
 /** Has one figure for each run and set-up. */
 export const shortReport = (results: Results): string => joined(SHORT_PARTS.map((part) => part(results)));
@@ -26,31 +38,48 @@ export const shortReport = (results: Results): string => joined(SHORT_PARTS.map(
 export const report = (results: Results): string =>
   joined([...SHORT_PARTS, detailTable, lossTable].map((part) => part(results)));
 
+/** Reports each plan that has been begun, the last one first, and ends with the ratios to the release. */
+export function reportOfAll(all: readonly Results[]): string {
+  const begun = all.filter(({ samples }) => samples.length > 0).reverse();
+  return joined([...begun.map(report), ...begun.flatMap(releaseTables)]);
+}
+
 const joined = (parts: readonly string[]): string => parts.filter((part) => part !== '').join('\n\n');
 const titleOf = (rig: string): string => rigNamed(rig).title;
 
-function machineText({ machine, plan, roundTrips, passes }: Results): string {
-  const fsyncs = passes.map(({ fsyncsPerSecond }) => fsyncsPerSecond);
-  const wanted = plan.rounds * plan.rigs.length;
+function machineText(results: Results): string {
+  const { machine, plan, roundTrips } = results;
+  const missing = turnsLeft(results).length;
+  const idle = plan.idle.length > 0 ? ` (${RUNS_PER_IDLE * plan.seconds} s when idle)` : '';
   const measured = roundTrips.map(([chosenMs, measuredMs]) => `${measuredMs} ms for ${chosenMs}`).join(', ');
   return [
-    `Hardware: ${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem} with ${whole(Math.min(...fsyncs))} to ${whole(Math.max(...fsyncs))} fdatasyncs of 4 KiB a second.`,
+    `Hardware: ${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem} with ${whole(machine.fsyncsPerSecond)} fdatasyncs of 4 KiB a second.`,
     `Software: MySQL ${machine.mysql}, Node ${machine.node}, ${machine.sysbench}.`,
     plan.network === 'loopback'
       ? '**Everything ran on loopback, with no delay between the nodes.**'
       : `Network: three namespaces, linked by ${plan.network === 'netem' ? 'netem' : 'a delay line'}. At rest, a round trip took ${measured}.`,
-    `Each figure is the median of ${plan.rounds} interleaved ${plan.rounds === 1 ? 'round' : 'rounds'} of ${plan.seconds} s. All nodes and sysbench share the machine.`,
-    ...(passes.length < wanted ? [`**Only ${passes.length} of ${wanted} passes were made.**`] : []),
+    `Each figure is the median of ${plan.rounds} interleaved ${plan.rounds === 1 ? 'round' : 'rounds'} of ${plan.seconds} s${idle}, after PhxSQL has warmed up for ${plan.warmUpSeconds} s. All nodes and sysbench share the machine.`,
+    ...(missing > 0 ? [`**${missing} rounds are missing or incomplete.**`] : []),
     ...(plan.settings === ''
       ? []
       : [`Our nodes had these settings: \`${plan.settings.trim().replaceAll('\n', ' ')}\``]),
   ].join('\n');
 }
 
-/** Says for each set-up how many runs lost more than STOLEN_SHARE_MAX. Those runs still count in the medians. */
-function stolenTimeText({ plan, passes }: Results): string {
+function neighbourText({ plan, samples }: Results): string {
+  const each = plan.rigs.flatMap((rig) => {
+    const cores = median(
+      samples.filter((sample) => sample.rig === rig).flatMap(({ neighbourCores }) => neighbourCores ?? []),
+    );
+    return cores > 0 ? [`${cores.toFixed(2)} cores from ${titleOf(rig)}`] : [];
+  });
+  return each.length === 0 ? '' : `Running side by side took ${each.join(', ')}.`;
+}
+
+/** Says for each set-up how many samples lost more than STOLEN_SHARE_MAX. Those still count in the medians. */
+function stolenTimeText({ plan, samples }: Results): string {
   const sharesOf = (rig: string): number[] =>
-    passes.filter((pass) => pass.rig === rig).flatMap(({ cells }) => cells.map(({ stolen }) => stolen));
+    samples.filter((sample) => sample.rig === rig).map(({ stolen }) => stolen);
   const all = plan.rigs.flatMap(sharesOf);
   if (all.length === 0) return '';
   const most = `The hypervisor took up to ${percent(Math.max(...all))} of the processors' time during a run.`;
@@ -60,51 +89,102 @@ function stolenTimeText({ plan, passes }: Results): string {
     return disturbed === 0 ? [] : [`${disturbed} of ${shares.length} for ${titleOf(rig)}`];
   });
   if (counts.length === 0) return most;
-  return `${most} **It took more than ${percent(STOLEN_SHARE_MAX)} in some runs:** ${counts.join('; ')}.`;
+  return `${most} **The repeats ran out with some runs still above ${percent(STOLEN_SHARE_MAX)}:** ${counts.join('; ')}.`;
 }
 
 /** A fixed rate and a lone client are compared by their mean latency, and many clients by their throughput. */
+const isLatency = ({ rate, threads }: Run): boolean => rate !== undefined || threads === 1;
+const speedOf = (results: Results, rig: string, run: Run): readonly number[] =>
+  roundsOf(results, rig, run)?.[isLatency(run) ? 'meanMs' : 'tps'] ?? [];
+
 function ratioTable(results: Results): string {
   const { plan } = results;
-  const rows = shownRuns(results).map((run) => {
-    const isLatency = run.rate !== undefined || run.threads === 1;
-    const figureOf = (rig: string): number | null => {
-      const rounds = roundsOf(results, rig, run);
-      return rounds === null ? null : median(isLatency ? rounds.meanMs : rounds.tps);
-    };
-    const base = figureOf(BASE);
-    const cells = plan.rigs.map((rig) => {
-      const figure = figureOf(rig);
-      if (figure === null) return '';
-      const ratio = base === null || rig === BASE ? '' : ` (${(figure / base).toFixed(2)}×)`;
-      return `${isLatency ? `${millis(figure)} ms` : `${whole(figure)}/s`}${ratio}`;
-    });
-    return [titleOfRoundTrip(plan, run.rttMs), titleOfRun(run), ...cells];
-  });
-  return table(['round trip', 'mean latency or throughput (× semi-sync)', ...plan.rigs.map(titleOf)], rows);
+  const speed = (rig: string, run: Run): string => {
+    const [figure, base] = [median(speedOf(results, rig, run)), median(speedOf(results, BASE, run))];
+    if (Number.isNaN(figure)) return '';
+    const ratio = Number.isNaN(base) || rig === BASE ? '' : ` (${times(figure, base)})`;
+    return `${isLatency(run) ? `${millis(figure)} ms` : `${whole(figure)}/s`}${ratio}`;
+  };
+  const cpu = (rig: string, task: Run | 'idle'): string => {
+    const [all, own] = [median(cpuMsOf(results, rig, task)), median(cpuMsOf(results, rig, task, OWN_ROLES))];
+    return Number.isNaN(all) ? '–' : `${millis(all)}${own > 0 ? ` (${millis(own)})` : ''}`;
+  };
+  const rows = shownTasks(results).map((task) => [
+    titleOfRoundTrip(plan, task === 'idle' ? plan.faultRttMs : task.rttMs),
+    titleOfTask(task),
+    ...plan.rigs.map((rig) => (task === 'idle' ? '' : speed(rig, task))),
+    plan.rigs.map((rig) => cpu(rig, task)).join(' / '),
+  ]);
+  const cpuTitle = 'processor ms per transaction on all nodes (without mysqld), in the same order';
+  return table(['round trip', 'mean latency or throughput (× semi-sync)', ...plan.rigs.map(titleOf), cpuTitle], rows);
 }
 
-/** The lag, the write gaps, the backlog and our memory, for the set-ups that have any of these. */
-function faultTable({ plan, passes }: Results): string {
-  const mostMiB = ({ rig, cells }: Pass): number | undefined =>
-    isOurBuild(rig) && cells.length > 0 ? Math.max(...cells.map(({ pss }) => ownPssMiB(pss, 'master'))) : undefined;
-  const mostLagMs = ({ cells }: Pass): number | undefined =>
-    cells.length > 0 ? Math.max(...cells.map(({ catchUpMs }) => catchUpMs)) : undefined;
-  const figures: readonly (readonly [string, (pass: Pass) => number | undefined])[] = [
-    ['ms of replica lag, the most of any workload', mostLagMs],
+/** The title of a figure, and its values for a rig in each round. */
+type Line = readonly [title: string, valuesOf: (rig: string) => readonly number[]];
+
+/** The lag, the write gaps, the backlog and our memory. */
+function faultLines(results: Results): readonly Line[] {
+  const most = (rig: string, figure: (cell: Cell) => number): number[] => {
+    const own = results.samples.filter((sample) => sample.rig === rig && sample.cell !== undefined);
+    const rounds = [...Map.groupBy(own, ({ round }) => round).values()];
+    return rounds.map((samples) => Math.max(...samples.map(({ cell }) => figure(cell!))));
+  };
+  return [
+    ['ms of replica lag, the most of any workload', (rig) => most(rig, ({ catchUpMs }) => catchUpMs)],
     ...Object.entries(FAULTS).map(
-      ([kind, title]) => [`ms without a write: ${title}`, ({ gapsMs }: Pass) => gapsMs?.[kind]] as const,
+      ([kind, title]): Line => [
+        `ms without a write: ${title}`,
+        (rig) => samplesOf(results, rig, 'gaps').flatMap(({ gapsMs }) => gapsMs?.[kind] ?? []),
+      ],
     ),
-    ['inserts a second of a replica that works off a backlog', ({ backlogTps }) => backlogTps],
-    ["MiB (PSS) of the master's node without mysqld", mostMiB],
+    [
+      'inserts a second of a replica that works off a backlog',
+      (rig) => samplesOf(results, rig, 'backlog').flatMap(({ backlogTps }) => backlogTps ?? []),
+    ],
+    [
+      "MiB (PSS) of the master's node without mysqld",
+      (rig) => (isOurBuild(rig) ? most(rig, ({ pss }) => ownPssMiB(pss, 'master')) : []),
+    ],
   ];
-  const cell = (rig: string, figure: (pass: Pass) => number | undefined): string =>
-    withSpread(passes.filter((pass) => pass.rig === rig).flatMap((pass) => figure(pass) ?? []));
-  const rigs = plan.rigs.filter((rig) => figures.some(([, figure]) => cell(rig, figure) !== ''));
-  const rows = figures
-    .filter(([, figure]) => rigs.some((rig) => cell(rig, figure) !== ''))
-    .map(([title, figure]) => [title, ...rigs.map((rig) => cell(rig, figure))]);
+}
+
+function faultTable(results: Results): string {
+  const lines = faultLines(results);
+  const rigs = results.plan.rigs.filter((rig) => lines.some(([, valuesOf]) => valuesOf(rig).length > 0));
+  const rows = lines
+    .filter(([, valuesOf]) => rigs.flatMap(valuesOf).length > 0)
+    .map(([title, valuesOf]) => [title, ...rigs.map((rig) => withSpread(valuesOf(rig)))]);
   return table(['median (least–most)', ...rigs.map(titleOf)], rows);
+}
+
+/** Returns a table for each other build of ours that ran beside the release. */
+function releaseTables(results: Results): readonly string[] {
+  const { plan } = results;
+  const named = (task: Run | 'idle'): string =>
+    task === 'idle' ? titleOfTask(task) : `${titleOfRoundTrip(plan, task.rttMs)}, ${titleOfTask(task)}`;
+  const lines: readonly Line[] = [
+    ...shownTasks(results).map(
+      (task): Line => [`processor ms without mysqld: ${named(task)}`, (rig) => cpuMsOf(results, rig, task, OWN_ROLES)],
+    ),
+    ...shownRuns(results).map(
+      (run): Line => [
+        `${isLatency(run) ? 'mean latency in ms' : 'transactions a second'}: ${named(run)}`,
+        (rig) => speedOf(results, rig, run),
+      ],
+    ),
+    ...faultLines(results),
+  ];
+  const shown = (values: readonly number[]): string => withSpread(values, median(values) < 100 ? millis : whole);
+  return plan.rigs
+    .filter((rig) => isOurBuild(rig) && rig !== 'release')
+    .map((rig) => {
+      const rows = lines.flatMap(([title, valuesOf]) => {
+        const [own, released] = [valuesOf(rig), valuesOf('release')];
+        if (own.length === 0 || released.length === 0) return [];
+        return [[title, shown(released), shown(own), times(median(own), median(released))]];
+      });
+      return table(['median (least–most)', titleOf('release'), titleOf(rig), '× the release'], rows);
+    });
 }
 
 function detailTable(results: Results): string {
@@ -113,10 +193,10 @@ function detailTable(results: Results): string {
     plan.rigs.flatMap((rig) => {
       const rounds = roundsOf(results, rig, run);
       if (rounds === null) return [];
-      const { tps, sustained, meanMs, p99Ms, catchUpMs, cpuMicros } = rounds;
+      const { tps, sustained, meanMs, p99Ms, catchUpMs } = rounds;
       const what = [titleOfRoundTrip(plan, run.rttMs), titleOfRun(run), titleOf(rig)];
       const latency = [withSpread(meanMs, millis), millis(median(p99Ms))];
-      const cpu = Object.values(CPU_COLUMNS).map((roles) => whole(median(cpuMicros(roles))));
+      const cpu = Object.values(CPU_COLUMNS).map((roles) => whole(1000 * median(cpuMsOf(results, rig, run, roles))));
       return [[...what, ...latency, withSpread(tps), whole(median(sustained)), withSpread(catchUpMs), ...cpu]];
     }),
   );
@@ -131,6 +211,9 @@ function lossTable({ plan }: Results): string {
 }
 
 const shownRuns = ({ plan }: Results): readonly Run[] => plan.runs.toSorted((a, b) => a.rttMs - b.rttMs);
+const shownTasks = (results: Results): readonly (Run | 'idle')[] =>
+  results.plan.idle.length > 0 ? ['idle', ...shownRuns(results)] : shownRuns(results);
+const titleOfTask = (task: Run | 'idle'): string => (task === 'idle' ? 'one idle second' : titleOfRun(task));
 
 function withSpread(values: readonly number[], shown: (value: number) => string = whole): string {
   if (values.length === 0) return '';
@@ -144,5 +227,6 @@ function table(heading: readonly string[], rows: readonly (readonly string[])[])
   return rows.length === 0 ? '' : [line(heading), line(heading.map(() => '---')), ...rows.map(line)].join('\n');
 }
 
+const times = (figure: number, base: number): string => (base > 0 ? `${(figure / base).toFixed(2)}×` : '');
 const whole = (value: number): string => Math.round(value).toLocaleString('en-US');
 const millis = (value: number): string => value.toFixed(value < 10 ? 2 : 1);

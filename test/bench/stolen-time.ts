@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 
-/** The report counts the runs that lost more than this share of the processors' time. */
+/** A measurement is repeated if it lost more than this share of the processors' time. */
 export const STOLEN_SHARE_MAX = 0.05;
 
 const readProcStat = (): string => readFileSync('/proc/stat', 'latin1');

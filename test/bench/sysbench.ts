@@ -42,7 +42,10 @@ export type Pace = Readonly<{
   autocommit?: true;
 }>;
 
-/** With a rate, the latency includes the time that a transaction waited for a free client. */
+/**
+ * With a rate, the latency includes the time that a transaction waited for a free client. `onConnected` is called when
+ * all clients have connected, and the measured time begins.
+ */
 export async function measure(
   endpoint: Endpoint,
   workload: Workload,
@@ -50,6 +53,7 @@ export async function measure(
   seconds: number,
   tables: Tables = USUAL_TABLES,
   { rate = 0, autocommit }: Pace = {},
+  onConnected: () => void = () => {},
 ): Promise<SysbenchResult> {
   const args = [
     workload,
@@ -63,7 +67,12 @@ export async function measure(
     ...(autocommit ? ['--skip-trx=on', '--mysql-ignore-errors=1062,1213,1205'] : []),
     'run',
   ];
-  return parseSysbench(await runToEnd('sysbench', args, seconds * 1000 + MARGIN_MS));
+  let output = '';
+  for await (const line of outputOf(args, seconds)) {
+    if (line === 'Threads started!') onConnected();
+    output += `${line}\n`;
+  }
+  return parseSysbench(output);
 }
 
 /** Runs a fixed number of transactions, on rows that are spread evenly over the tables. */
@@ -89,15 +98,25 @@ export async function* intervalRates(
   intervalSeconds: number,
 ): AsyncGenerator<Readonly<{ second: number; tps: number }>> {
   const load = [`--threads=${threads}`, `--time=${seconds}`, `--report-interval=${intervalSeconds}`];
-  const [file, ...args] = dyingWithUs(['sysbench', workload, ...optionsOf(endpoint, USUAL_TABLES), ...load, 'run']);
-  const child = spawn(file as string, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  for await (const line of outputOf([workload, ...optionsOf(endpoint, USUAL_TABLES), ...load, 'run'], seconds)) {
+    const match = /^\[ (\d+)s \] thds: \d+ tps: ([\d.]+)/.exec(line);
+    if (match !== null) yield { second: Number(match[1]), tps: Number(match[2]) };
+  }
+}
+
+/** Yields the lines that sysbench prints during a run of `seconds`. Throws if it fails. */
+async function* outputOf(options: readonly string[], seconds: number): AsyncGenerator<string> {
+  const [file, ...args] = dyingWithUs(['sysbench', ...options]);
+  const child = spawn(file as string, args, {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    timeout: seconds * 1000 + MARGIN_MS,
+  });
   const closed = once(child, 'close');
   let fatal = '';
   try {
     for await (const line of createInterface(child.stdout)) {
-      const match = /^\[ (\d+)s \] thds: \d+ tps: ([\d.]+)/.exec(line);
-      if (match !== null) yield { second: Number(match[1]), tps: Number(match[2]) };
-      else if (line.startsWith('FATAL')) fatal ||= line;
+      if (line.startsWith('FATAL')) fatal ||= line;
+      yield line;
     }
     const [code] = await closed;
     if (code !== 0) throw new Error(`sysbench exited with ${code}: ${fatal}`);

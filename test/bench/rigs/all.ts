@@ -9,7 +9,7 @@ import type { Rig } from './rig.ts';
 import { semiSync, semiSyncTuned } from './semi-sync.ts';
 import { single } from './single.ts';
 
-/** The set-ups of the matrix, in the order in which they are brought up. */
+/** The set-ups of the matrix. */
 export const MATRIX_RIGS: readonly Rig[] = [
   single,
   haproxy,

@@ -26,7 +26,7 @@ export async function startOnHosts(
   hosts[0].run(...phxsql, ...init, '--settings', settingsFile);
   copyFileSync(join(nodeDirOf(dir, 1), 'secret'), secretFileOf(dir));
   copyFileSync(join(nodeDirOf(dir, 1), 'root.password'), passwordFileOf(dir));
-  // All nodes of all passes copy one empty data directory, which is much quicker than making their own.
+  // All nodes on these hosts copy one empty data directory, which is much quicker than making their own.
   // The hosts share this machine's memory.
   const nodeEnv = {
     ...process.env,

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { parse, stringify, type TomlTable } from 'smol-toml';
-import { passwordFileOf } from '../../../cli/local/cluster-dir.ts';
+import { existingCluster, passwordFileOf } from '../../../cli/local/cluster-dir.ts';
 import { MachineTarget } from '../../chaos/machine-target.ts';
 import { BIN, kill, type Status, type TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
@@ -20,6 +20,7 @@ import {
 } from './rig.ts';
 
 const CATCH_UP_POLL_MS = 10;
+const EXECUTED = 'SELECT @@GLOBAL.gtid_executed AS gtids';
 
 /** PhxSQL as this checkout has it. Clients use the read-write port of the master's node. */
 export const ours: Rig = {
@@ -57,20 +58,25 @@ export async function startOurs(
 }
 
 export async function rigOf(cluster: TestCluster): Promise<RunningRig> {
-  const { rw, split } = await cluster.master();
+  const { rw } = await cluster.master();
   const password = readFileSync(passwordFileOf(cluster.dir), 'utf8').trim();
   const root = await cluster.connect(rw, undefined, { user: 'root', password });
   await root.query(ACCOUNT_STATEMENTS.join('; ')).finally(() => root.destroy());
-  await cluster.healthy();
   return {
-    endpoint: { ...rw, ...ACCOUNT },
-    ...(split === null ? {} : { split: { ...split, ...ACCOUNT } }),
+    ...(await masterPorts(cluster)),
+    masterPorts: () => masterPorts(cluster),
     processes: async () => processesOf(await cluster.status()),
     catchUp: () => caughtUp(cluster),
     withReplicaStopped: (write) => withReplicaStopped(cluster, write),
     failing: { start: async () => new BorrowedTarget(cluster), port: 'rw' },
     down: () => cluster.destroy(),
   };
+}
+
+async function masterPorts(cluster: TestCluster): Promise<Pick<RunningRig, 'endpoint' | 'split'>> {
+  const { nodes, master } = await cluster.healthy();
+  const { rw, split } = nodes.find(({ id }) => id === master)!;
+  return { endpoint: { ...rw, ...ACCOUNT }, ...(split === null ? {} : { split: { ...split, ...ACCOUNT } }) };
 }
 
 /** Does faults to a cluster that its rig takes down. */
@@ -96,19 +102,20 @@ export function processesOf({ nodes, master }: Status): readonly RigProcess[] {
 /** How often a stopped replica is asked whether it runs again, which is how exactly its start is known. */
 const START_POLL_MS = 2;
 
+/** It asks only the mysqlds, because a status would count as processor time of our processes. */
 async function caughtUp(cluster: TestCluster): Promise<number> {
-  const gtids = await executedByMaster(cluster);
-  const replicas = await Promise.all((await cluster.replicas()).map(({ id }) => cluster.admin(id)));
+  const servers = await Promise.all(existingCluster(cluster.dir).nodes.map(({ id }) => cluster.admin(id)));
   try {
-    return await timeToExecute(replicas, gtids);
+    const answers = await Promise.all(servers.map((server) => server.query<RowDataPacket[]>(EXECUTED)));
+    return await timeToExecute(servers, answers.map(([rows]) => rows[0]?.['gtids']).join(','));
   } finally {
-    for (const replica of replicas) replica.destroy();
+    for (const server of servers) server.destroy();
   }
 }
 
 async function executedByMaster(cluster: TestCluster): Promise<string> {
   const { id } = await cluster.master();
-  const [row] = await cluster.adminQuery<{ gtids: string }>(id, 'SELECT @@GLOBAL.gtid_executed AS gtids');
+  const [row] = await cluster.adminQuery<{ gtids: string }>(id, EXECUTED);
   return row?.gtids ?? '';
 }
 

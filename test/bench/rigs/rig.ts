@@ -36,6 +36,8 @@ export type RunningRig = Readonly<{
   endpoint: Endpoint;
   /** The statement-aware port. */
   split?: Endpoint;
+  /** Present if the master can change. Waits until all nodes are well, and returns the two ports of its node. */
+  masterPorts?: () => Promise<Pick<RunningRig, 'endpoint' | 'split'>>;
   processes: () => Promise<readonly RigProcess[]>;
   /** Waits until every replica has executed what the master has, and returns the milliseconds that took. */
   catchUp: () => Promise<number>;

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -8,23 +8,25 @@ import { latencyChart } from '../../bench/chart.ts';
 import { between, histogramIn, quantile } from '../../bench/histogram-text.ts';
 import type { Machine } from '../../bench/machine.ts';
 import {
-  type Cell,
+  cpuMsOf,
   median,
-  type Pass,
   type Plan,
-  passesLeft,
   type Results,
   type Run,
   roundsOf,
+  type Sample,
+  withSamples,
 } from '../../bench/matrix.ts';
+import { handicapOf } from '../../bench/neighbours.ts';
 import { parseOptions } from '../../bench/options.ts';
-import { expectedSeconds, planOf, ROWS } from '../../bench/plans.ts';
-import { cpuBetween, cpuSeconds } from '../../bench/proc-usage.ts';
-import { writeChart, writeIntoPage } from '../../bench/publish.ts';
-import { report } from '../../bench/report.ts';
+import { planOf, plansOf, ROWS } from '../../bench/plans.ts';
+import { cpuBetween, cpuSeconds, watchCpu } from '../../bench/proc-usage.ts';
+import { publish, writeChart, writeIntoPage } from '../../bench/publish.ts';
+import { report, reportOfAll } from '../../bench/report.ts';
 import { SlowFsync } from '../../bench/slow-fsync.ts';
 import { watchStolenTime } from '../../bench/stolen-time.ts';
 import { parseSysbench } from '../../bench/sysbench.ts';
+import { Repeats, turnsLeft } from '../../bench/turns.ts';
 
 /** As sysbench 1.0.20 prints it. */
 const OUTPUT = `
@@ -82,54 +84,74 @@ function scratch(): string {
   return dir;
 }
 
-function cell(run: Run, tps: number, avg = 1): Cell {
-  const result = parseSysbench(OUTPUT);
+type Measured = Omit<Sample, 'rig' | 'round'>;
+
+function cell(task: Run, tps: number, avg = 1, more: Partial<Sample['cell']> = {}): Measured {
+  const read = parseSysbench(OUTPUT);
+  const result = { ...read, tps, latencyMs: { ...read.latencyMs, avg } };
   return {
-    ...run,
-    result: { ...result, tps, latencyMs: { ...result.latencyMs, avg } },
-    cpu: { 'mysqld master': 0.2 },
-    pss: { 'mysqld master': 90 },
-    catchUpMs: 5,
+    task,
     stolen: 0,
+    cell: { result, cpu: { 'mysqld master': 0.2 }, pss: { 'mysqld master': 90 }, catchUpMs: 5, ...more },
   };
 }
 
-const pass = (rig: string, round: number, cells: readonly Cell[]): Pass => ({
-  rig,
-  round,
-  commit: 'c',
-  at: '',
-  fsyncsPerSecond: 1,
-  load: 0,
-  cells,
+const gap = (ms: number): Measured => ({ task: 'gaps', stolen: 0, gapsMs: { 'kill-mysqld': ms } });
+const idle = (cores: number): Measured => ({
+  task: 'idle',
+  stolen: 0,
+  idleCores: { 'mysqld master': 0.05, 'agent master': cores },
 });
 
-const resultsOf = (passes: readonly Pass[], plan: Plan = planFor('')): Results => ({
+const inRound = (rig: string, round: number, measured: readonly Measured[]): readonly Sample[] =>
+  measured.map((each) => ({ ...each, rig, round }));
+
+const resultsOf = (samples: readonly (readonly Sample[])[], plan: Plan = planFor('')): Results => ({
   plan,
   machine: {} as Machine,
   roundTrips: [[4, 4.1]],
-  passes,
+  samples: samples.flat(),
 });
+
+const [WITH_RELEASE, WITH_PEERS] = plansOf({ network: 'netem', settings: '' }) as readonly [Plan, Plan];
 
 describe('the plan', () => {
   const runsOf = (plan: Plan): readonly string[] =>
     plan.runs.map(({ rttMs, workload, threads, rate }) => `${rttMs} ${workload} ${threads} ${rate ?? 'loop'}`);
 
-  test('by default it has nine rows on four set-ups, and is expected to take at most 20 minutes', () => {
-    const plan = planFor('');
+  test('by default it has the targets beside the release, and all rows and the chart beside the peers', () => {
     const builds = ['release', 'phxsql'];
-    expect(plan).toMatchObject({ rigs: [...builds, 'semi-sync', 'group-replication'], backlog: builds, gaps: builds });
-    expect(plan.runs).toHaveLength(9);
-    expect(passesLeft(plan, []).reduce((sum, { rig }) => sum + expectedSeconds(plan, rig), 0)).toBeLessThan(1200);
+    expect(WITH_RELEASE).toEqual(planFor('--rows targets --only release,phxsql'));
+    expect(WITH_RELEASE).toMatchObject({ rigs: builds, idle: builds, gaps: builds, rounds: 3, warmUpSeconds: 60 });
+    expect(runsOf(WITH_RELEASE)).toEqual([
+      '4 oltp_write_only 64 150',
+      '4 oltp_insert 64 50',
+      '4 oltp_insert 64 200',
+      '4 oltp_insert 200 loop',
+    ]);
+    const rigs = ['phxsql', 'semi-sync', 'group-replication'];
+    expect(WITH_PEERS).toMatchObject({ rigs, idle: rigs, backlog: ['phxsql'], gaps: [] });
+    expect(new Set(WITH_PEERS.runs)).toEqual(new Set([...ROWS, ...planFor('--curve').runs]));
   });
 
-  test('rounds are interleaved, and what is done is not done again', () => {
-    const left = (done: readonly Pass[]): string =>
-      passesLeft(planFor('--only phxsql,single --rounds 2'), done)
-        .map(({ rig, round }) => `${rig} ${round}`)
-        .join(', ');
-    expect(left([])).toBe('phxsql 1, single 1, phxsql 2, single 2');
-    expect(left([pass('single', 1, [])])).toBe('phxsql 1, phxsql 2, single 2');
+  test('each round begins with another set-up, and only an incomplete round is made again', () => {
+    const plan = planFor('--only phxsql,single --rounds 2 --rows idle');
+    const left = (results: Results): string[] => turnsLeft(results).map(({ round, rigs }) => `${round} ${rigs}`);
+    const begun = resultsOf([inRound('single', 1, [idle(1)])], plan);
+    expect(left(begun)).toEqual(['1 phxsql,single', '2 single,phxsql']);
+    const again = plan.rigs.flatMap((rig) => inRound(rig, 1, [idle(2)]));
+    expect(withSamples(begun, again).samples).toEqual(again);
+    expect(left(withSamples(begun, again))).toEqual(['2 single,phxsql']);
+  });
+
+  test('a set-up that has left the chart in most rounds is spared the higher rates', () => {
+    const plan = planFor('--curve --rates 100,200 --only phxsql,single');
+    const slow = [cell(plan.runs[0]!, 1, 900)];
+    const results = resultsOf(
+      [inRound('single', 1, slow), inRound('single', 2, slow), inRound('phxsql', 1, slow)],
+      plan,
+    );
+    expect(turnsLeft(results).at(-1)).toEqual({ task: plan.runs[1], round: 3, rigs: ['phxsql'] });
   });
 
   test.each([
@@ -160,17 +182,39 @@ describe('the plan', () => {
   });
 });
 
+test.each([
+  ['a quiet measurement is made once', 60, [0.05], 0.05],
+  ['a disturbed measurement is repeated', 60, [0.2, 0.01], 0.01],
+  ['the least disturbed of three attempts counts', 60, [0.2, 0.1, 0.3], 0.1],
+  ['a failed repeat does not lose the measurement', 60, [0.2, null, null], 0.2],
+  ['without time for repeats, only a failure is repeated', 0, [null, 0.2], 0.2],
+  ['three failures give no result', 60, [null, null, null], undefined],
+])('%s', async (_, seconds, shares, expected) => {
+  let made = 0;
+  const best = await new Repeats(seconds).best(async () => {
+    const stolen = shares[made++];
+    return typeof stolen === 'number' ? { stolen } : null;
+  });
+  expect([best?.stolen, made]).toEqual([expected, shares.length]);
+});
+
+test('only PhxSQL gets a handicap, and only if another set-up is lighter at rest', () => {
+  const resting = new Map(Object.entries({ phxsql: 0.25, release: 0.5 }));
+  expect([handicapOf('phxsql', resting), handicapOf('release', resting)]).toEqual([0, 0]);
+  expect(handicapOf('phxsql', resting.set('semi-sync', 0.05))).toBeCloseTo(0.2);
+});
+
 describe('the figures of the rounds', () => {
   test('runs that differ in their round trip or their rate are kept apart', () => {
     const others = [cell({ ...STEADY, rttMs: 20 }, 1), cell({ ...STEADY, rate: 1 }, 1)];
-    const results = resultsOf([10, 30].map((tps, i) => pass('phxsql', i + 1, [...others, cell(STEADY, tps)])));
+    const results = resultsOf([10, 30].map((tps, i) => inRound('phxsql', i + 1, [...others, cell(STEADY, tps)])));
     expect(roundsOf(results, 'phxsql', STEADY)?.tps).toEqual([10, 30]);
-    expect(roundsOf(results, 'phxsql', STEADY)?.cpuMicros(/mysqld/)).toEqual([2000, 2000]);
+    expect(cpuMsOf(results, 'phxsql', STEADY, /mysqld/)).toEqual([2, 2]);
     expect(roundsOf(results, 'semi-sync', STEADY)).toBeNull();
   });
 
   test('what is sustained counts the time in which the replicas catch up', () => {
-    const results = resultsOf([pass('phxsql', 1, [{ ...cell(CROWD, 50), catchUpMs: 8000 }])]);
+    const results = resultsOf([inRound('phxsql', 1, [cell(CROWD, 50, 1, { catchUpMs: 8000 })])]);
     expect(roundsOf(results, 'phxsql', CROWD)?.sustained).toEqual([10]);
   });
 
@@ -181,11 +225,11 @@ describe('the figures of the rounds', () => {
 });
 
 describe('the report', () => {
-  const of = (...passes: readonly Pass[]): string => report(resultsOf(passes));
+  const of = (...samples: readonly (readonly Sample[])[]): string => report(resultsOf(samples));
   const beside = (run: Run): string =>
     of(
-      ...[12, 15, 90].map((ms, i) => pass('phxsql', i + 1, [cell(run, ms * 100, ms)])),
-      pass('semi-sync', 1, [cell(run, 500, 10)]),
+      ...[12, 15, 90].map((ms, i) => inRound('phxsql', i + 1, [cell(run, ms * 100, ms)])),
+      inRound('semi-sync', 1, [cell(run, 500, 10)]),
     );
 
   test('a fixed rate and a lone client are compared by latency, and many clients by throughput', () => {
@@ -200,31 +244,66 @@ describe('the report', () => {
 
   test('it says what lay between the nodes', () => {
     expect(beside(CROWD)).toContain('linked by netem. At rest, a round trip took 4.1 ms for 4.');
-    const text = report(resultsOf([pass('phxsql', 1, [])], planFor('', 'loopback')));
+    const text = report(resultsOf([inRound('phxsql', 1, [])], planFor('', 'loopback')));
     expect(text).toContain('Everything ran on loopback');
     expect(text).not.toContain('| 4 ms |');
   });
 
   test('write gaps, the backlog and memory stand beside those of the release', () => {
     const pss = { 'mysqld master': 900, 'agent master': 400, 'proxy master': 350, 'agent replicas': 80 };
-    const text = of(...[90, 70, 300].map((ms, i) => ({ ...pass('phxsql', i + 1, []), gapsMs: { switchover: ms } })), {
-      ...pass('release', 1, [{ ...cell(CROWD, 1), pss }]),
-      gapsMs: { switchover: 80 },
-      backlogTps: 5000,
-    });
-    expect(text).toContain('a planned switchover | 80 | 90 (70–300) |\n');
+    const text = of(
+      ...[90, 70, 300].map((ms, i) => inRound('phxsql', i + 1, [gap(ms)])),
+      inRound('release', 1, [cell(CROWD, 1, 1, { pss }), gap(80), { task: 'backlog', stolen: 0, backlogTps: 5000 }]),
+    );
+    expect(text).toContain("kill -9 of the master's mysqld | 80 | 90 (70–300) |\n");
     expect(text).toContain('works off a backlog | 5,000 |  |\n');
     expect(text).toContain('without mysqld | 750 |  |\n');
   });
 
   test('it names the set-ups whose runs lost time to the hypervisor, and those runs still count', () => {
     const withStolen = (...shares: readonly number[]): string =>
-      of(...shares.map((stolen, i) => pass('phxsql', i + 1, [{ ...cell(CROWD, stolen > 0.05 ? 50 : 200), stolen }])));
+      of(
+        ...shares.map((stolen, i) => inRound('phxsql', i + 1, [{ ...cell(CROWD, stolen > 0.05 ? 50 : 200), stolen }])),
+      );
     const disturbed = withStolen(0.27, 0, 0.06);
     expect(disturbed).toContain('up to 27 %');
-    expect(disturbed).toContain('more than 5 % in some runs:** 2 of 3 for PhxSQL.\n');
+    expect(disturbed).toContain('still above 5 %:** 2 of 3 for PhxSQL.\n');
     expect(disturbed).toContain('| 50/s |');
     expect(withStolen(0.01, 0.05)).toContain("up to 5 % of the processors' time during a run.\n");
+  });
+
+  const wholeRun = [
+    resultsOf(
+      [
+        inRound('release', 1, [idle(0.2), cell(CROWD, 1000), gap(400)]),
+        inRound('phxsql', 1, [idle(0.04), cell(CROWD, 1200), gap(420)]),
+      ],
+      WITH_RELEASE,
+    ),
+    resultsOf(
+      [inRound('phxsql', 1, [idle(0.03), cell(CROWD, 1500), cell(WITH_PEERS.runs.at(-1)!, 1, 7, { catchUpMs: 999 })])],
+      WITH_PEERS,
+    ),
+  ];
+
+  test('it ends with the ratios to the release, from the samples that were taken beside it', () => {
+    const last = reportOfAll(wholeRun).split('\n\n').at(-1);
+    expect(last).toContain('without mysqld: one idle second | 200 | 40.0 | 0.20× |');
+    expect(last).toContain('a second: 4 ms, insert, 200 clients | 1,000 | 1,200 | 1.20× |');
+    expect(last).toContain('| 400 | 420 | 1.05× |');
+  });
+
+  test('the page gets processor time and write gaps, but neither the release nor the points of the chart', () => {
+    const root = scratch();
+    const file = join(root, 'docs/PERFORMANCE.md');
+    cpSync(new URL('../../../docs/PERFORMANCE.md', import.meta.url), file);
+    publish(wholeRun, 'rows', root);
+    const tables = /from here -->.*<!-- to here/s.exec(readFileSync(file, 'utf8'))?.[0];
+    expect(tables).toContain('| one idle second |  |  |  | 80.0 (30.0) / – / – |');
+    expect(tables).toContain('| insert, 200 clients | 1,500/s |  |  | 2.00 / – / – |');
+    expect(tables).toContain("master's mysqld | 420 |");
+    expect(tables).not.toMatch(/release|switchover|999|3000 a second/);
+    expect(readFileSync(join(root, 'docs/latency.svg'), 'utf8')).toContain('PhxSQL, 3000 a second: 7 ms');
   });
 
   test('writing into the page replaces the earlier tables and nothing else', () => {
@@ -232,7 +311,7 @@ describe('the report', () => {
     const file = join(docs, 'PERFORMANCE.md');
     const page = readFileSync(new URL('../../../docs/PERFORMANCE.md', import.meta.url), 'utf8');
     writeFileSync(file, page);
-    for (const tps of [123_456, 654_321]) writeIntoPage(resultsOf([pass('phxsql', 1, [cell(CROWD, tps)])]), docs);
+    for (const tps of [123_456, 654_321]) writeIntoPage(resultsOf([inRound('phxsql', 1, [cell(CROWD, tps)])]), docs);
     const written = readFileSync(file, 'utf8');
     expect(written).toContain('654,321/s');
     expect(written).not.toContain('123,456/s');
@@ -246,7 +325,7 @@ describe('the chart', () => {
     const plan = planFor('--curve --rates 100,200');
     const cells = plan.runs.map((run) => cell(run, 1, run.rate! / 50));
     const dir = scratch();
-    writeChart(resultsOf([pass('phxsql', 1, cells), pass('semi-sync', 1, cells.slice(1))], plan), dir);
+    writeChart(resultsOf([inRound('phxsql', 1, cells), inRound('semi-sync', 1, cells.slice(1))], plan), dir);
     expect(readFileSync(join(dir, 'latency.svg'), 'utf8').match(/(?<=<title>)[^<]+/g)).toEqual([
       'PhxSQL, 100 a second: 2 ms',
       'PhxSQL, 200 a second: 4 ms',
@@ -311,6 +390,18 @@ test('CPU time of a role that was not there before counts in full, that of one w
   };
   expect(Object.fromEntries(cpuBetween(before, after))).toEqual({ x: 0, y: 2 });
   expect(cpuSeconds(process.pid)).toBeGreaterThan(0);
+});
+
+test('processor time is counted from the start of the watch, and summed by role', () => {
+  const before = process.cpuUsage();
+  const usedSeconds = (): number => Object.values(process.cpuUsage(before)).reduce((a, b) => a + b) / 1e6;
+  const cpu = watchCpu([1, 2].map(() => ({ role: 'twice', pid: process.pid })));
+  const end = usedSeconds() + 0.05;
+  while (usedSeconds() < end);
+  const counted = cpu()['twice']! / 2;
+  // Where the count falls back on ticks, it may be off by two of them.
+  expect(counted).toBeGreaterThan(0.02);
+  expect(counted).toBeLessThan(usedSeconds() + 0.03);
 });
 
 test('stolen time is a share of all processor time since the previous look', () => {
