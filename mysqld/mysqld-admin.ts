@@ -2,6 +2,7 @@
 
 import type { MonoMs } from '../base/brands.ts';
 import type { ApplierError } from '../proto/binlogsvr-types.ts';
+import type { BusyWriter } from './stalls/busy-writers.ts';
 
 /** What mysqld reports about itself. Reading it needs no lock that a waiting commit holds. */
 export type Probe = Readonly<{
@@ -28,6 +29,8 @@ export type Probe = Readonly<{
   flushes?: boolean;
   /** The value of sync_binlog; absent: 1. */
   syncBinlog?: number;
+  /** The sessions that are in a write or a commit; absent if the probe did not ask for them. */
+  writers?: readonly BusyWriter[];
 }>;
 
 export type SemiSync = Readonly<{
@@ -80,6 +83,8 @@ export interface MysqldAdmin {
   /** Drops all connections after mysqld has ended. */
   reset(): void;
   probe(): Promise<Probe>;
+  /** Does the work of `probe` and `channel` in one round trip. It returns `known` if the channel was not read. */
+  regularProbe?(withChannel: boolean, known: Channel | null): Promise<readonly [Probe, Channel | null]>;
   /** Calls `listener` when mysqld seems to have stopped listening. Returns a function that unsubscribes. */
   onStopsListening?(listener: () => void): () => void;
   /** Runs the cheapest possible read on its own connection. Unlike a probe, it never waits for another session. */

@@ -2,30 +2,25 @@
 
 import { existsSync, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { describeApplierError } from '../../base/text/applier-text.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
-import { kindOfApplierError, parseApplierError } from '../../mysqld/applier/applier-errors.ts';
-import { BLOCKED_BY_XA_SQL, blockedByXaIn } from '../../mysqld/applier/blocked-by-xa.ts';
+import { BLOCKED_BY_XA_SQL } from '../../mysqld/applier/blocked-by-xa.ts';
 import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from '../../mysqld/host/admin-connection.ts';
 import {
   type Channel,
   type MysqldAdmin,
   type Probe,
   type Row,
-  type SemiSync,
   sqlErrno,
   type Waiter,
 } from '../../mysqld/mysqld-admin.ts';
-import { SEMI_SYNC } from '../../mysqld/settings/mysql-settings.ts';
 import { ER_UNKNOWN_SYSTEM_VARIABLE, PinnedProbe } from '../../mysqld/settings/pinned-probe.ts';
 import { BUSY_WRITERS_SQL, type BusyWriter, busyWritersIn } from '../../mysqld/stalls/busy-writers.ts';
-import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { stretched } from '../health/slowdown.ts';
-import { SOURCE_CHANNEL } from '../mysqld/source-channel.ts';
+import { CHANNEL_SQL, channelIn } from './channel-sql.ts';
+import { type ProbeAnswer, probeIn, probeSql, WITH_CHANNEL, WITH_WRITERS } from './probe-sql.ts';
 
 /** A probe usually answers within a few ms. A busy replica takes much longer, and must still be able to campaign. */
 const PROBE_MS_MAX = 3_000;
@@ -39,51 +34,16 @@ const BORROW_POLL_MS = 5;
 const FIRST_IN_POLL_MS = 10;
 /** A spare connection is not urgent, and could take the one that sync needs. */
 const SPARE_AGAIN_MS = 5_000;
-const ER_EARLIER_WORKER_FAILED = 3030;
+const ER_SERVER_SHUTDOWN = 1053;
+/** After a slower probe, the next one does not share the channel's statement, whose deadline it might miss. */
+const QUICK_PROBE_MS = 200;
 
-const VARIABLES_SQL =
-  'SELECT @@GLOBAL.gtid_executed AS gtid_executed, @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.offline_mode AS offline_mode, @@GLOBAL.log_replica_updates AS log_replica_updates, @@GLOBAL.innodb_flush_log_at_trx_commit AS flushes, @@GLOBAL.sync_binlog AS sync_binlog';
 /**
  * It asks for hex, because XIDs need not be text. The statement checks a privilege, so it hangs behind an account
  * statement that waits for its ack (docs/SCHEDULES.md 13). A writable mysqld is therefore not asked, or its probe could
  * not report exactly that hang.
  */
 const XA_SQL = 'XA RECOVER CONVERT XID';
-
-const STATUS = {
-  status: 'Rpl_semi_sync_source_status',
-  clients: 'Rpl_semi_sync_source_clients',
-  waiting: 'Rpl_semi_sync_source_wait_sessions',
-  acked: 'Rpl_semi_sync_source_yes_tx',
-  unacked: 'Rpl_semi_sync_source_no_tx',
-  off: 'Rpl_semi_sync_source_no_times',
-} as const;
-
-const STATUS_SQL = `SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM performance_schema.global_status WHERE VARIABLE_NAME IN (${Object.values(
-  STATUS,
-)
-  .map((name) => `'${name}'`)
-  .join(', ')})`;
-
-/** mysqld/source-channel.ts reads the errors of that channel. They say nothing about this node's data. */
-const HAS_FAILED = `LAST_ERROR_NUMBER <> 0 AND CHANNEL_NAME <> '${SOURCE_CHANNEL}'`;
-
-const CHANNEL_SQL = [
-  `SELECT CHANNEL_NAME AS channel, SERVICE_STATE AS state, LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, USER AS user
-     FROM performance_schema.replication_connection_status
-     JOIN performance_schema.replication_connection_configuration USING (CHANNEL_NAME)`,
-  `SELECT CHANNEL_NAME AS channel, SERVICE_STATE AS state FROM performance_schema.replication_applier_status`,
-  // Several workers can fail at once. The earliest transaction comes first, so that all replicas name the same one.
-  `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, 0 AS coordinator,
-          APPLYING_TRANSACTION_IMMEDIATE_COMMIT_TIMESTAMP AS committed
-     FROM performance_schema.replication_applier_status_by_worker WHERE ${HAS_FAILED}
-   UNION ALL SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE, 1, NULL
-     FROM performance_schema.replication_applier_status_by_coordinator WHERE ${HAS_FAILED}
-    ORDER BY coordinator, committed LIMIT 64`,
-  // This finds metadata, global read, commit and backup locks. A wait for a row lock has no state of its own.
-  `SELECT PROCESSLIST_STATE AS state FROM performance_schema.threads
-    WHERE NAME RLIKE '^thread/sql/(replica|slave)_(worker|sql)$' AND PROCESSLIST_STATE LIKE 'Waiting for % lock' LIMIT 1`,
-] as const;
 
 /**
  * Lists the sessions that wait for an ack, for the journal when mysqld has to be killed. The server's own ack receiver
@@ -113,6 +73,10 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   #complaints = '';
   /** The last probe found prepared XA transactions on a replica. */
   #hasPrepared = false;
+  /** The last probe, which says what the next one should ask. It is null if that probe has failed. */
+  #last: Probe | null = null;
+  /** No commit was acknowledged between the last two probes. */
+  #isQuiet = false;
   #slowdown = (): number => 1;
 
   constructor(login: MysqlLogin, plainClock: Clock, log: Logger) {
@@ -140,61 +104,82 @@ export class SqlMysqldAdmin implements MysqldAdmin {
 
   reset(): void {
     this.#pinnedProbe = new PinnedProbe();
+    this.#last = null;
     for (const lane of [...this.#probes, this.#ping, this.#channel, this.#work, this.#aside]) lane.destroy();
   }
 
   async probe(): Promise<Probe> {
     const lane = this.#probes.find((each) => !each.busy && each.open) ?? this.#probes.find((each) => !each.busy);
     if (lane === undefined) throw new PhxError('TIMEOUT', 'probe mysqld: two probes have not been answered');
-    // Open the idle connections now, while logins work.
-    const spare = [...this.#probes, this.#ping].find((each) => each !== lane && !each.busy && !each.open);
-    if (this.#clock.now() >= this.#spareNotBefore) {
-      spare?.connect().catch((error: unknown) => {
-        if (isAtConnectionLimit(error)) this.#spareNotBefore = this.#clock.now() + SPARE_AGAIN_MS;
-      });
-    }
-    const askedAt = this.#clock.now();
-    let rows: readonly (readonly Row[])[];
-    let pinned: string;
-    const flag = (name: string): boolean => Number(rows[0]?.[0]?.[name]) === 1;
-    /** A replica that logs what it replicates waits for nobody's ack (MysqldServer.configure). */
-    const waitsForNobody = (): boolean => flag('log_replica_updates') && flag('super_read_only');
+    return (await this.#probeOn(lane, '', PROBE_MS_MAX)).probe;
+  }
+
+  /**
+   * A read of the channel can hang behind a statement that changes it, and so can XA RECOVER. The shared round trip
+   * therefore has the channel's connection and deadline. If it fails, the questions are asked separately.
+   */
+  async regularProbe(withChannel: boolean, known: Channel | null): Promise<readonly [Probe, Channel | null]> {
+    const last = this.#last;
+    const readChannel = async (): Promise<Channel | null> => (withChannel ? this.channel().catch(() => known) : known);
+    const isQuick = last !== null && last.answeredAt - last.askedAt < QUICK_PROBE_MS;
+    if (!isQuick || this.#channel.busy || !this.#channel.open) return await Promise.all([this.probe(), readChannel()]);
     try {
-      const probe = this.#pinnedProbe;
-      rows = await probe.read((sql) => this.#firstIn(lane, [VARIABLES_SQL, STATUS_SQL, sql], PROBE_MS_MAX));
-      pinned = probe.deviations(rows[2]?.[0] ?? {}, waitsForNobody() ? SEMI_SYNC : '').join(', ');
+      const additions = (withChannel ? WITH_CHANNEL : '') + (this.#isQuiet && !last.superReadOnly ? WITH_WRITERS : '');
+      const { probe, answer } = await this.#probeOn(this.#channel, additions, CHANNEL_MS_MAX);
+      if (answer.channel === undefined) return [probe, known];
+      const results = answer.channel.map((rows) => rows ?? []);
+      const needsDetails = this.#hasPrepared || results.some((rows) => rows.some((row) => row['number']));
+      return [probe, needsDetails ? await readChannel() : this.#channelIn(results)];
     } catch (error) {
+      if (sqlErrno(error) === ER_SERVER_SHUTDOWN) throw error;
+      return await Promise.all([this.probe(), readChannel()]);
+    }
+  }
+
+  async #probeOn(
+    lane: AdminConnection,
+    additions: string,
+    deadlineMs: number,
+  ): Promise<Readonly<{ probe: Probe; answer: ProbeAnswer }>> {
+    this.#openSpare(lane);
+    const last = this.#last;
+    this.#last = null;
+    // mysqld may have become writable, so XA RECOVER is sent ahead only on the connection that is allowed to hang.
+    const sendsXa = lane === this.#channel && last?.superReadOnly === true;
+    const askedAt = this.#clock.now();
+    const ask = (pinned: string): Promise<readonly (readonly Row[])[]> => {
+      const sql = probeSql(pinned, additions);
+      return this.#firstIn(lane, sendsXa ? [sql, XA_SQL] : [sql], deadlineMs);
+    };
+    const pinnedProbe = this.#pinnedProbe;
+    let missing = '';
+    let [rows, xa] = await pinnedProbe.read(ask).catch((error: unknown) => {
       if (sqlErrno(error) !== ER_UNKNOWN_SYSTEM_VARIABLE) throw error;
       // A plugin was uninstalled. mysqld is alive, but its settings are wrong.
-      rows = await lane.run([VARIABLES_SQL, STATUS_SQL], PROBE_MS_MAX);
-      pinned = (error as Error).message;
+      missing = (error as Error).message;
+      return ask('JSON_OBJECT()');
+    });
+    const answer = JSON.parse(String(rows?.[0]?.['answer'])) as ProbeAnswer;
+    if (!answer.superReadOnly) xa = undefined;
+    else if (xa === undefined) {
+      [xa] = await lane.run([XA_SQL], Math.max(1, deadlineMs - (this.#clock.now() - askedAt) / this.#slowdown()));
     }
-    const leftMs = Math.max(1, PROBE_MS_MAX - (this.#clock.now() - askedAt) / this.#slowdown());
-    const [xa] = flag('super_read_only') ? await lane.run([XA_SQL], leftMs) : [];
+    const probe = probeIn(answer, { askedAt, answeredAt: this.#clock.now() }, (apart) =>
+      missing === '' ? pinnedProbe.deviations(answer.pinned, apart) : [missing],
+    );
     this.#hasPrepared = (xa?.length ?? 0) > 0;
-    const status = new Map((rows[1] ?? []).map((row) => [String(row['name']), String(row['value'])]));
-    const number = (name: string): number => Number(status.get(name) ?? 0);
-    const semiSync: SemiSync = {
-      on: status.get(STATUS.status) === 'ON',
-      clients: number(STATUS.clients),
-      waiting: number(STATUS.waiting),
-      acked: number(STATUS.acked),
-    };
-    return {
-      askedAt,
-      answeredAt: this.#clock.now(),
-      gtidExecuted: plainSet(rows[0]?.[0]?.['gtid_executed']),
-      superReadOnly: flag('super_read_only'),
-      offlineMode: flag('offline_mode'),
-      semiSync,
-      pinned: [pinned, waitsForNobody() ? '' : asynchronous(semiSync, number(STATUS.unacked), number(STATUS.off))]
-        .filter((text) => text !== '')
-        .join(', '),
-      ...(xa === undefined ? {} : { prepared: xa.map(xidOfRow) }),
-      logsReplicated: flag('log_replica_updates'),
-      flushes: flag('flushes'),
-      syncBinlog: Number(rows[0]?.[0]?.['sync_binlog']),
-    };
+    this.#isQuiet = probe.semiSync.acked === last?.semiSync.acked;
+    this.#last = probe;
+    return { probe: xa === undefined ? probe : { ...probe, prepared: xa.map(xidOfRow) }, answer };
+  }
+
+  /** Opens the idle connections now, while logins work. */
+  #openSpare(used: AdminConnection): void {
+    const spare = [...this.#probes, this.#ping].find((each) => each !== used && !each.busy && !each.open);
+    if (spare === undefined || this.#clock.now() < this.#spareNotBefore) return;
+    spare.connect().catch((error: unknown) => {
+      if (isAtConnectionLimit(error)) this.#spareNotBefore = this.#clock.now() + SPARE_AGAIN_MS;
+    });
   }
 
   onStopsListening(listener: () => void): () => void {
@@ -220,43 +205,8 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   #channelIn(answers: readonly (readonly Row[])[]): Channel | null {
-    const [connections = [], appliers = [], errors = [], blocked = [], byXa = []] = answers;
-    this.#logComplaints(errors);
-    const named = connections.filter((row) => row['channel'] !== '');
-    // A standby's master may have the source's channel, which must not hide another.
-    const foreign = named.find((row) => row['channel'] !== SOURCE_CHANNEL) ?? named[0];
-    const connection = connections.find((row) => row['channel'] === '');
-    if (connection === undefined && foreign === undefined) return null;
-    const applier = appliers.find((row) => row['channel'] === '');
-    const stuck = blockedByXaIn(byXa);
-    // A receiver that has stopped has forgotten its user. An attempt without batches would not free a stuck applier.
-    const batched = stuck === null && connection?.['user'] !== INTERNAL_ACCOUNTS.replica;
-    const parsed = errors.map(parseApplierError);
-    const firstOf = (kind: ReturnType<typeof kindOfApplierError>): ApplierError | undefined =>
-      parsed.find((error) => kindOfApplierError(error) === kind);
-    const [conflict, refusal] = [stuck ?? firstOf('conflict'), firstOf('refusal')];
-    const cause = conflict ?? refusal ?? parsed.find(({ errno }) => errno !== ER_EARLIER_WORKER_FAILED) ?? parsed[0];
-    const troubles = [
-      foreign === undefined ? '' : `a replication channel '${String(foreign['channel'])}' that is not ours`,
-      // The GTID of a batch names its last member, which need not be the one that failed.
-      cause === undefined ? '' : describeApplierError(batched ? { ...cause, gtid: '' } : cause),
-      Number(connection?.['number'] ?? 0) === 0
-        ? ''
-        : `receiver error ${String(connection?.['number'])}: ${String(connection?.['message'])}`,
-    ];
-    const state = connection?.['state'];
-    return {
-      receiver: state === 'ON' || state === 'CONNECTING' ? state : 'OFF',
-      applier: applier?.['state'] === 'ON' && stuck === null,
-      error: troubles.filter((text) => text !== '').join('; '),
-      conflict: conflict === undefined ? '' : describeApplierError(conflict),
-      refusal: refusal === undefined ? '' : describeApplierError(refusal),
-      ...(cause === undefined ? {} : { applierError: cause }),
-      applierFailed: errors.length > 0,
-      batched,
-      foreign: foreign === undefined ? '' : String(foreign['channel']),
-      blocked: words(blocked[0]?.['state']),
-    };
+    this.#logComplaints(answers[2] ?? []);
+    return channelIn(answers);
   }
 
   #logComplaints(errors: readonly Row[]): void {
@@ -351,18 +301,6 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     const [rows = []] = await lane.run([WAITERS_SQL], PROBE_MS_MAX);
     return rows.map((row) => ({ user: words(row['user']), host: words(row['host']), statement: words(row['info']) }));
   }
-}
-
-/** A mysqld that has let commits through without an ack is never trusted again (docs/SCHEDULES.md 9.7). */
-function asynchronous({ on }: SemiSync, unacked: number, off: number): string {
-  if (!on) return 'Rpl_semi_sync_source_status is OFF';
-  if (unacked > 0 || off > 0) return `semi-sync was off ${off} times, ${unacked} commits went without an ack`;
-  return '';
-}
-
-/** mysqld breaks long sets over lines. */
-function plainSet(value: unknown): string {
-  return String(value ?? '').replace(/\s+/g, '');
 }
 
 const words = (value: unknown): string => (value === null || value === undefined ? '' : String(value));

@@ -147,9 +147,10 @@ export class AdminConnection {
 
 /**
  * The agent's sessions must not inherit the application's defaults. Without autocommit, a read would open a transaction
- * in which super_read_only cannot be changed, and NO_BACKSLASH_ESCAPES would change the meaning of our literals.
+ * in which super_read_only cannot be changed, and NO_BACKSLASH_ESCAPES would change the meaning of our literals. A short
+ * wait_timeout would close the connections that are kept for a time when nobody can log in.
  */
-const SESSION_SETTINGS = `SET SESSION autocommit = 1, sql_mode = '${AGENT_SQL_MODE}'`;
+const SESSION_SETTINGS = `SET SESSION autocommit = 1, wait_timeout = 31536000, sql_mode = '${AGENT_SQL_MODE}'`;
 
 const ER_CON_COUNT_ERROR = 1040;
 
@@ -161,7 +162,7 @@ export function isAtConnectionLimit(error: unknown): boolean {
 /** Returns only the verb, because statements may hold passwords. */
 function excerpt(statements: readonly string[]): string {
   return statements
-    .map((text) => text.trim().split(/\s+/).slice(0, 3).join(' '))
+    .map((text) => text.trim().split(/\s+/, 3).join(' '))
     .slice(0, 3)
     .join('; ');
 }

@@ -252,19 +252,17 @@ export const PINNED_VARIABLES: readonly PinnedVariable[] = PINNED.flatMap((setti
   setting.probe === undefined ? [] : [{ name: setting.name, expected: setting.probe, loose: setting.loose === true }],
 );
 
-/** Reads the variables as one row, whose columns have the variables' names. */
+/** Returns an expression that reads the variables as one JSON object. */
 export const pinnedProbeSql = (variables = PINNED_VARIABLES): string =>
-  `SELECT ${variables.map(({ name }) => `CAST(@@GLOBAL.${name} AS CHAR) AS ${name}`).join(', ')}`;
+  `JSON_OBJECT(${variables.map(({ name }) => `'${name}', CAST(@@GLOBAL.${name} AS CHAR)`).join(', ')})`;
 
-/** Describes each deviation in a row of `pinnedProbeSql`. The variable `apart` is not checked. */
+/** Describes each deviation in a result of `pinnedProbeSql`. The variable `apart` is not checked. */
 export function pinnedDeviations(
   row: Readonly<Record<string, unknown>>,
   apart = '',
   variables = PINNED_VARIABLES,
 ): readonly string[] {
-  return variables.flatMap(({ name, expected }) => {
-    if (name === apart) return [];
-    const found = row[name] ?? null;
-    return found === expected ? [] : [`${name} is ${String(found)}, must be ${String(expected)}`];
-  });
+  return variables
+    .filter(({ name, expected }) => name !== apart && (row[name] ?? null) !== expected)
+    .map(({ name, expected }) => `${name} is ${String(row[name] ?? null)}, must be ${String(expected)}`);
 }

@@ -8,22 +8,25 @@ export const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 /** An instance serves one mysqld process, because the next one may be of another version. */
 export class PinnedProbe {
   #variables: readonly PinnedVariable[];
+  #sql: string;
 
   constructor(variables = PINNED_VARIABLES) {
     this.#variables = variables;
+    this.#sql = pinnedProbeSql(variables);
   }
 
-  /** Gives `query` the statement to run. A loose variable is left out only once mysqld itself has said that it lacks it. */
+  /** Gives `query` the expression to select. A loose variable is left out only once mysqld has said that it lacks it. */
   async read<T>(query: (sql: string) => Promise<T>): Promise<T> {
     const asked = this.#variables;
     try {
-      return await query(pinnedProbeSql(asked));
+      return await query(this.#sql);
     } catch (error) {
       if (sqlErrno(error) !== ER_UNKNOWN_SYSTEM_VARIABLE) throw error;
       const words = (error as Error).message.split(/\W+/);
       const left = asked.filter(({ name, loose }) => !(loose && words.includes(name)));
       if (left.length === asked.length) throw error;
       this.#variables = left;
+      this.#sql = pinnedProbeSql(left);
       return await this.read(query);
     }
   }

@@ -49,8 +49,8 @@ describe('a fresh server', () => {
   };
 
   test('has the required value in every pinned variable', async () => {
-    const [row] = await server.query(pinnedProbeSql());
-    expect(pinnedDeviations(row ?? {})).toEqual([]);
+    const row = await selectJson(server, pinnedProbeSql());
+    expect(pinnedDeviations(row)).toEqual([]);
     expect(Object.keys(row ?? {})).toHaveLength(PINNED_VARIABLES.length);
   });
 
@@ -128,7 +128,7 @@ test('the cluster can do without every variable that this MySQL calls deprecated
 
   const deviations = async (loose: boolean): Promise<readonly string[]> => {
     const probe = new PinnedProbe([...PINNED_VARIABLES, { name: 'removed_variable', expected: 'ON', loose }]);
-    const [row = {}] = await probe.read((sql) => server.query(sql));
+    const row = await probe.read((sql) => selectJson(server, sql));
     return probe.deviations(row);
   };
   expect(await deviations(true)).toEqual([]);
@@ -145,11 +145,11 @@ test('settings persisted by someone with the privilege do not survive a restart'
   expect(existsSync(join(server.datadir, 'mysqld-auto.cnf'))).toBe(true);
   await server.stop();
   await server.start();
-  const [row] = await server.query(pinnedProbeSql());
-  expect(pinnedDeviations(row ?? {})).toEqual([]);
+  const row = await selectJson(server, pinnedProbeSql());
+  expect(pinnedDeviations(row)).toEqual([]);
   await server.query('SET GLOBAL rpl_semi_sync_source_enabled=OFF');
-  const [changed] = await server.query(pinnedProbeSql());
-  expect(pinnedDeviations(changed ?? {})).toEqual(['rpl_semi_sync_source_enabled is 0, must be 1']);
+  const changed = await selectJson(server, pinnedProbeSql());
+  expect(pinnedDeviations(changed)).toEqual(['rpl_semi_sync_source_enabled is 0, must be 1']);
 });
 
 test('replication starts again after kill -9 at any moment, with RESET REPLICA ALL (docs/SCHEDULES.md 2)', async () => {
@@ -253,3 +253,8 @@ describe('initialiseDatadir', () => {
     expect(readdirSync(join(dir, 'n6'))).toEqual([]);
   });
 });
+
+async function selectJson(server: TestMysqld, expression: string): Promise<Record<string, unknown>> {
+  const [row] = await server.query(`SELECT CAST(${expression} AS CHAR) AS json`);
+  return JSON.parse(String(row?.['json']));
+}
