@@ -1,6 +1,27 @@
-// Reads from the kernel how much a disk has written, which tells a busy disk from one that hangs.
+// Tests the data disk with a write, and reads how much it has written, which tells a busy disk from one that hangs.
 
+import { randomBytes } from 'node:crypto';
+import { constants, rename, writeFile } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
+
+/** No file system can compress it away. */
+const BLOCK = randomBytes(4096);
+const SYNCED = { flag: constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC | constants.O_DSYNC, mode: 0o600 };
+
+/**
+ * Writes and syncs a new block each time, because a full disk still accepts writes to existing blocks. The callbacks
+ * cost less than a FileHandle does.
+ */
+export function writeNewBlock(path: string): Promise<void> {
+  const fresh = `${path}.new`;
+  return new Promise((resolve, reject) => {
+    // Node takes numeric flags here, although its types name only strings.
+    writeFile(fresh, BLOCK, SYNCED as object, (failure) => {
+      if (failure !== null) reject(failure);
+      else rename(fresh, path, (error) => (error === null ? resolve() : reject(error)));
+    });
+  });
+}
 
 /**
  * Returns the sectors written since boot to the disk of `path`, or null if it is not on a block device (overlay, FUSE,

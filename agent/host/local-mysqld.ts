@@ -1,7 +1,7 @@
 // Gives the agent access to the real mysqld of this node: its socket, processes and files.
 
 import { createHash, randomUUID } from 'node:crypto';
-import { open, readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -51,13 +51,13 @@ import { lastSavedCommit, requireKnownRedoFormat } from './datadir/redo-log.ts';
 import { claimServerUuid, readServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
-import { sectorsWritten } from './disk-writes.ts';
+import { sectorsWritten, writeNewBlock } from './disk-writes.ts';
+import { cachedUntilChanged } from './file-cache.ts';
 import { LocalStartup } from './mysqld-startup.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
 import { localStandby } from './standby/local-standby.ts';
 
-const PROBE_BLOCK_BYTES = 4096;
 /** At its start mysqld creates a temporary tablespace (12 MiB) and a binlog file. With less space it soon dies. */
 const START_BYTES_MIN = 64 * 1024 * 1024;
 /** An empty data directory opens in a second or two, but a large buffer pool takes longer. */
@@ -97,6 +97,8 @@ export class LocalMysqld implements MysqldServer {
   readonly standby: StandbyHost;
   readonly #options: LocalMysqldOptions;
   readonly #paths: NodePaths;
+  /** These return the digests of mysqld's certificate files. */
+  readonly #certificates: readonly (() => Promise<string>)[];
   #lastStart: StartOptions = { logsReplicated: false };
 
   constructor(options: LocalMysqldOptions) {
@@ -104,6 +106,8 @@ export class LocalMysqld implements MysqldServer {
     const paths = nodePaths(options.dataDir);
     this.#options = options;
     this.#paths = paths;
+    const certificates = security.tls?.mysql ? [security.tls.mysqlCa, security.tls.mysql] : [];
+    this.#certificates = certificates.map((file) => cachedUntilChanged(file, digestOf));
     this.admin = new SqlMysqldAdmin(
       {
         socket: paths.socket,
@@ -322,18 +326,8 @@ export class LocalMysqld implements MysqldServer {
     return (await readFile(this.#paths.noted, 'utf8').catch(() => '')).trim();
   }
 
-  /** Writes a new block each time, because a full disk still accepts writes to existing blocks. */
-  async probeDisk(): Promise<void> {
-    const { diskProbe } = this.#paths;
-    const fresh = `${diskProbe}.new`;
-    const file = await open(fresh, 'w', 0o600);
-    try {
-      await file.writeFile(Buffer.alloc(PROBE_BLOCK_BYTES, Math.floor(this.#options.clock.wall()) & 0xff));
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
-    await rename(fresh, diskProbe);
+  probeDisk(): Promise<void> {
+    return writeNewBlock(this.#paths.diskProbe);
   }
 
   diskWrites(): Promise<number | null> {
@@ -341,10 +335,7 @@ export class LocalMysqld implements MysqldServer {
   }
 
   async certificateStamp(): Promise<string> {
-    const { tls } = this.#options.security;
-    if (tls === null || tls.mysql === null) return '';
-    const files = await Promise.all([readFile(tls.mysqlCa), readFile(tls.mysql)]);
-    return createHash('sha256').update(Buffer.concat(files)).digest('hex');
+    return (await Promise.all(this.#certificates.map((digest) => digest()))).join();
   }
 
   async ignoredSettings(): Promise<string> {
@@ -355,6 +346,12 @@ export class LocalMysqld implements MysqldServer {
   rootPassword(): Promise<string> {
     return readPassword(this.#options.rootPasswordFile);
   }
+}
+
+async function digestOf(file: string): Promise<string> {
+  return createHash('sha256')
+    .update(await readFile(file))
+    .digest('hex');
 }
 
 async function readPassword(file: string): Promise<string> {

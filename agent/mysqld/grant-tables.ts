@@ -51,6 +51,28 @@ export const GRANT_ROWS_SQL: readonly string[] = [
 
 const columnOf = (privilege: string): string => PRIVILEGE_COLUMNS[privilege] ?? privilege;
 
+/** The columns that GrantTableCheck.damaged reads, besides User and Host. */
+const CHECKED_COLUMNS: Readonly<Record<string, readonly string[]>> = {
+  user: [
+    ...['account_locked', 'password_expired', 'ssl_type', 'plugin', 'HEX(authentication_string)'],
+    ...SERVICE_ACCOUNTS.flatMap(({ global }) => global.map(columnOf)),
+  ],
+  global_grants: ['PRIV'],
+  db: ['Db', ...SERVICE_ACCOUNTS.flatMap(({ schemas = [] }) => schemas.map(([, privilege]) => columnOf(privilege)))],
+  tables_priv: ['Db', 'Table_name'],
+};
+
+function checksumOf(table: string): string {
+  const columns = CHECKED_COLUMNS[table];
+  if (columns === undefined) return `(SELECT 1 FROM mysql.${table} LIMIT 0)`;
+  const row = `JSON_ARRAY(User, Host, ${[...new Set(columns)].join(', ')})`;
+  return `(SELECT SUM(CRC32(${row})) FROM mysql.${table} WHERE ${IS_SERVICE_ACCOUNT})`;
+}
+
+/** Selects one value that changes with whatever matters in the results of GRANT_ROWS_SQL, and fails when they would. */
+export const GRANT_CHECKSUM_SQL = `SELECT /*+ SET_VAR(lock_wait_timeout = 1) */
+  CONCAT_WS(' ', ${GRANT_TABLES.map(checksumOf).join(', ')}) AS checksum`;
+
 export class GrantTableCheck {
   readonly #security: Security;
   /** The verdict on the hash that each account had last. Checking one costs thousands of rounds. */

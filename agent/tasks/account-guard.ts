@@ -10,6 +10,7 @@ import { findRevocations } from '../../mysqld/datadir/adoption.ts';
 import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import {
   FINISH_REPAIR,
+  GRANT_CHECKSUM_SQL,
   GRANT_ROWS_SQL,
   GRANT_TABLES,
   GrantTableCheck,
@@ -27,6 +28,7 @@ const SETTLED_MODE_EVERY_MS = 10_000;
 /** A repair in the middle of a restore could make the dump's next INSERT fail, so it waits for at most this long. */
 const RESTORE_MS_MAX = 30_000;
 const ER_NO_SUCH_TABLE = 1146;
+const ER_BAD_FIELD_ERROR = 1054;
 
 /** Counts the sessions that are at work in schema mysql, as one that restores a dump of it is. */
 const RESTORING_SQL = `SELECT COUNT(*) AS sessions FROM performance_schema.threads
@@ -47,6 +49,8 @@ export class AccountGuard {
   #damagedSince: number | null = null;
   /** CREATE TABLE IF NOT EXISTS for each grant table, read while all of them were there. */
   #definitions: readonly string[] = [];
+  /** The checksum of the service accounts when they were last found intact. */
+  #intact: unknown;
   #stuck = '';
   #unrepaired = '';
 
@@ -124,11 +128,25 @@ export class AccountGuard {
   async #damaged(): Promise<readonly ServiceAccount[] | null> {
     try {
       const { admin, clock } = this.#context;
+      const checksum = await this.#checksum();
+      if (checksum !== undefined && checksum === this.#intact) return [];
       const rows = await admin.runInBackground(GRANT_ROWS_SQL, STATEMENT_MS_MAX);
       await this.#check.judgeHashes(rows, () => new Promise((resolve) => clock.soon(resolve)));
-      return this.#check.damaged(rows);
+      const damaged = this.#check.damaged(rows);
+      if (damaged.length === 0 && checksum === (await this.#checksum())) this.#intact = checksum;
+      return damaged;
     } catch (error) {
       if (sqlErrno(error) === ER_NO_SUCH_TABLE) return null;
+      throw error;
+    }
+  }
+
+  /** Returns undefined if a column is missing, as after a restore from another version. */
+  async #checksum(): Promise<unknown> {
+    try {
+      return (await this.#query(GRANT_CHECKSUM_SQL))[0]?.['checksum'];
+    } catch (error) {
+      if (sqlErrno(error) === ER_BAD_FIELD_ERROR) return undefined;
       throw error;
     }
   }

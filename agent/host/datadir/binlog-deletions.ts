@@ -8,6 +8,7 @@ import { readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
 import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
 import type { BinlogDeletions, BinlogFileState } from '../../../mysqld/mysqld-server.ts';
 import { numbersGoBack } from '../../mysqld/binlog-numbers.ts';
+import { cachedUntilChanged } from '../file-cache.ts';
 import { requireKnownRedoFormat } from './redo-log.ts';
 import { isServerUuidClaimed } from './server-uuid.ts';
 import { BINLOG_FILE } from './unsynced-binlog.ts';
@@ -16,11 +17,13 @@ const FILE_MODE = 0o640;
 
 export class LocalBinlogDeletions implements BinlogDeletions {
   readonly #paths: NodePaths;
+  readonly #index: () => Promise<BinlogIndex>;
   /** The newest file at the last check, and the mysqld that wrote it. */
   #seen: Readonly<{ pid: number | null; file: string }> | null = null;
 
   constructor(paths: NodePaths) {
     this.#paths = paths;
+    this.#index = cachedUntilChanged(paths.binlogIndex, readBinlogIndex);
   }
 
   async isEndLost(): Promise<boolean> {
@@ -64,7 +67,7 @@ export class LocalBinlogDeletions implements BinlogDeletions {
     const seen = this.#seen?.pid === pid ? this.#seen.file : undefined;
     const read = (): Promise<BinlogIndex> => readBinlogIndex(this.#paths.binlogIndex);
     // One read can miss the index while mysqld replaces it.
-    const index = await read().then((first) => (first.lines.length > 0 ? first : read()));
+    const index = await this.#index().then((first) => (first.lines.length > 0 ? first : read()));
     const file = index.lines.at(-1) ?? seen;
     if (file === undefined) return 'deleted';
     // If the index was deleted too, a rotation begins a new one, which does not show that the numbers went back.

@@ -79,6 +79,7 @@ export class DamageFile implements DamageNotes {
   async #newLines(): Promise<string> {
     const { errorLog } = this.#paths;
     const size = await sizeOf(errorLog);
+    if (size === this.#offset) return '';
     const offset = this.#offset ?? size;
     // A log that has become shorter was copied to this name and truncated.
     const rotated = size < offset ? (await linesFrom(`${errorLog}.1`, offset)).text : '';
