@@ -35,6 +35,7 @@ import { GivenUp, promote, resume } from './roles/promotion.ts';
 import { move } from './roles/roles.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { switchOver } from './roles/switchover.ts';
+import { ALERT_BEAT_MS } from './shared/beat.ts';
 import {
   type Agent,
   type AgentContext,
@@ -44,6 +45,7 @@ import {
   storeSetOf,
 } from './shared/context.ts';
 import { MysqldUnsafeError, NeedsRepairError, type Remedy, RetryLaterError } from './shared/errors.ts';
+import { isSteady } from './shared/steady.ts';
 import { Timeline } from './shared/timeline.ts';
 import { ViewKeeper } from './shared/view-keeper.ts';
 import { StallWatch } from './stalls/stall-watch.ts';
@@ -81,7 +83,6 @@ export function heed(
     throw new RetryLaterError(`${what}: ${outcome.reason}`);
 }
 
-const TICK_MS = 100;
 /** An action's effect takes a moment to reach the view. Deciding again at once would only repeat the action. */
 const SETTLE_MS = 10;
 const RPC_MS_MAX = 5_000;
@@ -170,6 +171,7 @@ class AgentRunner implements Agent {
       clock,
       log,
       report: () => (this.#adopting ? null : this.report()),
+      isSteady: () => isSteady(this.#context),
       changed: (turn) => this.#onView(turn),
     });
     this.#context = {
@@ -245,6 +247,10 @@ class AgentRunner implements Agent {
   start(): void {
     this.#context.views.start();
     this.#running = this.#run();
+  }
+
+  role(): AgentRole {
+    return this.#role;
   }
 
   report(): AgentReport {
@@ -345,7 +351,7 @@ class AgentRunner implements Agent {
       const action = decide(observation);
       if (action.do === 'wait') {
         this.#say(action.reason);
-        await this.#rest.sleep(TICK_MS);
+        await (this.#maySleep() ? this.#rest.sleepWhile(() => this.#maySleep()) : this.#rest.sleep(ALERT_BEAT_MS));
         continue;
       }
       this.#adopting = false;
@@ -362,6 +368,11 @@ class AgentRunner implements Agent {
         await this.#onFailure(action, told || error);
       }
     }
+  }
+
+  /** True if only a probe or a view can change the decision, and the passing of time cannot. */
+  #maySleep(): boolean {
+    return isSteady(this.#context) && this.#keeper.unhealthy === null && !this.#suspend.update();
   }
 
   #observe(): Observation {
@@ -538,6 +549,8 @@ class AgentRunner implements Agent {
     if (probe !== null) this.#damageWatch.probed();
     if (!this.#stopping) this.#tasks.update();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
+    this.#stalls?.probed();
+    this.#context.views.probed();
     this.#rest.wake();
     // During a switchover the master waits for this node's progress, so its news is reported at once. binlogsvr
     // answers with a fresh view. Without one, mysqld seems to be ahead of the log, and this node would not agree.
@@ -650,6 +663,7 @@ class AgentRunner implements Agent {
       this.#action.abort();
       if (this.#role === 'demoting') this.#keeper.drop(); // A lease that was given away is not reported as lost.
     }
+    this.#rest.viewArrived();
     if (!turn) return;
     if (view?.baseline && !view.open && this.#role === 'replica') this.#context.timeline.closed();
     else if (view?.open && view.master !== this.#options.self.id && this.#takeOver.epoch === 0)

@@ -1,6 +1,8 @@
 // Decides how long the agent's loop sleeps between two steps.
 
+import { atEveryBeat } from '../base/heartbeat.ts';
 import type { Clock } from '../base/ports.ts';
+import { AGENT_BEAT_MS } from './shared/beat.ts';
 
 /** The first pause after a failure. It doubles up to a limit. */
 const RETRY_MS = 250;
@@ -24,6 +26,7 @@ export class LoopTimer {
   #woken = false;
   #news = false;
   #onlyNews = false;
+  #hasNoTimeout = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,26 +38,38 @@ export class LoopTimer {
     if (news || !this.#onlyNews) this.#wake?.();
   }
 
+  /** A view without news ends only a sleep that has no timeout. */
+  viewArrived(): void {
+    if (this.#hasNoTimeout) this.wake();
+  }
+
   /** Returns at once if a wake-up has come in the meantime. */
   async sleep(ms: number): Promise<void> {
-    await this.#until(ms, this.#woken);
+    await this.#until((end) => this.#clock.after(ms, end), this.#woken);
+  }
+
+  /** Sleeps until a wake-up, or until a beat at which `maySleep` returns false. */
+  async sleepWhile(maySleep: () => boolean): Promise<void> {
+    this.#hasNoTimeout = true;
+    await this.#until((end) => atEveryBeat(this.#clock, AGENT_BEAT_MS, () => maySleep() || end()), this.#woken);
+    this.#hasNoTimeout = false;
   }
 
   /** Sleeps after a failure. */
   async pause(ms: number): Promise<void> {
     this.#onlyNews = true;
-    await this.#until(ms, this.#news);
+    await this.#until((end) => this.#clock.after(ms, end), this.#news);
     this.#onlyNews = false;
   }
 
-  async #until(ms: number, awake: boolean): Promise<void> {
+  async #until(startTimer: (end: () => void) => () => void, awake: boolean): Promise<void> {
     if (!awake) {
       await new Promise<void>((resolve) => {
-        const cancel = this.#clock.after(ms, resolve);
         const wake = (): void => {
           cancel();
           resolve();
         };
+        const cancel = startTimer(wake);
         this.#wake = wake;
       });
     }

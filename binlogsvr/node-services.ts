@@ -19,7 +19,7 @@ import type {
 } from '../proto/binlogsvr-types.ts';
 import { MysqldProgress } from './api/mysqld-progress.ts';
 import { PreparedXaWatch } from './api/prepared-xa.ts';
-import { buildView } from './api/view.ts';
+import { AGENT_REPORT_STALE_MS, buildView } from './api/view.ts';
 import { ViewFeed } from './api/view-feed.ts';
 import { CheckKeeper } from './check-keeper.ts';
 import { DamageKeeper } from './damage-keeper.ts';
@@ -95,7 +95,8 @@ export class NodeServices {
   readonly #reportListeners = new Set<(report: AgentReport) => void>();
   #report: Readonly<{ report: AgentReport; atMs: number }> | null = null;
   #sync: SyncStatus | null = null;
-  #turns: NonNullable<AgentReport['turns']> = [];
+  /** The last whole report, as it arrived. */
+  #received: AgentReport | null = null;
   #pidsJson = '';
   #backupJson = '';
 
@@ -115,7 +116,7 @@ export class NodeServices {
     this.#candidacy = new Candidacy(clock);
     const state = (): ReplicatedState => replicatedLog.state;
     const suspects = (): readonly Suspect[] => replicatedLog.membership.trust.suspects;
-    const agent = (): AgentReport | null => (this.view().agentAlive ? this.agentReport : null);
+    const agent = (): AgentReport | null => (this.#isAgentAlive ? this.agentReport : null);
     this.#succession = new Succession({
       self,
       clock,
@@ -322,7 +323,7 @@ export class NodeServices {
       configVersion: this.replicatedLog.state.configVersion,
       wantedVoters: this.replicatedLog.state.wantedVoters,
       settings: this.replicatedLog.state.settings,
-      turns: this.#turns,
+      turns: this.#received?.turns ?? [],
       peers: this.replicatedLog.peers(),
       address: this.#process.address ?? null,
       pid: this.#process.pid,
@@ -385,11 +386,39 @@ export class NodeServices {
   }
 
   /** Takes the agent's report of the node's state. @throws PhxError GTID_INVALID */
-  report({ turns, ...report }: AgentReport): View {
+  report(received: AgentReport): View {
+    const { turns: _, ...report } = received;
+    this.#takeReport(report);
+    this.#received = received;
+    this.feed.touch();
+    return this.view();
+  }
+
+  /**
+   * Takes the agent's word that `last` still holds, apart from its GTIDs. Returns false if the agent should send a whole
+   * report. The view that answers it lets the agent judge a mysqld that lags or has errant GTIDs.
+   */
+  signOfLife(last: AgentReport, gtidExecuted: string): boolean {
+    const report = this.agentReport;
+    if (report === null || last !== this.#received || !this.#isAgentAlive) return false;
+    try {
+      this.#takeReport(gtidExecuted === report.gtidExecuted ? report : { ...report, gtidExecuted });
+    } catch (error) {
+      if (!(error instanceof PhxError)) throw error;
+      return false; // The whole report is refused with the reason.
+    }
+    return this.#progress.followsLog;
+  }
+
+  get #isAgentAlive(): boolean {
+    return this.#report !== null && this.#clock.now() - this.#report.atMs < AGENT_REPORT_STALE_MS;
+  }
+
+  #takeReport(report: AgentReport): void {
     // This comes first, so that an unreadable report is rejected and does not look like an idle replica.
     this.#progress.reported(report);
+    const hasNews = report !== this.agentReport;
     this.#report = { report, atMs: this.#clock.now() };
-    this.#turns = turns ?? [];
     this.repairedTables.reported(report);
     // A node that is stopping need not be able to follow the next master, so newer nodes do not wait for it.
     const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
@@ -400,9 +429,7 @@ export class NodeServices {
     this.#preparedXa.poll();
     this.check.reported(report);
     this.#damage.reported(report);
-    this.#candidates.reported();
-    this.feed.touch();
-    return this.view();
+    this.#candidates.reported(hasNews);
   }
 
   #tellReport(): void {

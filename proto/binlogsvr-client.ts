@@ -139,6 +139,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return this.#ask('report', report, timeoutMs);
   }
 
+  signOfLife(gtidExecuted: string, wantsReport: () => void): void {
+    this.#requests.signOfLife(gtidExecuted, wantsReport);
+  }
+
   lease(timeoutMs: number): Promise<LeaseReply> {
     return this.#ask('lease', {}, timeoutMs);
   }

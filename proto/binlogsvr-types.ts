@@ -372,6 +372,11 @@ export interface BinlogsvrClient extends AsyncDisposable {
    */
   prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string>;
   report(report: AgentReport, timeoutMs: number): Promise<View>;
+  /**
+   * Says that this client's last report still holds, apart from its GTIDs. Usually no answer comes. `wantsReport` is
+   * called if binlogsvr lacks that report, or if the agent needs the view with which a report is answered.
+   */
+  signOfLife?(gtidExecuted: string, wantsReport: () => void): void;
   /** Yields views until `signal` fires. If the stream breaks, it throws and the caller subscribes again. */
   subscribe(signal: AbortSignal, proxiesOf?: number): AsyncIterable<View>;
   /** A subscriber that has named its node in `proxiesOf` answers each phase of a drain with this. */

@@ -860,7 +860,8 @@ export interface Question {
   'position'?: (PositionRequest | null);
   'drained'?: (Drained | null);
   'sessionStates'?: (SessionStatesRequest | null);
-  'what'?: "report"|"renew"|"lease"|"position"|"drained"|"sessionStates";
+  'alive'?: (SignOfLife | null);
+  'what'?: "report"|"renew"|"lease"|"position"|"drained"|"sessionStates"|"alive";
 }
 
 export interface RecloneReport {
@@ -941,6 +942,10 @@ export interface SettingsReport {
   'pendingRestart': (string)[];
   'failures': (SettingFailure)[];
   'rollback': (string);
+}
+
+export interface SignOfLife {
+  'gtidExecuted': (string);
 }
 
 export interface SkipRequest {

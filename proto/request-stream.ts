@@ -23,7 +23,9 @@ export type Answered = Readonly<{
   sessionStates: Readonly<{ states: readonly SessionState[] }>;
 }>;
 type Numbered = Readonly<{ number: number }>;
-export type Question = Numbered & Readonly<{ timeoutMs: number }> & Partial<Asked>;
+export type Question = Numbered &
+  Readonly<{ timeoutMs: number; alive?: Pick<AgentReport, 'gtidExecuted'> }> &
+  Partial<Asked>;
 export type Answer = Numbered & Readonly<{ code: string; reason: string }> & Partial<Answered>;
 
 export type AskCall = {
@@ -45,6 +47,7 @@ export class RequestStream {
   readonly #waiting = new Map<number, Waiting>();
   #call: AskCall | null = null;
   #number = 0;
+  #wantsReport: () => void = () => {};
 
   constructor(address: string, open: () => AskCall) {
     this.#address = address;
@@ -79,6 +82,13 @@ export class RequestStream {
     });
   }
 
+  /** See BinlogsvrClient.signOfLife. */
+  signOfLife(gtidExecuted: string, wantsReport: () => void): void {
+    this.#wantsReport = wantsReport;
+    if (this.#call === null) wantsReport();
+    else this.#call.write({ number: 0, timeoutMs: 0, alive: { gtidExecuted } });
+  }
+
   close(): void {
     const call = this.#call;
     this.#ended(call, new PhxError('CANCELLED', 'the client was closed'));
@@ -87,7 +97,10 @@ export class RequestStream {
 
   #begin(): AskCall {
     const call = this.#open();
-    call.on('data', (answer) => this.#waiting.get(answer.number)?.settle(answer));
+    call.on('data', (answer) => {
+      if (answer.number === 0) this.#wantsReport();
+      else this.#waiting.get(answer.number)?.settle(answer);
+    });
     call.on('error', (error) => this.#ended(call, error));
     call.on('end', () => this.#ended(call, new PhxError('UNAVAILABLE', 'the server ended the stream')));
     return call;

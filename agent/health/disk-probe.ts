@@ -2,10 +2,12 @@
 
 import type { MonoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
+import { AGENT_BEAT_MS, CALM_BEAT_MS } from '../shared/beat.ts';
 
 /** The health check needs an answer within a second (health.ts), which leaves the disk 600 ms. */
-const EVERY_MS = 400;
+const EVERY_MS = CALM_BEAT_MS;
 
 /**
  * Writes and syncs a new block in the data directory, off the event loop. A stalled or full disk shows here before any
@@ -22,6 +24,7 @@ export class DiskProbe {
   /** The disk's write counter at the last check, and when it last grew. */
   #seen: number | null = null;
   #grewAt = Number.NEGATIVE_INFINITY;
+  #hasCounter = false;
   #cancel: () => void = () => {};
 
   /** `written` returns a counter that grows with every write to the disk, or null if there is none. */
@@ -53,24 +56,36 @@ export class DiskProbe {
   /** Starts probing periodically. The age of the last answer starts at zero for each new term as master. */
   restart(): void {
     this.#okAt = this.#clock.now();
-    this.#repeat();
+    this.stop();
+    this.begin();
+    void this.#poll();
+    const stopWrites = atEveryBeat(this.#clock, EVERY_MS, () => this.#repeat());
+    const stopPolls = atEveryBeat(this.#clock, AGENT_BEAT_MS, () => {
+      if (this.pendingMs > AGENT_BEAT_MS / 2) void this.#poll();
+    });
+    this.#cancel = () => {
+      stopWrites();
+      stopPolls();
+    };
   }
 
   stop(): void {
     this.#cancel();
   }
 
+  /** A write that has succeeded shows that the disk writes, so the counter is read only while one is late. */
   #repeat(): void {
-    this.#cancel();
+    if (this.#running) return;
+    if (this.#hasCounter && this.#error === '') this.#grewAt = this.#clock.now();
+    this.#seen = null;
     this.begin();
-    void this.#poll();
-    this.#cancel = this.#clock.after(EVERY_MS, () => this.#repeat());
   }
 
   async #poll(): Promise<void> {
     const now = await this.#written().catch(() => null);
     if (now !== null && this.#seen !== null && now > this.#seen) this.#grewAt = this.#clock.now();
     this.#seen = now;
+    this.#hasCounter = now !== null;
   }
 
   /** The time since the disk was last seen writing anything; Infinity if it never was. */

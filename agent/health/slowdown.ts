@@ -1,8 +1,9 @@
 // Notices that the host is overloaded or was paused, so that the agent does not kill a mysqld for being slow.
 
+import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
+import { AGENT_BEAT_MS, ALERT_BEAT_MS } from '../shared/beat.ts';
 
-const TICK_MS = 100;
 const WINDOW_MS = 5_000;
 /** The share of lost time at which an overload begins, and below which it ends. An ordinary busy host stays below it. */
 const LOST = { begins: 2 / 3, ends: 1 / 4 } as const;
@@ -13,8 +14,8 @@ const OVERLOAD_FACTOR = 20;
 /** After a pause of at least this length, nothing is judged until mysqld and the disk have had time to answer. */
 export const PAUSE_MS_MIN = 1_000;
 const AFTER_PAUSE_MS = 1_500;
-/** A tick that comes this long after the one before shows that the agent did not run. */
-const LATE_MS = 300;
+/** A tick that comes this late shows that the agent did not run. */
+const LATE_MS = 200;
 
 /** A time in which the agent did not run. */
 export type Absence = Readonly<{ endedAt: number; ms: number }>;
@@ -35,6 +36,8 @@ export class Slowdown {
   #overloadMs = 0;
   #pause = { ms: 0, until: 0 };
   #lastAbsence: Absence | null = null;
+  /** Only a process that wants to run can lose time, so the ticks come more often once some was lost. */
+  #tickMs = AGENT_BEAT_MS;
   #cancel: () => void = () => {};
 
   /** `waitedMs` returns the total time for which the process has waited for a processor. */
@@ -58,7 +61,7 @@ export class Slowdown {
 
   /** It is the same object until the agent is late again. */
   get lastAbsence(): Absence | null {
-    if (this.#clock.now() - this.#last.at > LATE_MS) this.#measure();
+    if (this.#clock.now() - this.#last.at > this.#tickMs + LATE_MS) this.#measure();
     return this.#lastAbsence;
   }
 
@@ -67,18 +70,21 @@ export class Slowdown {
   }
 
   #schedule(): void {
-    this.#cancel = this.#clock.after(TICK_MS, () => {
+    const tick = (): void => {
       this.#measure();
       this.#schedule();
-    });
+    };
+    const ms = this.#tickMs;
+    // Lateness is measured from the last tick, which needs a whole interval after a late one.
+    this.#cancel = ms === AGENT_BEAT_MS ? atNextBeat(this.#clock, ms, tick) : this.#clock.after(ms, tick);
   }
 
   #measure(): void {
     const now = { at: this.#clock.now(), waitedMs: this.#waitedMs() };
     const ms = now.at - this.#last.at;
-    const lostMs = Math.min(ms, Math.max(0, ms - TICK_MS, now.waitedMs - this.#last.waitedMs));
+    const lostMs = Math.min(ms, Math.max(0, ms - this.#tickMs, now.waitedMs - this.#last.waitedMs));
     this.#last = now;
-    if (ms > LATE_MS) this.#lastAbsence = { endedAt: now.at, ms };
+    if (ms > this.#tickMs + LATE_MS) this.#lastAbsence = { endedAt: now.at, ms };
     if (lostMs >= PAUSE_MS_MIN) {
       const before = now.at < this.#pause.until ? this.#pause.ms : 0;
       this.#pause = { ms: Math.min(before, WINDOW_MS) + lostMs, until: now.at + AFTER_PAUSE_MS };
@@ -96,6 +102,8 @@ export class Slowdown {
     const limit = this.#overloadMs > 0 ? LOST.ends : LOST.begins;
     const isOverloaded = lost / Math.max(total, WINDOW_MS) >= limit;
     this.#overloadMs = isOverloaded ? CALM_MS : Math.max(0, this.#overloadMs - ms);
+    const losesTime = this.#overloadMs > 0 || lostMs > ms * LOST.ends || lost > WINDOW_MS * LOST.ends;
+    this.#tickMs = losesTime ? ALERT_BEAT_MS : AGENT_BEAT_MS;
   }
 }
 

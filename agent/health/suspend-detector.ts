@@ -23,7 +23,7 @@ export class SuspendDetector {
     this.#wall = clock.wall();
   }
 
-  /** Returns true for a while after a jump. It must be called at least every 100 ms. */
+  /** Returns true for a while after a jump. It must be called at every beat. */
   update(): boolean {
     const mono = this.#clock.now();
     const wall = this.#clock.wall();

@@ -2,12 +2,14 @@
 
 import type { MonoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { XaView } from '../../proto/binlogsvr-types.ts';
+import { AGENT_BEAT_MS, ALERT_BEAT_MS, CALM_BEAT_MS } from '../shared/beat.ts';
 import { XaJudge, type XaVerdict, xaDifference } from './xa.ts';
 
 /** How mysqld's executed GTIDs compare with those in the local store. */
@@ -54,10 +56,6 @@ export type MysqldFacts =
       standby?: boolean;
     }>;
 
-/** The holes that batches leave in gtid_executed are filled after each probe, so this limits how long they last. */
-const PROBE_EVERY_MS = 200;
-/** The interval while nobody writes. A renewal needs an answer that is at most a second old (health.ts). */
-const PROBE_CALM_MS = 400;
 /** While somebody waits for the next answer (an election, a promotion). */
 const PROBE_HURRIED_MS = 20;
 /** While the master of a switchover waits for this mysqld, and it is still executing transactions. */
@@ -106,6 +104,8 @@ type Watched = {
   /** Until then the probes leave out the channel. */
   channelDueAt: number;
   waitingSince: MonoMs | null;
+  /** Commits wait, and none was acknowledged between the last two probes. */
+  isHeldUp: boolean;
   loginBlockedSince: MonoMs | null;
   /** GTIDs it no longer counts as executed. */
   lost: string;
@@ -163,6 +163,7 @@ export class MysqldWatch {
       channel: null,
       channelDueAt: now,
       waitingSince: null,
+      isHeldUp: false,
       loginBlockedSince: null,
       lost: '',
       advancedAt: now,
@@ -286,6 +287,14 @@ export class MysqldWatch {
     return this.#clock.now() - this.#watched.lastHeard;
   }
 
+  /** mysqld is online and answers its probes on time, its commits get through, and no XA transaction is in doubt. */
+  get isSteady(): boolean {
+    const watched = this.#watched;
+    if (watched === null || watched.probe === null || watched.condemned || watched.isHeldUp) return false;
+    if (watched.probe.offlineMode || watched.probe.prepared?.length || watched.xa.verdict.difference) return false;
+    return this.#clock.now() - watched.lastAnswer < CALM_BEAT_MS + ALERT_BEAT_MS;
+  }
+
   /** How long commits have waited without an ack or a change of `syncSteps`, which counts appends and parts of events. */
   stuckMs(syncSteps: number): number {
     const watched = this.#watched;
@@ -349,35 +358,46 @@ export class MysqldWatch {
   #schedule(ms: number): void {
     this.#cancelTimer();
     if (this.#closed) return;
-    this.#cancelTimer = this.#clock.after(ms, () => void this.#probe());
+    this.#cancelTimer = this.#clock.after(ms, () => this.#probeRegularly());
+  }
+
+  /** A probe that somebody asked for is followed by a whole pause, which keeps the next one out of a change of role. */
+  #scheduleNext(wasRegular: boolean): void {
+    const ms = this.#pauseMs();
+    this.#cancelTimer();
+    if (wasRegular && ms >= AGENT_BEAT_MS)
+      this.#cancelTimer = atNextBeat(this.#clock, ms, () => this.#probeRegularly());
+    else this.#schedule(ms);
+  }
+
+  #probeRegularly(): void {
+    void this.#probe(this.#mode.channel, !this.#mode.hurried);
   }
 
   #pauseMs(): number {
     if (this.#mode.isAsked && this.#clock.now() - this.#executedAt < STILL_EXECUTING_MS) return PROBE_SUCCESSOR_MS;
     if (this.#mode.hurried || this.#clock.now() < this.#hurriedUntil) return PROBE_HURRIED_MS;
     const waits = (this.#watched?.probe?.semiSync.waiting ?? 0) > 0;
-    return this.#mode.calm && !waits ? PROBE_CALM_MS : PROBE_EVERY_MS;
+    return this.#mode.calm && !waits ? CALM_BEAT_MS : AGENT_BEAT_MS;
   }
 
-  #probe(withChannel = this.#mode.channel): Promise<Probe | null> {
-    this.#probing ??= this.#ask(withChannel).finally(() => {
+  #probe(withChannel = this.#mode.channel, isRegular = false): Promise<Probe | null> {
+    this.#probing ??= this.#ask(withChannel, isRegular).finally(() => {
       this.#probing = null;
-      if (this.#watched !== null) this.#schedule(this.#pauseMs());
+      if (this.#watched !== null && !this.#closed) this.#scheduleNext(isRegular);
     });
     return this.#probing;
   }
 
-  async #ask(withChannel: boolean): Promise<Probe | null> {
+  async #ask(withChannel: boolean, isRegular: boolean): Promise<Probe | null> {
     const watched = this.#watched;
     if (watched === null) return null;
     const wasUnsynced = watched.unsynced;
     const { hurried, isAsked = false } = this.#mode;
     const keepsChannel = (!hurried || isAsked) && this.#clock.now() < watched.channelDueAt;
     try {
-      const [answer, channel] = await Promise.all([
-        this.#admin.probe(),
-        withChannel ? this.#channelOf(watched, keepsChannel) : null,
-      ]);
+      const known = withChannel ? watched.channel : null;
+      const [answer, channel] = await this.#read(withChannel && !keepsChannel, known, isRegular);
       // The marker may have come or gone while the probe was under way.
       const judged = wasUnsynced || watched.unsynced ? answer : pinSyncBinlog(answer);
       const probe = withBatchHoles(judged, watched.attachedWith);
@@ -385,9 +405,10 @@ export class MysqldWatch {
       const advanced = watched.probe?.gtidExecuted !== probe.gtidExecuted;
       if (advanced) this.#executedAt = this.#clock.now();
       if (advanced) watched.advancedAt = this.#clock.now();
-      const isSteady = advanced || (isAsked && channel?.applier === true && channel.receiver === 'ON');
-      if (!isSteady || watched.probe === null || !withChannel) watched.channelDueAt = 0;
+      const isApplying = advanced || (isAsked && channel?.applier === true && channel.receiver === 'ON');
+      if (!isApplying || watched.probe === null || !withChannel) watched.channelDueAt = 0;
       else if (!keepsChannel) watched.channelDueAt = this.#clock.now() + CHANNEL_EVERY_MS;
+      watched.isHeldUp = probe.semiSync.waiting > 0 && probe.semiSync.acked === watched.probe?.semiSync.acked;
       watched.probe = probe;
       watched.channel = channel;
       watched.lastAnswer = this.#clock.now();
@@ -410,8 +431,10 @@ export class MysqldWatch {
     }
   }
 
-  async #channelOf(watched: Watched, keepsChannel: boolean): Promise<Channel | null> {
-    return keepsChannel ? watched.channel : await this.#admin.channel().catch(() => watched.channel);
+  #read(withChannel: boolean, known: Channel | null, isRegular: boolean): Promise<readonly [Probe, Channel | null]> {
+    const admin = this.#admin;
+    if (isRegular && admin.regularProbe !== undefined) return admin.regularProbe(withChannel, known);
+    return Promise.all([admin.probe(), withChannel ? admin.channel().catch(() => known) : known]);
   }
 
   #pingIn(ms: number, watched: Watched): void {
@@ -419,7 +442,7 @@ export class MysqldWatch {
     this.#cancelPing();
     if (this.#clock.now() - watched.lastAnswer > BUSY_MS_MAX) return;
     this.#cancelPing = this.#clock.after(ms, () => {
-      this.#pingIn(PROBE_EVERY_MS, watched);
+      this.#pingIn(AGENT_BEAT_MS, watched);
       this.#admin.ping().then(
         () => {
           watched.lastHeard = this.#clock.now();

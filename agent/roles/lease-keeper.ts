@@ -2,6 +2,7 @@
 
 import type { MonoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import type { BinlogsvrClient } from '../../proto/binlogsvr-types.ts';
@@ -74,7 +75,7 @@ export class LeaseKeeper {
   #tick(generation: number): void {
     if (generation !== this.#generation) return;
     const { clock, lease, log } = this.#options;
-    clock.after(lease.renewMs, () => this.#tick(generation));
+    atNextBeat(clock, lease.renewMs, () => this.#tick(generation));
     const found = objection(this.#options.health(), {
       askedMs: clock.now() - this.#askedAt.last,
       acceptedMs: clock.now() - this.#askedAt.accepted,

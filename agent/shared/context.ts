@@ -24,6 +24,7 @@ export type AgentStore = Pick<
   | 'compareTail'
   | 'prefixHoles'
   | 'report'
+  | 'signOfLife'
   | 'subscribe'
 > &
   Partial<Pick<MembershipClient, 'keepSource'>>;
@@ -135,6 +136,7 @@ export async function endSessions(
 
 /** The handle of a running agent. */
 export type Agent = Readonly<{
+  role(): AgentRole;
   /** The last report, for tests and logs. */
   report(): AgentReport;
   /** Handles SIGTERM: shuts mysqld down cleanly and releases the epoch. */

@@ -2,27 +2,25 @@
 
 import { delay, untilSilent } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AgentReport, BinlogsvrClient, View } from '../../proto/binlogsvr-types.ts';
+import { AGENT_BEAT_MS } from './beat.ts';
 
 /** binlogsvr sends a view at least every 500 ms. An older view than this is ignored. */
 export const VIEW_AGE_MS_MAX = 2_000;
-const REPORT_EVERY_MS = 200;
-/**
- * The interval while nothing changes. Above 500 ms one late report would look like a dead agent
- * (AGENT_REPORT_STALE_MS).
- */
-const REPORT_CALM_MS = 400;
 const CALM_AFTER_MS = 2_000;
 const REPORT_MS_MAX = 1_000;
 const RESUBSCRIBE_MS = 100;
 
 export type ViewKeeperOptions = Readonly<{
-  client: Pick<BinlogsvrClient, 'report' | 'subscribe'>;
+  client: Pick<BinlogsvrClient, 'report' | 'signOfLife' | 'subscribe'>;
   clock: Clock;
   log: Logger;
   /** What to report now; null: nothing yet. */
   report: () => AgentReport | null;
+  /** See steady.ts. */
+  isSteady: () => boolean;
   /**
    * `turn` is true if the epoch, its master or its being open has changed, the lease is over, or writes have resumed.
    */
@@ -32,6 +30,9 @@ export type ViewKeeperOptions = Readonly<{
 /**
  * Keeps the newest view of the local binlogsvr, from a subscription and from the answers to reports. A view with an
  * older applied index is dropped, so the current one shows the store at `asOf` or later.
+ *
+ * A steady node reports after each probe, with only a sign of life unless the report has changed. Any other node sends
+ * its whole report at every beat.
  */
 export class ViewKeeper {
   readonly #options: ViewKeeperOptions;
@@ -44,6 +45,9 @@ export class ViewKeeper {
   #reporting: Promise<void> | null = null;
   /** The report that is under way has been composed, so it lacks later changes. */
   #isComposed = false;
+  /** The report that binlogsvr has; null if that is not known. */
+  #delivered: AgentReport | null = null;
+  #executed = '';
   #cancelTimer: () => void = () => {};
 
   constructor(options: ViewKeeperOptions) {
@@ -53,7 +57,22 @@ export class ViewKeeper {
 
   start(): void {
     void this.#follow();
-    this.#tick();
+    void this.#begin();
+    this.#cancelTimer = atEveryBeat(this.#options.clock, AGENT_BEAT_MS, () => {
+      if (!this.#options.isSteady()) void this.#begin();
+    });
+  }
+
+  /** Called after each probe. */
+  probed(): void {
+    const { client, clock, isSteady, report } = this.#options;
+    const draft = isSteady() && this.#reporting === null ? report() : null;
+    if (draft === null || this.#stop.signal.aborted) return;
+    if (draft.gtidExecuted !== this.#executed) this.#movedAt = clock.now();
+    this.#executed = draft.gtidExecuted;
+    if (client.signOfLife === undefined || this.#delivered === null || !saysTheSame(draft, this.#delivered)) {
+      void this.#begin();
+    } else client.signOfLife(draft.gtidExecuted, () => void this.#begin());
   }
 
   close(): void {
@@ -132,7 +151,6 @@ export class ViewKeeper {
       before.sync?.state !== view.sync?.state;
     const moves = turn || before.appendSeq !== view.appendSeq;
     if (moves) this.#movedAt = this.#heardAt;
-    if (moves && rested) this.#tick();
     this.#options.changed(turn || (moves && rested));
   }
 
@@ -164,13 +182,6 @@ export class ViewKeeper {
     for (const recheck of [...this.#waiters]) recheck();
   }
 
-  #tick(): void {
-    if (this.#stop.signal.aborted) return;
-    this.#cancelTimer();
-    this.#cancelTimer = this.#options.clock.after(this.calm ? REPORT_CALM_MS : REPORT_EVERY_MS, () => this.#tick());
-    this.#begin();
-  }
-
   /** Only one report is under way at a time. */
   #begin(): Promise<void> {
     this.#reporting ??= this.#send().finally(() => {
@@ -189,7 +200,9 @@ export class ViewKeeper {
       const draft = report();
       if (draft === null || this.#stop.signal.aborted) return;
       const askedAt = clock.now();
+      this.#delivered = null;
       this.accept(await client.report(draft, REPORT_MS_MAX), askedAt);
+      this.#delivered = draft;
     } catch (error) {
       log.debug('report to binlogsvr failed', { reason: reasonOf(error) });
     }
@@ -208,6 +221,13 @@ export class ViewKeeper {
       await delay(clock, RESUBSCRIBE_MS, signal).catch(() => {});
     }
   }
+}
+
+/** True if two reports differ at most in their executed GTIDs. */
+function saysTheSame(a: AgentReport, b: AgentReport): boolean {
+  return (Object.keys(a) as (keyof AgentReport)[]).every(
+    (key) => a[key] === b[key] || key === 'gtidExecuted' || JSON.stringify(a[key]) === JSON.stringify(b[key]),
+  );
 }
 
 /** True if sync is attached to mysqld for this epoch. */

@@ -1,22 +1,46 @@
 // Feeds the stall detector while this node is master, and reports what it finds.
 
+import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import type { Stall, StallOptions } from '../../mysqld/stalls/stall-news.ts';
+import type { SyncStatus } from '../../proto/binlogsvr-types.ts';
 import type { DiskProbe } from '../health/disk-probe.ts';
 import { type Absence, PAUSE_MS_MIN, type Slowdown } from '../health/slowdown.ts';
+import { AGENT_BEAT_MS, ALERT_BEAT_MS } from '../shared/beat.ts';
 import type { TaskContext } from '../shared/context.ts';
+import { isSteady } from '../shared/steady.ts';
 import { STALL_MS, StallDetector, type StallFacts } from './stall-detector.ts';
 
-const POLL_MS = 100;
 /** mysqld is asked for its sessions only when no transaction has completed for this long. */
-const QUIET_MS = 200;
+const QUIET_MS = 150;
 /** The intervals of that question, while some session writes and while none does. */
 const WRITERS_MS = { busy: 150, idle: 400 } as const;
+
+/**
+ * Counts what sync ships while the node is not steady. A steady node's view is up to half a second old, and the growth
+ * since that view would look like progress after a stall has begun.
+ */
+class SyncProgress {
+  appends = 0;
+  shipped = 0;
+  #last: SyncStatus | null = null;
+  #isFresh = false;
+
+  update(sync: SyncStatus | null, steady: boolean): void {
+    if (this.#isFresh && !steady && sync !== null && this.#last !== null) {
+      this.appends += sync.appends - this.#last.appends;
+      this.shipped += sync.ackedTransactions - this.#last.ackedTransactions;
+    }
+    this.#isFresh = !steady && (this.#isFresh || sync !== this.#last);
+    this.#last = sync;
+  }
+}
 
 /** The state for one epoch. It begins anew after a switchover that was undone. */
 type Term = {
   readonly epoch: number;
   readonly detector: StallDetector;
+  readonly progress: SyncProgress;
   readonly startedAt: number;
   /** The newest absence of the agent that has been dealt with. */
   absence: Absence | null;
@@ -37,6 +61,7 @@ export class StallWatch {
   readonly #slowdown: Slowdown;
   readonly #busyWriters: StallOptions['busyWriters'];
   readonly #tell: StallOptions['tell'];
+  #term: Term | null = null;
   #cancel: () => void = () => {};
 
   constructor(context: TaskContext, disk: DiskProbe, slowdown: Slowdown, { busyWriters, tell }: StallOptions) {
@@ -51,17 +76,30 @@ export class StallWatch {
     this.stop();
     const now = this.#context.clock.now();
     const times = { startedAt: now, absence: this.#slowdown.lastAbsence, askedAt: now };
-    this.#poll({ epoch, detector: new StallDetector(), ...times, writers: null });
+    this.#term = { epoch, detector: new StallDetector(), progress: new SyncProgress(), ...times, writers: null };
+    this.#beat(this.#term);
+  }
+
+  /** Called after each probe. */
+  probed(): void {
+    if (this.#term !== null) this.#poll(this.#term);
   }
 
   /** Reports nothing: a stall that is still going on ends when some master accepts writes. */
   stop(): void {
     this.#cancel();
+    this.#term = null;
+  }
+
+  /** While nothing points at a stall, the polls that follow the probes are enough. */
+  #beat(term: Term): void {
+    const isAlert = !isSteady(this.#context) || term.told !== null || Boolean(term.writers?.list.length);
+    this.#cancel = atNextBeat(this.#context.clock, isAlert ? ALERT_BEAT_MS : AGENT_BEAT_MS, () => this.#beat(term));
+    if (isAlert) this.#poll(term);
   }
 
   #poll(term: Term): void {
     const { clock, watch } = this.#context;
-    this.#cancel = clock.after(POLL_MS, () => this.#poll(term));
     const absence = this.#slowdown.lastAbsence;
     const [now, at, { epoch }] = [clock.now(), clock.wall(), term];
     if (absence !== term.absence && absence !== null && absence.ms > PAUSE_MS_MIN) {
@@ -70,6 +108,12 @@ export class StallWatch {
     }
     term.absence = absence;
     if (watch.probe === null) return;
+    const { writers, askedAt, answeredAt } = watch.probe;
+    if (writers !== undefined && askedAt > term.askedAt) {
+      term.askedAt = askedAt;
+      term.writers = { askedAt, answeredAt, list: writers };
+    }
+    term.progress.update(this.#context.views.lastView?.sync ?? null, isSteady(this.#context));
     const facts = this.#facts(term, watch.probe, now);
     const stall = term.detector.update(facts);
     if (stall !== term.told) {
@@ -86,7 +130,7 @@ export class StallWatch {
   }
 
   #facts(
-    { startedAt, absence, writers, epoch }: Term,
+    { startedAt, absence, writers, epoch, progress }: Term,
     { askedAt, answeredAt, semiSync }: Probe,
     now: number,
   ): StallFacts {
@@ -99,8 +143,8 @@ export class StallWatch {
       binlogsvrSilentMs: views.silentMs,
       probe: { askedAt, answeredAt, acked: semiSync.acked, waiting: semiSync.waiting },
       writers,
-      appends: sync?.appends ?? 0,
-      shipped: sync?.ackedTransactions ?? 0,
+      appends: progress.appends,
+      shipped: progress.shipped,
       syncFault: sync?.state === 'attached' && sync.epoch === epoch ? null : (sync?.reason ?? ''),
       delayMs: sync?.delayMs ?? 0,
       diskMs: this.#disk.okAgeMs,

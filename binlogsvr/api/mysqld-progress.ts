@@ -11,6 +11,8 @@ import { ExecutedTracker } from './executed-tracker.ts';
 
 /** A longer list of missing GTIDs is cut, because people read it. */
 const MISSING_CHARS_MAX = 200;
+/** From this lag on, the agent looks for what holds up the applier (agent/tasks/applier-watch.ts). */
+const BEHIND_MS_MIN = 300;
 
 export class MysqldProgress {
   readonly #replicatedLog: ReplicatedLog;
@@ -38,6 +40,11 @@ export class MysqldProgress {
   /** A master has no lag, because it executes each transaction before the log has it. */
   get lagMs(): number {
     return this.#report?.role === 'master' ? 0 : this.#tracker.lagMs(this.#clock.now());
+  }
+
+  /** mysqld is close behind the log, and has executed nothing else. */
+  get followsLog(): boolean {
+    return this.lagMs < BEHIND_MS_MIN && this.#executed.isSubsetOf(this.#replicatedLog.state.gtidSet);
   }
 
   get isCloning(): boolean {

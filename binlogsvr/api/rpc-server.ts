@@ -48,7 +48,11 @@ const REQUESTS_MAX = 64;
 
 type Answers = Readonly<{
   [What in keyof Asked]: (of: Asked[What], timeoutMs: number) => Promise<Answered[What]> | Answered[What];
-}>;
+}> &
+  Readonly<{
+    /** Takes a sign of life. Returns false to ask for a whole report. */
+    alive: (gtidExecuted: string) => boolean;
+  }>;
 
 /** Answers each request as soon as it can, so that a renewal that waits for a majority does not hold up a report. */
 export function converse(call: ServerDuplexStream<Question, Answer>, answers: Answers): void {
@@ -56,6 +60,7 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
   let waiting = 0;
   const answer = async (request: Question): Promise<Partial<Answered>> => {
     const { report, renew, lease, position, drained, sessionStates, timeoutMs } = request;
+    if (request.alive) return {};
     if (report) return { report: await answers.report(report, timeoutMs) };
     if (renew) return { renew: await answers.renew(renew, timeoutMs) };
     if (lease) return { lease: await answers.lease(lease, timeoutMs) };
@@ -70,7 +75,8 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
     if (waiting < REQUESTS_MAX) call.resume();
   };
   call.on('data', (request: Question) => {
-    const { number } = request;
+    const { number, alive } = request;
+    if (alive && answers.alive(alive.gtidExecuted)) return;
     waiting += 1;
     if (waiting >= REQUESTS_MAX) call.pause();
     answer(request).then(
@@ -192,11 +198,14 @@ export function registerRpc(
       const own = (): void => {
         if (notOwnNode !== null) throw notOwnNode;
       };
+      let lastReport: AgentReport | null = null;
       converse(call, {
         report: (report) => {
           own();
+          lastReport = report;
           return services.report(report);
         },
+        alive: (gtidExecuted) => lastReport !== null && services.signOfLife(lastReport, gtidExecuted),
         renew: ({ epoch }, ms) => {
           own();
           return lease.renew(epoch, Math.min(CALL_MS_MAX, ms * DEADLINE_SHARE));

@@ -10,8 +10,10 @@ import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { AppendTimes } from './append-times.ts';
 import { ExcusedLag } from './excused-lag.ts';
 
-/** Older progress reports are ignored. One comes with every report of an agent (200 ms). */
+/** Older progress reports are ignored. One comes with every report of an agent that has news. */
 export const PROGRESS_MS_MAX = 2_000;
+/** Without news, the next one is sent after this time. */
+const PROGRESS_AGAIN_MS = 700;
 /** A store reports its position once a second. If it lacks appends that are older than this, it really lags. */
 const STORE_LAG_MS_MAX = 2_000;
 /** A lagging node that has finished no transaction for this long is in one whose end cannot be predicted. */
@@ -91,6 +93,7 @@ export class Candidates {
   /** The instance in which the last large transaction ended, and the bytes so far of the newest transaction. */
   #lastLarge = 0;
   #transactionBytes = 0;
+  #sentAt = Number.NEGATIVE_INFINITY;
   readonly #heard = new Map<NodeId, Heard>();
 
   constructor(port: CandidatesPort) {
@@ -108,8 +111,10 @@ export class Candidates {
   }
 
   /** The agent of this node reported. */
-  reported(): void {
-    const { self, send, state, own } = this.#p;
+  reported(hasNews = true): void {
+    const { self, send, state, own, clock } = this.#p;
+    if (!hasNews && clock.now() - this.#sentAt < PROGRESS_AGAIN_MS) return;
+    this.#sentAt = clock.now();
     const { master } = state();
     if (master !== 0 && master !== self) send(master as NodeId, { kind: 'progress', ...own() });
   }

@@ -1,9 +1,11 @@
 /** The entry point of the agent's process. */
+
 import { availableParallelism } from 'node:os';
 import { startAgent } from '../../agent/agent.ts';
 import { IpcMysqldHost, parentChannel } from '../../agent/host/ipc-host.ts';
 import { waitedForProcessorMs } from '../../agent/host/processor-time.ts';
 import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
+import { isServing } from '../../agent/shared/context.ts';
 import { noDurations } from '../../agent/shared/timeline.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
@@ -97,6 +99,6 @@ export async function runAgent(): Promise<void> {
       }),
     },
   });
-  void server.keepSettings(() => ['master', 'replica'].includes(agent.report().role));
+  void server.keepSettings(() => isServing({ role: () => agent.role() }));
   onStop(STOP_MS.agent, log, () => agent.shutdown());
 }

@@ -1,16 +1,16 @@
 /** Connects the node's mysqld with the keeper of its settings, in the agent's process. */
 
 import { LocalMysqld, type LocalMysqldOptions } from '../../agent/host/local-mysqld.ts';
+import { CALM_BEAT_MS } from '../../agent/shared/beat.ts';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
-import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { nextBeat } from '../../base/heartbeat.ts';
 import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import type { LiveConfig } from '../config/live-config.ts';
 import { SettingsKeeper } from '../config/mysqld/settings-keeper.ts';
 import { requireUnchangedSeries } from '../install/series-guard.ts';
 
-const LOOK_EVERY_MS = 500;
 const STATEMENT_MS_MAX = 10_000;
 
 type Options = Omit<LocalMysqldOptions, 'userMysqldSettings'>;
@@ -59,7 +59,7 @@ export class ConfiguredMysqld extends LocalMysqld {
   async keepSettings(isServing: () => boolean): Promise<never> {
     const { host, clock, log } = this.#options;
     for (;;) {
-      await delay(clock, LOOK_EVERY_MS);
+      await nextBeat(clock, CALM_BEAT_MS);
       if (host.current() === null) continue;
       await this.settings.poll(isServing()).catch((error: unknown) => {
         log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });

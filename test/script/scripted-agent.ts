@@ -85,7 +85,14 @@ export function agentOf(world: World, node: number): ScriptedAgent {
   let role: AgentRole = 'stopped';
   const changed = (): void => {};
   const watch = new MysqldWatch({ admin: mysqld.admin, clock, log, changed });
-  const views = new ViewKeeper({ client, clock, log, report: () => ({}) as AgentReport, changed });
+  const views = new ViewKeeper({
+    isSteady: () => false,
+    client,
+    clock,
+    log,
+    report: () => ({}) as AgentReport,
+    changed,
+  });
   onTestFinished(() => {
     views.close();
     watch.close();

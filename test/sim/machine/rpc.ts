@@ -53,6 +53,7 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
   readonly #profile: () => RpcProfile;
   readonly #tally: Tally;
   readonly #path: RpcPath;
+  #lastReport: AgentReport | null = null;
 
   constructor(
     kernel: Kernel,
@@ -97,7 +98,16 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
   }
 
   report(report: AgentReport, timeoutMs: number): Promise<View> {
+    this.#lastReport = report;
     return this.#call('report', timeoutMs, (services) => services.report(report));
+  }
+
+  signOfLife(gtidExecuted: string, wantsReport: () => void): void {
+    const last = this.#lastReport;
+    this.#call('report', 1_000, (services) => last !== null && services.signOfLife(last, gtidExecuted)).then(
+      (isEnough) => isEnough || wantsReport(),
+      () => {}, // The real client does not learn of a lost sign of life either.
+    );
   }
 
   lease(timeoutMs: number): Promise<LeaseReply> {

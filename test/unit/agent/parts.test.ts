@@ -47,10 +47,10 @@ describe('disk probe', () => {
     expect([probe.okAgeMs, probe.writesAgeMs]).toEqual([2_000, Number.POSITIVE_INFINITY]);
     written = 200;
     await clock.pass(1_000);
-    expect([probe.okAgeMs, probe.writesAgeMs]).toEqual([3_000, 600]);
+    expect([probe.okAgeMs, probe.writesAgeMs]).toEqual([3_000, 800]);
     written = null;
     await clock.pass(1_000);
-    expect(probe.writesAgeMs).toBe(1_600);
+    expect(probe.writesAgeMs).toBe(1_800);
     probe.stop();
   });
 
@@ -200,6 +200,7 @@ describe('views', () => {
       clock,
       log: silentLogger,
       report,
+      isSteady: () => false,
       changed: (turn) => turns.push(turn),
     });
     return { keeper, turns };
