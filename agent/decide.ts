@@ -1,6 +1,6 @@
 /**
  * Decides the agent's next action. `decide(observation)` is a pure function of binlogsvr's view of the log, the probes
- * and exits of the local mysqld, and the role (roles.ts). agent.ts performs the action and asks again. The action
+ * and exits of the local mysqld, and the role (roles.ts). agent.ts has it performed and asks again. The action
  * 'wait' carries a reason, which the status shows.
  */
 
@@ -84,7 +84,7 @@ export type Observation = Readonly<{
   /** It is time for an attempt to replace this replica's damaged data (recovery/damaged-data.ts). */
   replacesDamaged?: boolean;
   /** Absent: this agent does not replace its node's data. */
-  reclone?: RecloneFacts;
+  reclone?: RecloneFacts | undefined;
   /**
    * How much longer a proxy with old news may take this node for the master. That lasts for one takeover time after the
    * node left the role, or after this agent started, because it does not know the role of the agent before it.

@@ -1,0 +1,81 @@
+// Follows whether this node's data can apply the log, and holds the means to repair or replace it.
+
+import type { MonoMs } from '../../base/brands.ts';
+import { ApplierCrashes } from '../applier/applier-crashes.ts';
+import { ApplierStop } from '../applier/applier-stop.ts';
+import { ReplicaRepair } from '../applier/replica-repair.ts';
+import { DamageWatch } from '../health/damage-watch.ts';
+import { DamagedData } from '../recovery/damaged-data.ts';
+import type { Recloner } from '../recovery/reclone.ts';
+import { becomeReplica } from '../recovery/recovery.ts';
+import { RepairOrders } from '../repair-orders.ts';
+import type { AgentContext } from '../shared/context.ts';
+
+export class DataKeeper {
+  readonly orders: RepairOrders | null;
+  readonly recloner: Recloner | null;
+  readonly damageWatch: DamageWatch;
+  readonly damagedData: DamagedData;
+  readonly applierStop: ApplierStop;
+  readonly repair = new ReplicaRepair();
+  readonly crashes = new ApplierCrashes();
+  readonly #context: AgentContext;
+  #attachedAt: MonoMs;
+
+  constructor(context: AgentContext) {
+    const { options, clock, log } = context;
+    this.#context = context;
+    this.orders = options.reclone === undefined ? null : new RepairOrders(context, options.reclone);
+    this.recloner = this.orders?.recloner ?? null;
+    this.damageWatch = new DamageWatch(context);
+    this.damagedData = new DamagedData(context, this.recloner);
+    this.applierStop = new ApplierStop(log);
+    this.#attachedAt = clock.now();
+  }
+
+  /** How long ago the channel was last attached. */
+  get attachedMs(): number {
+    return this.#context.clock.now() - this.#attachedAt;
+  }
+
+  /** Reads what the last agent has noted. */
+  async load(): Promise<void> {
+    await this.recloner?.load();
+    await this.#context.server.skipped.load();
+    await this.damageWatch.load();
+  }
+
+  /** Called after each probe. */
+  probed(): void {
+    const { probe, channel } = this.#context.watch;
+    if (probe !== null) {
+      this.applierStop.update(probe, channel);
+      this.crashes.sawExecuted(probe.gtidExecuted);
+      this.damageWatch.probed();
+    }
+    if (!this.#context.stopping()) this.recloner?.watchReplay(this.#context);
+  }
+
+  /** Makes mysqld a replica, unless applying the log keeps crashing it. */
+  async attach(reason: string): Promise<void> {
+    const context = this.#context;
+    await this.damageWatch.settling();
+    if (await this.#replacesCrashingData()) return;
+    this.applierStop.setPermanent(false);
+    await becomeReplica(context, reason);
+    await this.recloner?.settled(context);
+    this.#attachedAt = context.clock.now();
+  }
+
+  /** Returns true if a re-clone has begun, so that mysqld is not attached to the log again. */
+  async #replacesCrashingData(): Promise<boolean> {
+    const { watch, views } = this.#context;
+    if (watch.pid === null || watch.probe === null || views.view === null) return false;
+    if (!this.crashes.attaching(watch.pid, watch.probe.gtidExecuted, views.view.gtidSet)) return false;
+    const { reason, blockedAt } = this.crashes;
+    if (reason === '' || this.recloner === null) return false;
+    const refusal = await this.recloner.replaceCrashing(this.#context, reason, blockedAt);
+    this.crashes.noteRefusal(refusal);
+    return refusal === '';
+  }
+}

@@ -1,0 +1,79 @@
+// Makes the parts of an agent and connects them.
+
+import type { AgentReport } from '../../proto/binlogsvr-types.ts';
+import { Slowdown } from '../health/slowdown.ts';
+import { SuspendDetector } from '../health/suspend-detector.ts';
+import { MysqldWatch } from '../mysqld/mysqld-watch.ts';
+import { Candidacy } from '../roles/candidacy.ts';
+import { Mastership } from '../roles/mastership.ts';
+import type { AgentContext, AgentOptions } from '../shared/context.ts';
+import { isSteady } from '../shared/steady.ts';
+import { Timeline } from '../shared/timeline.ts';
+import { ViewKeeper } from '../shared/view-keeper.ts';
+import { SourceFollower } from '../standby/follower.ts';
+import { TaskRunner } from '../tasks/task-runner.ts';
+import { AgentState } from './agent-state.ts';
+import { DataKeeper } from './data-keeper.ts';
+
+export type AgentParts = Readonly<{
+  context: AgentContext;
+  state: AgentState;
+  mastership: Mastership;
+  candidacy: Candidacy;
+  data: DataKeeper;
+  tasks: TaskRunner;
+  follower: SourceFollower;
+  slowdown: Slowdown | null;
+  suspend: SuspendDetector;
+}>;
+
+/** What the parts need from the agent's loop. */
+type Loop = Readonly<{ report: () => AgentReport; onProbe: () => void; onView: (turn: boolean) => void }>;
+
+export function assemble(options: AgentOptions, loop: Loop): AgentParts {
+  const { clock, log, client, server } = options;
+  const { admin } = server;
+  const state = new AgentState(log);
+  const slowdown = options.waitedMs === undefined ? null : new Slowdown(clock, options.waitedMs);
+  // A deposed master is closed or killed within the usual time, however slow its host is.
+  admin.allowFor?.(() => (state.role === 'demoting' ? 1 : (slowdown?.factor ?? 1)));
+  const views = new ViewKeeper({
+    client,
+    clock,
+    log,
+    report: () => (state.adopting ? null : loop.report()),
+    isSteady: () => isSteady(context),
+    changed: loop.onView,
+  });
+  const context: AgentContext = {
+    options,
+    server,
+    admin,
+    watch: new MysqldWatch({ admin, clock, log, changed: loop.onProbe }),
+    views,
+    timeline: new Timeline(clock, log, options.durations),
+    clock,
+    log,
+    role: () => state.role,
+    stopping: () => state.stopping,
+    become: (role, reason) => {
+      if (!state.become(role, reason)) return;
+      mastership.roleChanged();
+      void views.push();
+    },
+    say: (reason) => state.say(reason),
+    expose: (change) => (state.expose(change) ? views.push() : Promise.resolve()),
+  };
+  const mastership = new Mastership(context, slowdown);
+  return {
+    context,
+    state,
+    mastership,
+    candidacy: new Candidacy(context),
+    data: new DataKeeper(context),
+    tasks: new TaskRunner(context),
+    follower: new SourceFollower(context),
+    slowdown,
+    suspend: new SuspendDetector(clock),
+  };
+}

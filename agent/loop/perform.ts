@@ -1,0 +1,155 @@
+// Performs the action that the agent has decided on.
+
+import { adviceOf, PhxError } from '../../base/errors.ts';
+import { unreachable } from '../../base/invariant.ts';
+import type { Action, Observation } from '../decide.ts';
+import { openForReads, recover, takeOffline } from '../recovery/recovery.ts';
+import { closeReaders, demote } from '../roles/demotion.ts';
+import { resumeEvents, stopEvents } from '../roles/event-pause.ts';
+import { GivenUp, promote, resume } from '../roles/promotion.ts';
+import { stopMysqld } from '../roles/shutdown.ts';
+import { switchOver } from '../roles/switchover.ts';
+import { isPaused } from '../shared/context.ts';
+import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { heed, RPC_MS_MAX } from '../shared/log-calls.ts';
+import type { AgentParts } from './parts.ts';
+
+/** `signal` fires when the action has lost its purpose. */
+export async function perform(
+  parts: AgentParts,
+  action: Exclude<Action, { do: 'wait' }>,
+  signal: AbortSignal,
+  observe: () => Observation,
+): Promise<void> {
+  const { context, state, mastership, candidacy, data, tasks, follower, suspend } = parts;
+  const { client, log } = context.options;
+  log.debug('acts', action);
+  switch (action.do) {
+    case 'recover':
+      log.event('recovery', 'recovering', { role: state.role, reason: action.reason });
+      if (state.role === 'master')
+        context.timeline.trouble(Math.max(context.watch.silentMs, mastership.lease.unhealthy?.sinceMs ?? 0));
+      stepDown(parts);
+      await recover(context, action.reason, action.suspects, action.logsReplicated);
+      state.ignored = await context.server.ignoredSettings();
+      return;
+    case 'becomeReplica':
+      return await data.attach(action.reason);
+    case 'openForReads':
+      return await openForReads(context);
+    case 'closeReaders':
+      return await closeReaders(context, action.reason);
+    case 'retire':
+      log.event('mysqld', 'ends mysqld for good', { reason: action.reason });
+      await stopMysqld(context, 0);
+      stepDown(parts);
+      return context.become('stopped', action.reason);
+    case 'baseline':
+      return heed(log, 'bootstrap', await client.baseline(action.gtidSet, RPC_MS_MAX, context.options.bootstrapSource));
+    case 'fence':
+      context.timeline.next.mark('expired');
+      log.info('fencing', { epoch: action.epoch, reason: action.reason });
+      return heed(log, 'fence', await client.fence(action.epoch, false, RPC_MS_MAX));
+    case 'release':
+      candidacy.withdraw(); // Whatever the outcome, binlogsvr no longer claims a lease for that epoch.
+      log.info('releasing', { epoch: action.epoch, reason: action.reason });
+      return heed(log, 'release', await client.fence(action.epoch, true, RPC_MS_MAX));
+    case 'campaign':
+      return await candidacy.campaign(action.epoch, signal, observe);
+    case 'promote':
+      mastership.enter(action.epoch);
+      context.timeline.next.mark('elected');
+      context.become('promoting', 'elected master');
+      return await promote(context, action.epoch, action.gtidSet, signal, candidacy.preparation);
+    case 'resume':
+      mastership.enter(action.epoch);
+      log.info('continuing as master', { epoch: action.epoch, mysqld: context.watch.pid });
+      if (context.watch.probe?.offlineMode === true)
+        context.say('finishing the promotion that the previous agent began');
+      context.become('master', 'master');
+      await context.expose({ attachEpoch: action.epoch });
+      return await resume(context, action.epoch, signal);
+    case 'followSource':
+      return await follower.step(signal);
+    case 'demote':
+      suspend.forget();
+      await demote(context, action.epoch, action.release, action.reason);
+      return stepDown(parts);
+    case 'stopEvents':
+      mastership.eventsAreStopped = true; // A statement that times out may still take effect.
+      return await stopEvents(context);
+    case 'resumeEvents':
+      await resumeEvents(context);
+      mastership.eventsAreStopped = false;
+      return;
+    case 'switchOver': {
+      mastership.lastSwitchover = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.
+      mastership.lastSwitchover = {
+        id: action.id,
+        undone: await switchOver(context, action, mastership.eventsAreStopped),
+      };
+      if (mastership.lastSwitchover.undone === '') stepDown(parts);
+      return await context.views.push();
+    }
+    case 'takeOrder':
+      stepDown(parts);
+      return await data.orders?.carryOut(action.order);
+    case 'reclone':
+      stepDown(parts);
+      state.startFailure = '';
+      return await data.recloner?.run(
+        context,
+        action.kind,
+        action.reason,
+        data.applierStop.blockedAt || data.crashes.blockedAt,
+      );
+    case 'replaceDamaged':
+      return await data.damagedData.replace();
+    case 'restartApplier':
+      return await tasks.housekeeping.applier.restart();
+    case 'repairRows':
+      if (await data.repair.tryNext(context)) await data.attach(action.reason);
+      return;
+    case 'fail':
+      data.applierStop.setPermanent(true);
+      throw new NeedsRepairError(action.reason, action.remedy);
+    default:
+      return unreachable(action);
+  }
+}
+
+/** Deals with an action that has failed. Returns true if the loop should pause before its next step. */
+export async function handleFailure(parts: AgentParts, action: Action, error: unknown): Promise<boolean> {
+  const { context, state } = parts;
+  const { watch, log } = context;
+  if (state.stopping) return false;
+  const reason = adviceOf(error);
+  if (error instanceof RetryLaterError || error instanceof GivenUp) log.info(`${action.do}: not yet`, { reason });
+  else log.warn(`${action.do} failed`, { reason, ...(error instanceof PhxError ? { code: error.code } : {}) });
+  if (error instanceof MysqldUnsafeError) {
+    watch.condemn();
+    return false; // The next turn of the loop kills it at once.
+  }
+  if (error instanceof GivenUp) {
+    stepDown(parts);
+    context.become('recovering', `stepped down as master: ${reason}`);
+    await context.expose({ servingWrites: false, attachEpoch: 0 });
+  } else if (error instanceof NeedsRepairError) {
+    state.failure = reason;
+    state.remedy = error.remedy;
+    stepDown(parts);
+    context.become('failed', reason);
+    void context.expose({ servingWrites: false, attachEpoch: 0 });
+    if (watch.pid !== null) await takeOffline(context);
+  } else if (action.do === 'becomeReplica' && error instanceof PhxError && error.code === 'TIMEOUT') {
+    // This mysqld takes no writes, so during a pause it may stay as slow as it is.
+    if (!isPaused(context)) watch.condemn();
+  }
+  context.say(reason);
+  return true;
+}
+
+function stepDown({ mastership, candidacy }: AgentParts): void {
+  mastership.leave();
+  candidacy.withdraw();
+}

@@ -1,0 +1,60 @@
+// Collects from the agent's parts the facts that it reports to binlogsvr.
+
+import type { AgentReport } from '../../proto/binlogsvr-types.ts';
+import { ReportedGtids } from '../recovery/reported-gtids.ts';
+import { composeReport } from '../report.ts';
+import { keepsBinlogFile } from '../roles/detach.ts';
+import type { AgentParts } from './parts.ts';
+
+export class Reporter {
+  readonly #parts: AgentParts;
+  readonly #incarnation: number;
+  readonly #reported = new ReportedGtids();
+
+  constructor(parts: AgentParts) {
+    this.#parts = parts;
+    this.#incarnation = parts.context.clock.wall();
+  }
+
+  report(): AgentReport {
+    const { context, state, mastership, candidacy, data, tasks, follower, slowdown } = this.#parts;
+    const copyBase = data.recloner?.base ?? '';
+    const { watch, clock } = context;
+    if (copyBase !== '') this.#reported.forget();
+    const settings = context.options.settings?.();
+    return composeReport(context, {
+      reason: state.reason,
+      gtidExecuted: this.#reported.report(watch.probe?.gtidExecuted, watch.unsynced, clock.now()),
+      epoch: mastership.epoch,
+      exposure: state.exposure,
+      ignored: state.ignored,
+      incarnation: this.#incarnation,
+      takesOver: candidacy.takeOver.epoch,
+      attachesAtTransfer: candidacy.takeOver.epoch !== 0 && keepsBinlogFile(context),
+      takeOverObjection: candidacy.takeOver.objection,
+      undoneId: mastership.lastSwitchover.undone === '' ? 0 : mastership.lastSwitchover.id,
+      undoneReason: mastership.lastSwitchover.undone,
+      turns: context.timeline.accounts,
+      mysqlVersion: data.recloner?.mysqlVersion ?? '',
+      cloneBase: copyBase,
+      reclone: data.orders?.report ?? null,
+      damage: copyBase === '' ? data.damageWatch.damage : [],
+      damageKept: data.damagedData.refusal,
+      warnings: [
+        ...data.crashes.warnings,
+        ...follower.warnings,
+        ...tasks.housekeeping.warnings,
+        ...(settings?.warnings ?? []),
+      ],
+      settings: settings?.report ?? null,
+      following: follower.report,
+      ...tasks.housekeeping.findings,
+      applierError: data.applierStop.error,
+      repairs: data.repair.request,
+      skipped: context.server.skipped.gtids,
+      stopping: state.stopping,
+      slow: (slowdown?.factor ?? 1) > 1 || mastership.lease.unhealthy?.isSlow === true,
+      readersWait: tasks.batchedApply.readersWait,
+    });
+  }
+}
