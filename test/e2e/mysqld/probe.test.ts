@@ -1,12 +1,14 @@
 import { rmSync } from 'node:fs';
 import { createConnection } from 'mysql2/promise';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { SqlMysqldAdmin } from '../../../agent/host/sql-admin.ts';
+import { GRANT_CHECKSUM_SQL } from '../../../agent/mysqld/grant-tables.ts';
 import { MysqldWatch } from '../../../agent/mysqld/mysqld-watch.ts';
 import { attach } from '../../../agent/recovery/recovery.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { type Clock, silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { AdminConnection } from '../../../mysqld/host/admin-connection.ts';
 import { startTestMysqld, TEST_AGENT_PASSWORD, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -27,9 +29,42 @@ test('a master answers its probe while CREATE USER waits for its ack and nobody 
   client.on('error', () => {});
   await client.query('SET GLOBAL super_read_only = OFF');
   client.query('CREATE USER waits').catch(() => {}); // ends with the server
+  await eventually('the commit waits', 10_000, async () => (await admin.waiters()).length === 1);
+  // This probe still takes mysqld for a replica, and its XA RECOVER hangs.
+  expect(await admin.regularProbe(true, null)).toMatchObject([{ semiSync: { waiting: 1 } }, null]);
   await eventually('a probe that shows it', 10_000, async () => (await admin.probe()).semiSync.waiting === 1);
   expect(await admin.canLogIn(300)).toBe(false);
   expect(await admin.probe()).toMatchObject({ superReadOnly: false, semiSync: { waiting: 1 } });
+});
+
+test('a regular probe takes one round trip, and finds what the separate statements find', async () => {
+  await using server = await startTestMysqld();
+  const admin = await connectAdmin(server);
+  const run = vi.spyOn(AdminConnection.prototype, 'run');
+  onTestFinished(() => run.mockRestore());
+  /** A probe that follows a slow one asks separately, so the callers repeat it. */
+  const regular = async () => {
+    run.mockClear();
+    const [probe, channel] = await admin.regularProbe(true, null);
+    return { probe, channel, statements: run.mock.calls.map(([statements]) => statements.length) };
+  };
+  const finds = (expected: object) => expect.poll(regular, { timeout: 10_000 }).toMatchObject(expected);
+  await finds({ statements: [2], channel: null, probe: { pinned: '', prepared: [], flushes: true, syncBinlog: 1 } });
+
+  await server.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${server.port}`);
+  await server.query('START REPLICA SQL_THREAD');
+  await finds({ statements: [2], channel: { ...(await admin.channel()), applier: true } });
+  await server.query("START REPLICA IO_THREAD USER = 'nobody' PASSWORD = 'wrong'");
+  await finds({ channel: { error: expect.stringMatching(/^receiver error.*nobody/) } });
+
+  await server.query('STOP REPLICA; RESET REPLICA ALL; SET GLOBAL super_read_only = OFF, relay_log_purge = OFF');
+  await finds({ statements: [1], probe: { writers: [], pinned: 'relay_log_purge is 0, must be 1' } });
+
+  const checksum = async () => (await admin.work([GRANT_CHECKSUM_SQL], 10_000))[0]?.[0]?.['checksum'];
+  const intact = await checksum();
+  expect(await checksum()).toBe(intact);
+  await server.query("SET sql_log_bin = OFF; UPDATE mysql.user SET Reload_priv = 'N' WHERE User = 'phxsql_agent'");
+  expect(await checksum()).not.toBe(intact);
 });
 
 test('a replica is attached while a probe reads its replication channel', async () => {

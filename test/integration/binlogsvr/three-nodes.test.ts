@@ -15,6 +15,7 @@ import { type Binlogsvr, type BinlogsvrOptions, startBinlogsvr } from '../../../
 import type { Applied } from '../../../binlogsvr/state/state-types.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { AgentReport, BinlogsvrClient, View } from '../../../proto/binlogsvr-types.ts';
+import { replicaReport } from '../../support/fakes/agent-report.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -232,4 +233,24 @@ test('a node that does not belong to the cluster is refused, and the status says
   await start(3, { security: { clusterSecret: 'another', tls: null } });
   await expect.poll(() => reasonOf(1, 3), REFUSED).toContain('secret');
   expect((await client(1).status(1000)).view.voting).toBe(false);
+});
+
+test('a sign of life moves the reported GTIDs, and is answered only if a whole report is needed', async () => {
+  await Promise.all([1, 2, 3].map((node) => start(node)));
+  await append(1, await elect(1), 0);
+  const wantsReport = async (gtidExecuted: string): Promise<boolean> => {
+    let isWanted = false;
+    client(1).signOfLife?.(gtidExecuted, () => {
+      isWanted = true;
+    });
+    await client(1).lease(5000); // Its answer follows on the same stream.
+    return isWanted;
+  };
+  expect(await wantsReport(''), 'without a stream').toBe(true);
+  expect(await wantsReport(''), 'before the first report').toBe(true);
+  await client(1).report(replicaReport(), 5000);
+  expect(await wantsReport(`${UUID}:1`)).toBe(false);
+  expect((await client(1).status(5000)).view).toMatchObject({ lagMs: 0, agent: { gtidExecuted: `${UUID}:1` } });
+  expect(await wantsReport(`${UUID}:1-2`), 'with an errant GTID').toBe(true);
+  expect(await wantsReport('rubbish')).toBe(true);
 });

@@ -1,17 +1,21 @@
 // Runs the production agent and sync on scripted mysqlds, with one chosen fault at a time.
 
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import { type Rule, switchOff } from '../../../base/rules.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import { batchHoles } from '../../../mysql/gtid/batch-gtids.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { View } from '../../../proto/binlogsvr-types.ts';
+import { count } from '../../support/tier.ts';
 import { LogChecker } from '../checkers/log.ts';
 import { Kernel } from '../machine/kernel.ts';
 import { SimNetwork } from '../machine/network.ts';
 import { Machine, SimProcess } from '../machine/process.ts';
+import { SimBinlogsvrClient } from '../machine/rpc.ts';
 import { SimNode } from '../node.ts';
 import { Tally } from '../tally.ts';
+import { SimAdmin } from './admin.ts';
 import { MysqlSide } from './mysql-side.ts';
 
 const NETWORK = { delayMs: [0.1, 0.5], lossChance: 0, duplicateChance: 0, lateChance: 0, lateMsMax: 0 } as const;
@@ -402,5 +406,72 @@ describe('a planned switchover under load', () => {
     const times = [];
     for (let seed = 1; seed <= 12; seed += 1) times.push(Math.round(await msUntilTransfer(seed)));
     expect(Math.max(...times)).toBeLessThan(60);
+  });
+});
+
+describe('a steady cluster', () => {
+  async function steady() {
+    const cluster = new Cluster(3, 1);
+    const pass = (ms: number) => cluster.kernel.runUntil(cluster.kernel.now + ms);
+    await cluster.write();
+    await pass(8_000);
+    const master = await cluster.masterServes();
+    return { cluster, pass, master, replica: cluster.nodes.find((each) => each !== master) as Full };
+  }
+
+  it.each([
+    ['at rest', 400],
+    ['under writes', 200],
+  ])('%s has one probe and one sign of life from each agent every %i ms, and no report', async (load, beatMs) => {
+    const { cluster, pass } = await steady();
+    const run = async (ms: number): Promise<void> => {
+      for (const end = cluster.kernel.now + ms; cluster.kernel.now < end; await pass(50)) {
+        if (load === 'under writes') await cluster.write();
+      }
+    };
+    await run(1_000);
+    const probes = vi.spyOn(SimAdmin.prototype, 'probe');
+    const signs = vi.spyOn(SimBinlogsvrClient.prototype, 'signOfLife');
+    const reports = vi.spyOn(SimBinlogsvrClient.prototype, 'report');
+    onTestFinished(() => void vi.restoreAllMocks());
+    await run(20 * beatMs);
+    const inEachBeat = [probes, signs].map(({ mock }) => mock.calls.length / 20 / 3);
+    expect(inEachBeat).toEqual([expect.closeTo(1, 1), expect.closeTo(1, 1)]);
+    expect(reports).not.toHaveBeenCalled();
+    for (const { node } of cluster.nodes) expect(node.server?.services.view().agentAlive).toBe(true);
+  });
+
+  const freeze = ({ side }: Full): void => side.mysqld.freeze(20_000);
+  const hasNoLease = (view: View): boolean => view.leaseRemainingMs === 0;
+  /** Each row has a fault, where it happens, the simulated time in which the node's view must show it, and how. */
+  const FAULTS: readonly [string, 'master' | 'replica', number, (on: Full) => void, (view: View) => boolean][] = [
+    [
+      'a changed setting',
+      'replica',
+      420,
+      ({ side }) => side.mysqld.change('binlog_format', 'MIXED'),
+      ({ agent }) => !agent?.servingReads,
+    ],
+    ['a frozen mysqld', 'replica', 3_220, freeze, ({ agent }) => agent?.silent === true],
+    ['a frozen mysqld', 'master', 4_020, freeze, hasNoLease],
+    ['a stalled disk', 'master', 4_020, ({ side }) => side.mysqld.stallDisk(20_000), hasNoLease],
+    [
+      'a frozen agent',
+      'replica',
+      1_020,
+      ({ node }) => node.processes.get('agent')?.freeze(20_000),
+      (view) => !view.agentAlive,
+    ],
+  ];
+
+  it.each(FAULTS)('notices %s on a %s within %i ms', async (what, where, limitMs, inject, shows) => {
+    for (const offsetMs of [0, 130, 260, 390].slice(0, count(4, 1))) {
+      const { cluster, pass, [where]: victim } = await steady();
+      const isShown = (): boolean => shows(victim.node.server?.services.view() as View);
+      await pass(offsetMs);
+      expect(isShown()).toBe(false);
+      inject(victim);
+      await cluster.until(what, isShown, limitMs);
+    }
   });
 });

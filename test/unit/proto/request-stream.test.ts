@@ -64,3 +64,16 @@ test('a broken stream fails the waiting requests, and the next request opens a n
   streams[1]?.emit('data', answer(streams[1]?.asked[0], { lease: lease(5) }));
   expect(await next).toMatchObject({ remainingMs: 5 });
 });
+
+test('the error with which an older binlogsvr answers a sign of life asks for a whole report', async () => {
+  const { talk, streams } = server();
+  const opening = talk.ask('lease', {}, 1000);
+  const [{ asked, emit }] = streams as [(typeof streams)[0]];
+  let wanted = 0;
+  talk.signOfLife('', () => wanted++);
+  emit('data', answer(asked[0], { lease: lease(0) }));
+  await opening;
+  expect(wanted).toBe(0);
+  emit('data', answer(asked[1], { code: 'UNAVAILABLE' }));
+  expect(wanted).toBe(1);
+});
