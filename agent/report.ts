@@ -4,7 +4,7 @@ import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import { SERVING_SILENT_MS_MAX } from './health/health.ts';
 import type { AgentContext, Exposure } from './shared/context.ts';
 
-/** The parts of the report that loop/reporter.ts collects. */
+/** The parts of the report that reporter.ts collects. */
 export type OwnFacts = Omit<AgentReport, SeenByAll> &
   Readonly<{
     exposure: Exposure;

@@ -80,7 +80,7 @@ export type Exposure = Readonly<{
   reachable: boolean;
 }>;
 
-/** What the parts of the agent share. Only loop/parts.ts makes one. */
+/** What the parts of the agent share. Only parts.ts makes one. */
 export type AgentContext = Readonly<{
   options: AgentOptions;
   server: MysqldServer;

@@ -1,18 +1,18 @@
 // Performs the action that the agent has decided on.
 
-import { adviceOf, PhxError } from '../../base/errors.ts';
-import { unreachable } from '../../base/invariant.ts';
-import type { Action, Observation } from '../decide.ts';
-import { openForReads, recover, takeOffline } from '../recovery/recovery.ts';
-import { closeReaders, demote } from '../roles/demotion.ts';
-import { resumeEvents, stopEvents } from '../roles/event-pause.ts';
-import { GivenUp, promote, resume } from '../roles/promotion.ts';
-import { stopMysqld } from '../roles/shutdown.ts';
-import { switchOver } from '../roles/switchover.ts';
-import { isPaused } from '../shared/context.ts';
-import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
-import { heed, RPC_MS_MAX } from '../shared/log-calls.ts';
+import { adviceOf, PhxError } from '../base/errors.ts';
+import { unreachable } from '../base/invariant.ts';
+import type { Action, Observation } from './decide.ts';
 import type { AgentParts } from './parts.ts';
+import { openForReads, recover, takeOffline } from './recovery/recovery.ts';
+import { closeReaders, demote } from './roles/demotion.ts';
+import { resumeEvents, stopEvents } from './roles/event-pause.ts';
+import { GivenUp, promote, resume } from './roles/promotion.ts';
+import { stopMysqld } from './roles/shutdown.ts';
+import { switchOver } from './roles/switchover.ts';
+import { isPaused } from './shared/context.ts';
+import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from './shared/errors.ts';
+import { heed, RPC_MS_MAX } from './shared/log-calls.ts';
 
 /** `signal` fires when the action has lost its purpose. */
 export async function perform(

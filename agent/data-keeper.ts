@@ -1,15 +1,15 @@
 // Follows whether this node's data can apply the log, and holds the means to repair or replace it.
 
-import type { MonoMs } from '../../base/brands.ts';
-import { ApplierCrashes } from '../applier/applier-crashes.ts';
-import { ApplierStop } from '../applier/applier-stop.ts';
-import { ReplicaRepair } from '../applier/replica-repair.ts';
-import { DamageWatch } from '../health/damage-watch.ts';
-import { DamagedData } from '../recovery/damaged-data.ts';
-import type { Recloner } from '../recovery/reclone.ts';
-import { becomeReplica } from '../recovery/recovery.ts';
-import { RepairOrders } from '../repair-orders.ts';
-import type { AgentContext } from '../shared/context.ts';
+import type { MonoMs } from '../base/brands.ts';
+import { ApplierCrashes } from './applier/applier-crashes.ts';
+import { ApplierStop } from './applier/applier-stop.ts';
+import { ReplicaRepair } from './applier/replica-repair.ts';
+import { DamageWatch } from './health/damage-watch.ts';
+import { DamagedData } from './recovery/damaged-data.ts';
+import type { Recloner } from './recovery/reclone.ts';
+import { becomeReplica } from './recovery/recovery.ts';
+import { RepairOrders } from './repair-orders.ts';
+import type { AgentContext } from './shared/context.ts';
 
 export class DataKeeper {
   readonly orders: RepairOrders | null;

@@ -1,13 +1,13 @@
 // Offers this node as the next master, in an election or in a switchover.
 
-import { delay } from '../../base/async.ts';
-import { decide, type Observation } from '../decide.ts';
-import { relate } from '../mysqld/mysqld-watch.ts';
-import type { AgentContext } from '../shared/context.ts';
-import { heed, RPC_MS_MAX } from '../shared/log-calls.ts';
-import { TakeOver } from '../take-over.ts';
-import { campaignDelayMs } from './campaign-turn.ts';
-import { type Preparation, prepare } from './master-setup.ts';
+import { delay } from '../base/async.ts';
+import { decide, type Observation } from './decide.ts';
+import { relate } from './mysqld/mysqld-watch.ts';
+import { campaignDelayMs } from './roles/campaign-turn.ts';
+import { type Preparation, prepare } from './roles/master-setup.ts';
+import type { AgentContext } from './shared/context.ts';
+import { heed, RPC_MS_MAX } from './shared/log-calls.ts';
+import { TakeOver } from './take-over.ts';
 
 export class Candidacy {
   readonly takeOver = new TakeOver();

@@ -1,19 +1,19 @@
 // Makes the parts of an agent and connects them.
 
-import type { AgentReport } from '../../proto/binlogsvr-types.ts';
-import { Slowdown } from '../health/slowdown.ts';
-import { SuspendDetector } from '../health/suspend-detector.ts';
-import { MysqldWatch } from '../mysqld/mysqld-watch.ts';
-import { Candidacy } from '../roles/candidacy.ts';
-import { Mastership } from '../roles/mastership.ts';
-import type { AgentContext, AgentOptions } from '../shared/context.ts';
-import { isSteady } from '../shared/steady.ts';
-import { Timeline } from '../shared/timeline.ts';
-import { ViewKeeper } from '../shared/view-keeper.ts';
-import { SourceFollower } from '../standby/follower.ts';
-import { TaskRunner } from '../tasks/task-runner.ts';
+import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import { AgentState } from './agent-state.ts';
+import { Candidacy } from './candidacy.ts';
 import { DataKeeper } from './data-keeper.ts';
+import { Slowdown } from './health/slowdown.ts';
+import { SuspendDetector } from './health/suspend-detector.ts';
+import { MysqldWatch } from './mysqld/mysqld-watch.ts';
+import { Mastership } from './roles/mastership.ts';
+import type { AgentContext, AgentOptions } from './shared/context.ts';
+import { isSteady } from './shared/steady.ts';
+import { Timeline } from './shared/timeline.ts';
+import { ViewKeeper } from './shared/view-keeper.ts';
+import { SourceFollower } from './standby/follower.ts';
+import { TaskRunner } from './tasks/task-runner.ts';
 
 export type AgentParts = Readonly<{
   context: AgentContext;

@@ -1,11 +1,11 @@
 // Keeps the agent's role, and what the status says about it.
 
-import type { Logger } from '../../base/ports.ts';
-import type { AgentRole } from '../../proto/binlogsvr-types.ts';
-import { sameExposure } from '../report.ts';
-import { move } from '../roles/roles.ts';
-import type { Exposure } from '../shared/context.ts';
-import type { Remedy } from '../shared/errors.ts';
+import type { Logger } from '../base/ports.ts';
+import type { AgentRole } from '../proto/binlogsvr-types.ts';
+import { sameExposure } from './report.ts';
+import { move } from './roles/roles.ts';
+import type { Exposure } from './shared/context.ts';
+import type { Remedy } from './shared/errors.ts';
 
 export class AgentState {
   /** Why the role is 'failed'. `remedy` says what can end that. */

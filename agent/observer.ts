@@ -1,12 +1,12 @@
 // Collects from the agent's parts the facts on which it decides.
 
-import type { Clock } from '../../base/ports.ts';
-import type { Observation } from '../decide.ts';
-import { hasNewSkips } from '../recovery/skips.ts';
-import { campaignTurn } from '../roles/campaign-turn.ts';
-import { isPaused, storeSetOf } from '../shared/context.ts';
-import { watchMode } from '../watch-mode.ts';
+import type { Clock } from '../base/ports.ts';
+import type { Observation } from './decide.ts';
 import type { AgentParts } from './parts.ts';
+import { hasNewSkips } from './recovery/skips.ts';
+import { campaignTurn } from './roles/campaign-turn.ts';
+import { isPaused, storeSetOf } from './shared/context.ts';
+import { watchMode } from './watch-mode.ts';
 
 /** Measures how long a condition has been true. The caller checks it periodically. */
 class ConditionTimer {

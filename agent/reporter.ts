@@ -1,10 +1,10 @@
 // Collects from the agent's parts the facts that it reports to binlogsvr.
 
-import type { AgentReport } from '../../proto/binlogsvr-types.ts';
-import { ReportedGtids } from '../recovery/reported-gtids.ts';
-import { composeReport } from '../report.ts';
-import { keepsBinlogFile } from '../roles/detach.ts';
+import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import type { AgentParts } from './parts.ts';
+import { ReportedGtids } from './recovery/reported-gtids.ts';
+import { composeReport } from './report.ts';
+import { keepsBinlogFile } from './roles/detach.ts';
 
 export class Reporter {
   readonly #parts: AgentParts;
