@@ -7,13 +7,13 @@ import { describeExit, type MysqldExit } from '../mysqld/mysqld-host.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { decide, type Observation } from './decide.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
+import { ALERT_BEAT_MS } from './mysqld/beat.ts';
 import { Observer } from './observer.ts';
 import { type AgentParts, assemble } from './parts.ts';
 import { handleFailure, perform } from './perform.ts';
 import { EndedAtStart } from './recovery/recovery.ts';
 import { Reporter } from './reporter.ts';
 import { stopMysqld } from './roles/shutdown.ts';
-import { ALERT_BEAT_MS } from './shared/beat.ts';
 import type { Agent, AgentOptions } from './shared/context.ts';
 import { isSteady } from './shared/steady.ts';
 

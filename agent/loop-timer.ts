@@ -2,7 +2,7 @@
 
 import { atEveryBeat } from '../base/heartbeat.ts';
 import type { Clock } from '../base/ports.ts';
-import { AGENT_BEAT_MS } from './shared/beat.ts';
+import { AGENT_BEAT_MS } from './mysqld/beat.ts';
 
 /** The first pause after a failure. It doubles up to a limit. */
 const RETRY_MS = 250;

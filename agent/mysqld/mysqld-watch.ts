@@ -9,7 +9,7 @@ import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { XaView } from '../../proto/binlogsvr-types.ts';
-import { AGENT_BEAT_MS, ALERT_BEAT_MS, CALM_BEAT_MS } from '../shared/beat.ts';
+import { AGENT_BEAT_MS, ALERT_BEAT_MS, CALM_BEAT_MS } from './beat.ts';
 import { XaJudge, type XaVerdict, xaDifference } from './xa.ts';
 
 /** How mysqld's executed GTIDs compare with those in the local store. */

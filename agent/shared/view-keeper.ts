@@ -5,7 +5,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AgentReport, BinlogsvrClient, View } from '../../proto/binlogsvr-types.ts';
-import { AGENT_BEAT_MS } from './beat.ts';
+import { AGENT_BEAT_MS } from '../mysqld/beat.ts';
 
 /** binlogsvr sends a view at least every 500 ms. An older view than this is ignored. */
 export const VIEW_AGE_MS_MAX = 2_000;
