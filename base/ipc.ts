@@ -38,3 +38,7 @@ export type AliveQuestion = Readonly<{ kind: 'alive' }>;
 
 export const isAliveMessage = (message: unknown): message is AliveQuestion =>
   typeof message === 'object' && message !== null && (message as { kind?: unknown }).kind === 'alive';
+
+/** A message of any other kind serves as a liveness check too if it has this field. */
+export const asksIfAlive = (message: unknown): boolean =>
+  isAliveMessage(message) || (message as { asksIfAlive?: unknown } | null)?.asksIfAlive === true;

@@ -372,7 +372,8 @@ export class NodeServices {
       : 'nobody';
   }
 
-  leaseReply(): LeaseReply {
+  leaseReply(proxiesOf = 0): LeaseReply {
+    this.drainer.askedForLease(proxiesOf, this.#takeoverMs);
     return {
       node: this.#node,
       epoch: this.replicatedLog.state.epoch,

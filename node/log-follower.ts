@@ -1,5 +1,6 @@
 // Copies what a node's processes write to their log files to one output, such as that of a container.
 
+import { atNextBeat } from '../base/heartbeat.ts';
 import type { Clock } from '../base/ports.ts';
 import { type LogLine, readLogs } from './log-reader.ts';
 
@@ -41,7 +42,7 @@ export class LogFollower {
 
   #follow(): void {
     if (this.#closed) return;
-    this.#cancel = this.#clock.after(READ_EVERY_MS, () => {
+    this.#cancel = atNextBeat(this.#clock, READ_EVERY_MS, () => {
       this.#reading = this.#read().then(() => this.#follow());
     });
   }

@@ -34,9 +34,10 @@ import type {
 } from './binlogsvr-types.ts';
 import { serviceClass } from './loader.ts';
 import { type Answered, type AskCall, type Asked, RequestStream } from './request-stream.ts';
-import { authMetadata, channelCredentials, clientOptions } from './rpc-channel.ts';
+import { authMetadata, channelCredentials, clientOptions, type Pings } from './rpc-channel.ts';
 import { fromServiceError } from './rpc-errors.ts';
 import { ownCertificateFault } from './tls-files.ts';
+import { type ViewUpdate, withProgress } from './view-progress.ts';
 
 const COMPARE_BATCH = 1000;
 /** A switchover that has started succeeds or fails within this time. */
@@ -67,8 +68,9 @@ export function createBinlogsvrClient(
   address: string,
   security: Security,
   node: number | null = null,
+  pings: Pings = 'always',
 ): BinlogsvrClient & MembershipClient & NodeToolClient & ConnectionProgress {
-  return new GrpcBinlogsvrClient(address, security, node);
+  return new GrpcBinlogsvrClient(address, security, node, pings);
 }
 
 class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeToolClient {
@@ -81,14 +83,14 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
   #progressAt = Number.NEGATIVE_INFINITY;
   #closed = false;
 
-  constructor(address: string, security: Security, node: number | null) {
+  constructor(address: string, security: Security, node: number | null, pings: Pings) {
     this.address = address;
     this.#security = security;
     const [Binlogsvr, Admin] = [serviceClass('Binlogsvr'), serviceClass('Admin')];
     const credentials = channelCredentials(security, node, () => {
       this.#progressAt = performance.now();
     });
-    const options = clientOptions(address);
+    const options = clientOptions(address, pings);
     const binlogsvr = new Binlogsvr(address, credentials, options);
     this.#binlogsvr = binlogsvr as unknown as Raw;
     const shared = { ...options, channelOverride: binlogsvr.getChannel() };
@@ -143,8 +145,8 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     this.#requests.signOfLife(gtidExecuted, wantsReport);
   }
 
-  lease(timeoutMs: number): Promise<LeaseReply> {
-    return this.#ask('lease', {}, timeoutMs);
+  lease(timeoutMs: number, proxiesOf = 0): Promise<LeaseReply> {
+    return this.#ask('lease', { proxiesOf }, timeoutMs);
   }
 
   status(timeoutMs: number): Promise<NodeStatus> {
@@ -305,10 +307,14 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
   async *subscribe(signal: AbortSignal, proxiesOf = 0): AsyncGenerator<View, void, undefined> {
     this.#assertOpen();
     if (signal.aborted) return;
-    const open = this.#binlogsvr.subscribe as (request: object, m: Metadata) => ClientReadableStream<View>;
-    const call = open.call(this.#binlogsvr, { proxiesOf }, this.#metadata);
+    const open = this.#binlogsvr.subscribe as (request: object, m: Metadata) => ClientReadableStream<ViewUpdate>;
+    const call = open.call(this.#binlogsvr, { proxiesOf, takesProgress: true }, this.#metadata);
     const newest = new Newest<View>();
-    call.on('data', (view: View) => newest.push(view));
+    let view: View | null = null;
+    call.on('data', (update: ViewUpdate) => {
+      view = update.progress ? view && withProgress(view, update.progress) : update;
+      if (view !== null) newest.push(view);
+    });
     call.on('error', (error: Error) => newest.end(fromServiceError(error, `subscribe to ${this.address}`)));
     call.on('end', () => {
       newest.end(new PhxError('UNAVAILABLE', `subscribe to ${this.address}: the server ended the stream`));

@@ -169,7 +169,7 @@ export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 /** A replica's progress in a large transaction. */
 
 export type View = Message<
-  Wire.View,
+  Omit<Wire.View, 'progress'>,
   | 'configVersion'
   | 'purged'
   | 'disabledEvents'
@@ -383,7 +383,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
   drained?(report: Drained, timeoutMs: number): Promise<void>;
   /** Returns the state of each of these sessions of the node's MySQL. Older releases answer UNAVAILABLE. */
   sessionStates?(ids: readonly number[], timeoutMs: number): Promise<readonly SessionState[]>;
-  lease(timeoutMs: number): Promise<LeaseReply>;
+  lease(timeoutMs: number, proxiesOf?: number): Promise<LeaseReply>;
   status(timeoutMs: number): Promise<NodeStatus>;
 }
 

@@ -480,6 +480,7 @@ export interface LeaseReply {
 }
 
 export interface LeaseRequest {
+  'proxiesOf': (number);
 }
 
 export interface LogHold {
@@ -813,6 +814,25 @@ export interface ProcessListReply {
 export interface ProcessListRequest {
 }
 
+export interface Progress {
+  'renewal': (number);
+  'appliedIndex': (number);
+  'chosenIndex': (number);
+  'appendSeq': (number);
+  'gtidSet': (string);
+  'takeoverInMs': (number);
+  'leaseRemainingMs': (number);
+  'lagMs': (number);
+  /**
+   * It belongs to the agent's report.
+   */
+  'gtidExecuted': (string);
+  /**
+   * It is absent if it has not changed.
+   */
+  'sync': (SyncStatus | null);
+}
+
 export interface ProxySession {
   'port': (string);
   'client': (string);
@@ -983,6 +1003,7 @@ export interface StoreName {
 
 export interface SubscribeRequest {
   'proxiesOf': (number);
+  'takesProgress': (boolean);
 }
 
 export interface Suspect {
@@ -1241,6 +1262,10 @@ export interface View {
    * During a drain: the proxies of every connected node take part in it. Those of an older release do not.
    */
   'allProxiesDrain': (boolean);
+  /**
+   * If this is set, no other field is. The view is then the previous one of the stream, with these values.
+   */
+  'progress': (Progress | null);
 }
 
 export interface Xa {

@@ -27,7 +27,7 @@ function makeClass(name: ServiceName): ServiceClientConstructor {
   const codecOf = name === 'Peer' ? frameCodec : objectCodec;
   const definitionOf = (method: protobuf.Method): MethodDefinition<object, object> => {
     const request = codecOf(service.lookupType(method.requestType));
-    const response = codecOf(service.lookupType(method.responseType));
+    const response = (method.name === 'Subscribe' ? viewUpdateCodec : codecOf)(service.lookupType(method.responseType));
     return {
       path: `/${fullName}/${method.name}`,
       originalName: method.name.replace(/^./, (first) => first.toLowerCase()),
@@ -47,6 +47,19 @@ function objectCodec(type: protobuf.Type): Codec {
   return {
     encode: (message) => type.encode(type.fromObject(message)).finish() as Buffer,
     decode: (bytes) => type.toObject(type.decode(bytes), AS_OBJECTS),
+  };
+}
+
+/** A view that holds only `progress` is not given the defaults of all its other fields. */
+function viewUpdateCodec(type: protobuf.Type): Codec {
+  const progressType = type.lookupType('Progress');
+  return {
+    ...objectCodec(type),
+    decode: (bytes) => {
+      const view = type.decode(bytes) as protobuf.Message & Readonly<{ progress: protobuf.Message | null }>;
+      if (view.progress === null) return type.toObject(view, AS_OBJECTS);
+      return { progress: progressType.toObject(view.progress, AS_OBJECTS) };
+    },
   };
 }
 

@@ -9,7 +9,7 @@ import { fromServiceError } from './rpc-errors.ts';
 export type Asked = Readonly<{
   report: AgentReport;
   renew: Readonly<{ epoch: number }>;
-  lease: object;
+  lease: Readonly<{ proxiesOf?: number }>;
   position: object;
   drained: Drained;
   sessionStates: Readonly<{ ids: readonly number[] }>;

@@ -40,19 +40,32 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.ssl_target_name_override': 'phxsql',
 };
 
+/** A ping wakes both processes. Where other messages show sooner that a connection is dead, pings only clean up. */
+const SELDOM_PING_MS = 10_000;
+
+const PINGS = {
+  always: {},
+  /** This is for a client that is idle most of the time. */
+  'during calls': { 'grpc.keepalive_permit_without_calls': 0 },
+  /** This is for a client whose owner notices a silent connection and replaces it. */
+  seldom: { 'grpc.keepalive_time_ms': SELDOM_PING_MS },
+} as const satisfies Record<string, ChannelOptions>;
+
+export type Pings = keyof typeof PINGS;
+
 /**
  * Turns keepalives off on loopback. They detect dead hosts, whereas a local process closes its connections when it
  * exits and misses deadlines when it hangs.
  */
-export function clientOptions(address: string): ChannelOptions {
+export function clientOptions(address: string, pings: Pings): ChannelOptions {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
-  return isLoopback(host) ? { ...CHANNEL_OPTIONS, 'grpc.keepalive_time_ms': -1 } : CHANNEL_OPTIONS;
+  return { ...CHANNEL_OPTIONS, ...(isLoopback(host) ? { 'grpc.keepalive_time_ms': -1 } : PINGS[pings]) };
 }
 
 export const SERVER_OPTIONS: ChannelOptions = {
   'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
   'grpc.max_send_message_length': MESSAGE_BYTES_MAX,
-  'grpc.keepalive_time_ms': 1000,
+  'grpc.keepalive_time_ms': SELDOM_PING_MS,
   'grpc.keepalive_timeout_ms': 2000,
   'grpc-node.flow_control_window': 8 * 1024 * 1024,
   'grpc.enable_channelz': 0,

@@ -5,11 +5,21 @@ import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { experimental } from '@grpc/grpc-js';
 import { PhxError, reasonOf } from '../base/errors.ts';
+import { atEveryBeat } from '../base/heartbeat.ts';
+import type { Clock } from '../base/ports.ts';
 import type { TlsFiles } from '../base/topology.ts';
 import type { CertificateStatus } from './binlogsvr-types.ts';
 
 /** How often the files are checked for changes. */
 const POLL_EVERY_MS = 2_000;
+
+/** A command must be able to exit, so its timers do not keep the process alive. */
+let repeat = (poll: () => void): unknown => setInterval(poll, POLL_EVERY_MS).unref();
+
+/** Checks the files that are loaded from now on with the heartbeat. This is for processes that run until they are stopped. */
+export function pollCertificatesOnBeats(clock: Clock): void {
+  repeat = (poll) => atEveryBeat(clock, POLL_EVERY_MS, poll);
+}
 
 type Material = Readonly<{ ca: Buffer; cert: Buffer; key: Buffer }>;
 type CaListener = experimental.CaCertificateUpdateListener;
@@ -49,7 +59,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
     this.#files = files;
     this.#material = readMaterial(files);
     this.#facts = factsOf(this.#material);
-    setInterval(() => this.poll(), POLL_EVERY_MS).unref();
+    repeat(() => this.poll());
   }
 
   get facts(): CertificateFacts {

@@ -2,6 +2,7 @@
 
 import { withDeadline } from '../base/async.ts';
 import { LAST_ANSWERS_MS } from '../base/drain.ts';
+import { atEveryBeat, BEAT_MS } from '../base/heartbeat.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { ProxySession } from '../base/proxy-session.ts';
 import type { NodeAddress } from '../base/topology.ts';
@@ -21,7 +22,8 @@ import { SplitPort, type SplitSettings, type SplitStats } from './split/split-po
 
 /** The most that is read from a socket at once. mysqld itself writes 16 KiB at a time. */
 const READ_BUFFER_BYTES = 64 * 1024;
-const LEASE_WATCH_MS = 250;
+/** The lease bound is checked this often while no idle session could be due before the next check. */
+const CALM_WATCH_MS = 2000;
 
 export type ProxyWorkerOptions = Readonly<{
   self: NodeAddress;
@@ -64,6 +66,7 @@ export class ProxyWorker implements AsyncDisposable {
   #rwPort = 0;
   #roPort = 0;
   #splitPort = 0;
+  #watchMs = 0;
   #cancelWatch: () => void = () => {};
   #closing: Promise<void> | undefined;
 
@@ -139,6 +142,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#ro.setView(view);
     this.#split?.setView(view);
     this.#reporter.setView(view);
+    if (this.#closing === undefined) this.#watchLease();
   }
 
   /** Passes on a majority's answer to the request with this ticket. */
@@ -152,7 +156,12 @@ export class ProxyWorker implements AsyncDisposable {
    * so that pools connect elsewhere.
    */
   #watchLease(): void {
-    this.#cancelWatch = this.#clock.after(LEASE_WATCH_MS, () => {
+    const leftMs = this.#guard.leftMs();
+    const ms = leftMs > 0 && leftMs + this.#limits.leaseLostMs > CALM_WATCH_MS ? CALM_WATCH_MS : BEAT_MS;
+    if (ms === this.#watchMs) return;
+    this.#watchMs = ms;
+    this.#cancelWatch();
+    this.#cancelWatch = atEveryBeat(this.#clock, ms, () => {
       if (this.#guard.pastMs() > this.#limits.leaseLostMs) {
         const reason = 'the lease of the master was not confirmed for too long';
         for (const port of [this.#rw, this.#ro]) port.cutGuarded(reason);

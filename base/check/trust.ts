@@ -30,6 +30,8 @@ export type Trust = Readonly<{
   unlike: readonly number[];
 }>;
 
+export const FULL_TRUST: Trust = { suspects: [], unlike: [] };
+
 export function trustOf({ self, members, master, findings, reports }: TrustFacts): Trust {
   const reference = referenceOf(findings, master);
   const because = (why: string, nodes: readonly number[]): readonly Suspect[] => nodes.map((node) => ({ node, why }));

@@ -29,12 +29,12 @@ import type {
   PauseRequest,
   SnapshotHoldRequest,
   TailTransaction,
-  View,
 } from '../../proto/binlogsvr-types.ts';
 import type { Answer, Answered, Asked, Question } from '../../proto/request-stream.ts';
 import { type Callers, type IncomingCall, objectionTo } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 import { serverDefinition } from '../../proto/server-definition.ts';
+import type { ViewUpdate } from '../../proto/view-progress.ts';
 import type { NodeServices } from '../node-services.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
 import type { StoreName } from '../state/store-name.ts';
@@ -106,7 +106,7 @@ const DEADLINE_SHARE = 0.95;
 /** The most batches that may wait in a binlog tail comparison. At this limit the server stops reading the stream. */
 const COMPARE_BATCHES_MAX = 8;
 
-type ViewStream = ServerWritableStream<Readonly<{ proxiesOf: number }>, View>;
+type ViewStream = ServerWritableStream<Readonly<{ proxiesOf: number; takesProgress: boolean }>, ViewUpdate>;
 type Unary<Request> = ServerUnaryCall<Request, unknown>;
 
 /** The operator tools that the enclosing process provides. */
@@ -165,7 +165,7 @@ export function registerRpc(
       else call.emit('error', toServiceError(objection));
     };
   const service = serverDefinition('Binlogsvr');
-  const subscribe = service['Subscribe'] as MethodDefinition<unknown, View>;
+  const subscribe = service['Subscribe'] as MethodDefinition<unknown, ViewUpdate>;
   const views = { ...subscribe, responseSerialize: cacheLast(subscribe.responseSerialize) };
   server.addService({ ...service, Subscribe: views } as ServiceDefinition, {
     baseline: unary('own node', ({ gtidSet, source }: { gtidSet: string; source: string }, ms) =>
@@ -210,7 +210,7 @@ export function registerRpc(
           own();
           return lease.renew(epoch, Math.min(CALL_MS_MAX, ms * DEADLINE_SHARE));
         },
-        lease: () => services.leaseReply(),
+        lease: ({ proxiesOf }) => services.leaseReply(proxiesOf),
         drained: (report) => {
           services.drainer.reported(report);
           return {};
@@ -317,9 +317,12 @@ function serveViews(call: ViewStream, { feed, drainer }: NodeServices): void {
     call.emit('error', toServiceError(new PhxError('BUSY', `subscribe: ${SUBSCRIBERS_MAX} streams are open already`)));
     return;
   }
-  const { ready, remove } = feed.add({ push: (view) => call.write(view), drains: call.request.proxiesOf !== 0 });
+  const { proxiesOf, takesProgress } = call.request;
+  const { ready, remove } = feed.add({
+    push: (view, update) => call.write(takesProgress ? update : view),
+    drains: proxiesOf !== 0,
+  });
   call.on('drain', ready);
-  const { proxiesOf } = call.request;
   const removals = proxiesOf === 0 ? [remove] : [remove, drainer.addProxies(proxiesOf)];
   for (const each of removals) call.on('cancelled', each).on('error', each).on('close', each);
 }

@@ -1,7 +1,9 @@
 // Pushes the node's view to its subscribers.
 
+import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { updateFor, type ViewUpdate } from '../../proto/view-progress.ts';
 import { differsUrgently } from './view.ts';
 
 /**
@@ -16,8 +18,11 @@ export const SUBSCRIBERS_MAX = 256;
 export const DEFERRED_MS = 200;
 
 export type Subscriber = Readonly<{
-  /** Returns false if the subscriber cannot take more now. It calls ready() when it can. */
-  push: (view: View) => boolean;
+  /**
+   * `update` gives the same view to a subscriber that has the previous one, and is usually much smaller. Returns false if
+   * the subscriber cannot take more now. It calls ready() when it can.
+   */
+  push: (view: View, update: ViewUpdate) => boolean;
   /** True for proxies that hold their clients during a drain. */
   drains?: boolean;
 }>;
@@ -47,7 +52,7 @@ function proxiesCanWait(view: View, told: View | null): boolean {
   return !!view.drain && view.drain.id === told.drain?.id && view.drain.overdue === told.drain.overdue;
 }
 
-type Subscription = { readonly subscriber: Subscriber; blocked: boolean; pending: boolean };
+type Subscription = { readonly subscriber: Subscriber; blocked: boolean; pending: boolean; last: View | null };
 
 /**
  * Sends the current view to subscribers whenever it changes. A change that a subscriber may be waiting for is sent in
@@ -61,8 +66,8 @@ export class ViewFeed {
   #checking = false;
   #sent: View | null = null;
   #sentToAll: View | null = null;
-  #isDeferring = false;
-  #cancelTimer: (() => void) | null = null;
+  #cancelDeferred: (() => void) | null = null;
+  #stopBeats: (() => void) | null = null;
 
   constructor(clock: Clock, build: () => View) {
     this.#clock = clock;
@@ -94,11 +99,11 @@ export class ViewFeed {
   }
 
   add(subscriber: Subscriber): { ready: () => void; remove: () => void } {
-    const subscription: Subscription = { subscriber, blocked: false, pending: false };
+    const subscription: Subscription = { subscriber, blocked: false, pending: false, last: null };
     this.#subscriptions.add(subscription);
     const view = this.#build();
     this.#push(subscription, view);
-    this.#armHeartbeat();
+    this.#stopBeats ??= atEveryBeat(this.#clock, HEARTBEAT_MS, () => this.#beat());
     return {
       ready: () => {
         subscription.blocked = false;
@@ -112,41 +117,44 @@ export class ViewFeed {
   }
 
   close(): void {
-    this.#cancelTimer?.();
-    this.#cancelTimer = null;
-    this.#isDeferring = false;
+    this.#stopBeats?.();
+    this.#stopBeats = null;
+    this.#endDeferring();
+  }
+
+  #beat(): void {
+    if (this.#cancelDeferred !== null) return;
+    const view = this.#build();
+    this.#broadcast(view, this.#sentToAll === null ? view : updateFor(this.#sentToAll, view));
   }
 
   #sendExceptToProxies(view: View): void {
     this.#sent = view;
     for (const each of this.#subscriptions) if (!each.subscriber.drains) this.#push(each, view);
-    if (this.#isDeferring) return;
-    this.close();
-    this.#isDeferring = true;
-    this.#armHeartbeat(DEFERRED_MS);
+    this.#cancelDeferred ??= this.#clock.after(DEFERRED_MS, () => this.#broadcast(this.#build()));
   }
 
-  #broadcast(view: View): void {
+  #endDeferring(): void {
+    this.#cancelDeferred?.();
+    this.#cancelDeferred = null;
+  }
+
+  /** `update` is for the subscribers whose last view was the previous broadcast. */
+  #broadcast(view: View, update: ViewUpdate = view): void {
+    const before = this.#sentToAll;
     this.#sentToAll = view;
     this.#sent = view;
-    for (const subscription of this.#subscriptions) this.#push(subscription, view);
-    this.close();
-    this.#armHeartbeat();
+    this.#endDeferring();
+    for (const each of this.#subscriptions) this.#push(each, view, each.last === before ? update : view);
   }
 
-  #push(subscription: Subscription, view: View): void {
+  #push(subscription: Subscription, view: View, update: ViewUpdate = view): void {
     if (subscription.blocked) {
       subscription.pending = true;
       return;
     }
     subscription.pending = false;
-    subscription.blocked = !subscription.subscriber.push(view);
-  }
-
-  #armHeartbeat(ms: number = HEARTBEAT_MS): void {
-    this.#cancelTimer ??= this.#clock.after(ms, () => {
-      this.#cancelTimer = null;
-      this.#broadcast(this.#build());
-    });
+    subscription.last = view;
+    subscription.blocked = !subscription.subscriber.push(view, update);
   }
 }

@@ -13,6 +13,7 @@ import type {
   View,
   XaView,
 } from '../../proto/binlogsvr-types.ts';
+import { isSameData } from '../../proto/view-progress.ts';
 import { differingNodes } from '../state/check-rule.ts';
 import { memberStatus } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -129,11 +130,7 @@ function differ<T extends object>(a: T | null, b: T | null, ...but: readonly (ke
   if (a === null || b === null) return true;
   const keys = Object.keys(a) as (keyof T)[];
   if (keys.length !== Object.keys(b).length) return true;
-  return keys.some((key) => !but.includes(key) && !sameJson(a[key], b[key]));
-}
-
-function sameJson(a: unknown, b: unknown): boolean {
-  return a === b || (typeof a === 'object' && JSON.stringify(a) === JSON.stringify(b));
+  return keys.some((key) => a[key] !== b[key] && !but.includes(key) && !isSameData(a[key], b[key]));
 }
 
 const lists = new WeakMap<readonly Member[], readonly MemberStatus[]>();

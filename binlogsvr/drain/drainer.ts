@@ -44,7 +44,7 @@ export class Drainer {
   readonly #p: DrainerPort;
   readonly #conditions = new Conditions();
   /** One entry for each stream of views that a supervisor has open. */
-  readonly #subscribers = new Set<Readonly<{ node: number }>>();
+  readonly #subscribers = new Set<{ readonly node: number; servesUntil: number }>();
   readonly #drained = new Set<number>();
   #announced: Drain | null = null;
 
@@ -62,12 +62,21 @@ export class Drainer {
 
   /** Drains wait for the proxies of `node`, until the returned function is called. */
   addProxies(node: number): () => void {
-    const subscriber = { node };
+    const subscriber = { node, servesUntil: Number.POSITIVE_INFINITY };
     this.#subscribers.add(subscriber);
     return () => {
       this.#subscribers.delete(subscriber);
       this.poke();
     };
+  }
+
+  /**
+   * Unless the supervisor of `node` asks again within `ms`, it is frozen or cut off. Its proxies then forward nothing
+   * from this master any more, and no drain waits for them.
+   */
+  askedForLease(node: number, ms: number): void {
+    for (const each of this.#subscribers) if (each.node === node) each.servesUntil = this.#p.clock.now() + ms;
+    this.poke();
   }
 
   /** True during a drain in which the proxies of all connected members take part. A witness has no clients. */
@@ -160,7 +169,9 @@ export class Drainer {
   }
 
   #proxies(): readonly number[] {
-    return [...new Set([...this.#subscribers].map(({ node }) => node))].filter(this.#p.isUp);
+    const now = this.#p.clock.now();
+    const serving = [...this.#subscribers].filter(({ servesUntil }) => now <= servesUntil);
+    return [...new Set(serving.map(({ node }) => node))].filter(this.#p.isUp);
   }
 
   async #busy(): Promise<readonly MysqldSession[]> {

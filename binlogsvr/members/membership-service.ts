@@ -1,7 +1,7 @@
 // Carries out membership changes: adding, removing and replacing nodes, and changing their settings.
 
 import { instanceId, type NodeId } from '../../base/brands.ts';
-import { type Trust, trustOf } from '../../base/check/trust.ts';
+import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { DrainResult, MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
@@ -94,11 +94,15 @@ export class Membership {
   /** Says whose data is trusted, by the log and the hellos. A witness and a node that is stopping name no MySQL. */
   get trust(): Trust {
     const { self, state, hello, hellos } = this.#port;
-    const reports = [hello(), ...hellos()].flatMap(({ node, runs }) =>
+    const nodes = [hello(), ...hellos()];
+    const { findings } = loggedCheck(state());
+    // Every view asks, and there is hardly ever anything to weigh.
+    if (findings.length === 0 && !nodes.some(({ runs }) => runs?.unreadable || runs?.damaged)) return FULL_TRUST;
+    const reports = nodes.flatMap(({ node, runs }) =>
       runs?.mysql ? [{ node, unreadable: runs.unreadable === true, damaged: runs.damaged === true }] : [],
     );
     const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
-    return trustOf({ self, members, master: state().master, findings: loggedCheck(state()).findings, reports });
+    return trustOf({ self, members, master: state().master, findings, reports });
   }
 
   tick(now: number): void {

@@ -14,6 +14,7 @@ import {
 } from '../../base/check/check-state.ts';
 import { cannotRead } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { nodeList } from '../../base/text/wording.ts';
 import type { Security } from '../../base/topology.ts';
@@ -91,10 +92,10 @@ export async function runCheck(options: CheckerOptions, signal: AbortSignal): Pr
   // A replica that is about to become master should not go on reading for us.
   signal.addEventListener('abort', () => void readers.close(), { once: true });
   const checker = new Checker(options, readers);
-  for (let ms = START_MS; ; ms = TICK_MS) {
-    await delay(clock, ms, signal).catch(() => {});
-    if (signal.aborted) return;
+  await delay(clock, START_MS, signal).catch(() => {});
+  while (!signal.aborted) {
     await checker.tick();
+    await nextBeat(clock, TICK_MS, signal).catch(() => {});
   }
 }
 

@@ -3,6 +3,7 @@ import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
 import { durationText } from '../../base/text/wording.ts';
 import type { Stall, StallNews } from '../../mysqld/stalls/stall-news.ts';
@@ -256,7 +257,7 @@ export class OutageRecorder {
 
   #tick(): void {
     const { clock } = this.#o;
-    this.#cancelTick = clock.after(TICK_MS, () => {
+    this.#cancelTick = atNextBeat(clock, TICK_MS, () => {
       this.#tick();
       if (this.#waiting > 0) return;
       const outage = this.#outage;

@@ -1,6 +1,7 @@
+import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
 
-const TICK_MS = 250;
+const TICK_MS = 500;
 /** The agent reports pauses from a second on, and this process may have woken a little earlier. */
 const PAUSE_MS = 900;
 
@@ -19,7 +20,7 @@ export class PauseMeter {
   start(): void {
     this.#cancel();
     this.#measure();
-    this.#cancel = this.#clock.after(TICK_MS, () => this.start());
+    this.#cancel = atNextBeat(this.#clock, TICK_MS, () => this.start());
   }
 
   stop(): void {

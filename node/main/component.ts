@@ -1,6 +1,9 @@
 /** What every component's process does for its supervisor: it answers it, stops on a signal, and dies with it. */
-import { isAliveMessage, type ToBinlogsvr } from '../../base/ipc.ts';
+import { atNextBeat } from '../../base/heartbeat.ts';
+import { type AliveQuestion, asksIfAlive, isAliveMessage } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { pollCertificatesOnBeats } from '../../proto/tls-files.ts';
 import { applyConfig, isConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage } from '../log-level.ts';
 import { isMeasureQuestion, type MeasureAnswer, type Sample } from '../metrics/measures.ts';
@@ -35,6 +38,7 @@ export function dieWithSupervisor(): void {
 
 /** Messages that may wait for the component to listen. */
 const EARLY_MESSAGES_MAX = 256;
+const KEPT: ReadonlySet<unknown> = new Set(['pids', 'view', 'backup']);
 
 /** How often the supervisor has asked whether this process is alive. */
 export type Questions = () => number;
@@ -42,20 +46,24 @@ export type Questions = () => number;
 /**
  * Answers the supervisor's liveness checks and requests for metrics from the start. Node buffers messages only until
  * the first listener, so other messages are kept here until the component adds its own. The supervisor sends the
- * node's pids only when they change, so a listener that is added later still gets the last ones.
+ * kinds in KEPT only when they change, so a listener that is added later still gets the last ones.
  */
 export function answerSupervisor(name: string, samples: () => readonly Sample[] = () => []): Questions {
   limitHeapGrowth();
+  pollCertificatesOnBeats(systemClock);
   const early: unknown[] = [];
   const own = new ProcessMeasures(name);
   let questions = 0;
-  let lastPids: unknown = null;
+  const kept = new Map<unknown, unknown>();
   process.on('message', (message: unknown) => {
-    if ((message as ToBinlogsvr | null)?.kind === 'pids') lastPids = message;
-    if (isAliveMessage(message)) {
+    const kind = (message as Readonly<{ kind?: unknown }> | null)?.kind;
+    if (KEPT.has(kind)) kept.set(kind, message);
+    if (asksIfAlive(message)) {
       questions += 1;
-      say(message);
-    } else if (isLevelMessage(message)) {
+      say({ kind: 'alive' } satisfies AliveQuestion);
+    }
+    if (isAliveMessage(message)) return;
+    if (isLevelMessage(message)) {
       heedLevel(message);
     } else if (isConfigMessage(message)) {
       applyConfig(message.config);
@@ -67,7 +75,7 @@ export function answerSupervisor(name: string, samples: () => readonly Sample[] 
   process.on('newListener', (event, listener: (message: unknown) => void) => {
     if (event !== 'message') return;
     process.nextTick(() => {
-      if (lastPids !== null && !early.includes(lastPids)) listener(lastPids);
+      for (const last of kept.values()) if (!early.includes(last)) listener(last);
       for (const message of early.splice(0)) process.emit('message', message, undefined);
     });
   });
@@ -95,7 +103,7 @@ export function watchSupervisor(questions: Questions, clock: Clock, log: Logger,
       process.kill(ppid, 'SIGKILL');
       return;
     }
-    clock.after(askEveryMs, poll);
+    atNextBeat(clock, askEveryMs, poll);
   };
   poll();
 }

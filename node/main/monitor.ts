@@ -43,7 +43,7 @@ export async function runMonitor(): Promise<void> {
   );
   const live = new LiveConfig(config);
   const clock = systemClock;
-  const own = createBinlogsvrClient(rpcAddress({ host: local, rpc: self.rpc }), security, self.id);
+  const own = createBinlogsvrClient(rpcAddress({ host: local, rpc: self.rpc }), security, self.id, 'during calls');
   const source = { cluster: config.cluster, nodes, security, nodeDirs: new Map([[config.node, config.dataDir]]) };
   const collector = new StatusCollector({ ...source, self: config.node }, clock);
   const certificate = security.tls === null ? null : certificateFiles(security.tls);

@@ -1,7 +1,7 @@
 // Stores in the log that a cluster of an earlier release logs its cascades (config/mysqld/foreign-key-mode.ts).
 
-import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
 import { changeToLoggedCascades } from '../config/mysqld/foreign-key-mode.ts';
@@ -17,7 +17,7 @@ export async function shareForeignKeyMode(
   log: Logger,
 ): Promise<void> {
   for (;;) {
-    await delay(clock, LOOK_EVERY_MS);
+    await nextBeat(clock, LOOK_EVERY_MS);
     const { keepsLoggedCascades } = readSettingsRecord(node.dataDir);
     if (keepsLoggedCascades === false) return;
     const { state, membership } = replicatedLog;

@@ -110,6 +110,7 @@ function whyNoReplica(status: NodeStatus | string): string {
   if (membership?.maintenance) return 'it is in maintenance';
   const suspicion = ownSuspicion(status.view);
   if (suspicion !== '') return suspicion;
+  if (status.view.needsClone) return status.view.needsClone;
   if (agent === null) return 'its agent has not reported yet';
   return `${agent.role}${agent.reason === '' ? ', not serving reads' : `: ${agent.reason}`}`;
 }

@@ -1,11 +1,9 @@
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { Reply } from '../status/reply.ts';
-import type { ClusterStatus } from '../status/status.ts';
+import { type Acks, type ClusterSample, SAMPLE_MS } from './cluster-sample.ts';
 
 // This file keeps recent samples of the cluster for the status page's graphs.
 
-/** How often the cluster is sampled, and how long the samples are kept. */
-export const SAMPLE_MS = 5_000;
+/** How long the samples are kept. */
 export const HISTORY_MS = 3_600_000;
 
 /** One sample of the cluster. */
@@ -23,7 +21,6 @@ export type HistoryPoint = Readonly<{
 }>;
 
 type Counters = Readonly<{ at: number; transactions: number; acks: Acks | null }>;
-type Acks = Readonly<{ pid: number; count: number; ms: number }>;
 
 /** The samples of the last hour, from which the status page draws its graphs. */
 export class History {
@@ -34,16 +31,16 @@ export class History {
     return this.#points;
   }
 
-  sample(at: number, status: ClusterStatus, replies: ReadonlyMap<number, Reply>): void {
-    const counters: Counters = { at, transactions: countOf(status.gtid), acks: acksOf(status.master, replies) };
+  add({ at, epoch, master, gtid, acks, nodes }: ClusterSample): void {
+    const counters: Counters = { at, transactions: countOf(gtid), acks };
     const before = this.#before;
     const lag = Object.fromEntries(
-      status.nodes.flatMap(({ id, lagMs }) => (lagMs === null ? [] : [[String(id), lagMs] as const])),
+      nodes.flatMap(({ id, lagMs }) => (lagMs === null ? [] : [[String(id), lagMs] as const])),
     );
     this.#points.push({
       at,
-      epoch: status.epoch,
-      master: status.master,
+      epoch,
+      master,
       lag,
       tps: before === null ? null : rate(before, counters),
       ackMs: before === null ? null : meanAck(before.acks, counters.acks),
@@ -63,13 +60,6 @@ function rate(before: Counters, now: Counters): number | null {
   const seconds = (now.at - before.at) / 1000;
   const done = now.transactions - before.transactions;
   return Number.isFinite(done) && done >= 0 && seconds > 0 ? Math.round((done / seconds) * 10) / 10 : null;
-}
-
-function acksOf(master: number | null, replies: ReadonlyMap<number, Reply>): Acks | null {
-  const reply = master === null ? undefined : replies.get(master);
-  if (reply === undefined || 'error' in reply || reply.status.view.sync === null) return null;
-  const { pid, ackedTransactions, ackedMs = 0 } = reply.status.view.sync;
-  return { pid, count: ackedTransactions, ms: ackedMs };
 }
 
 /** The counters restart with their process, so they can be compared only for the same pid. */

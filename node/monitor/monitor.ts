@@ -1,5 +1,6 @@
 import { withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { diskSpace, disksUnder } from '../../base/system/disk-space.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
@@ -12,8 +13,9 @@ import { isMeasureAnswer, type MeasureQuestion, type Sample } from '../metrics/m
 import { nodeSamples } from '../metrics/of-node.ts';
 import { type ClusterStatus, hasMajority } from '../status/status.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
+import { type ClusterSample, SAMPLE_MS, sampleOfPoll } from './cluster-sample.ts';
 import type { HealthFacts } from './health.ts';
-import { History, type HistoryPoint, SAMPLE_MS } from './history.ts';
+import { History, type HistoryPoint } from './history.ts';
 import { HookRunner } from './hook-runner.ts';
 import { HOOKS_BEGIN, hookCalls, nodesDown } from './hooks.ts';
 import { Measuring } from './measuring.ts';
@@ -30,6 +32,8 @@ const UNCONFIRMED_LEASE_MS = 1_000;
 /** A health check is answered within this time, even if binlogsvr hangs. */
 const OWN_STATUS_TIMEOUT_MS = 700;
 const CLUSTER_TIMEOUT_MS = 1_000;
+/** A sample of the supervisor may be this late before the monitor polls the nodes instead. */
+const SAMPLE_LATE_MS = 1_000;
 const DISK_MS = 200;
 /** How long events are cached, and how many of them the page gets. */
 const EVENTS_MS = 2_000;
@@ -72,6 +76,10 @@ export class Monitor {
   #hooks = HOOKS_BEGIN;
   /** For each node, why it does not answer, or '' if it does. */
   #down: ReadonlyMap<number, string> = new Map();
+  /** The nodes that answered the last poll. */
+  #answered: readonly number[] = [];
+  #pollsFrom = 0;
+  #pointAt = Number.NEGATIVE_INFINITY;
   #cancelSample: () => void = () => {};
   #cancelDemotion: () => void = () => {};
 
@@ -102,9 +110,31 @@ export class Monitor {
     if (isMeasureAnswer(message)) this.#measuring.answered(message);
     else if (message.kind === 'view') this.#seen(message.view);
     else if (message.kind === 'node') this.#news = message;
+    else if (message.kind === 'sample') this.#sampled(message.sample);
+  }
+
+  /**
+   * The supervisor's sample saves a poll, once a poll has reached the same nodes and so has connected to them.
+   * on_node_down would come a sample later that way, so a master with that hook always polls.
+   */
+  #sampled(sample: ClusterSample): void {
+    const { config, clock } = this.#o;
+    const { nodes, master } = sample;
+    if (master === config.node && config.hooks.commands.on_node_down !== null) return;
+    if (nodes.length !== this.#answered.length || nodes.some(({ id }) => !this.#answered.includes(id))) return;
+    this.#pollsFrom = clock.now() + SAMPLE_MS + SAMPLE_LATE_MS;
+    this.#down = new Map(nodes.map(({ id }) => [id, '']));
+    // A rate over the short time since a poll would be mostly noise.
+    if (clock.now() - this.#pointAt >= SAMPLE_MS / 2) this.#addPoint(sample);
+  }
+
+  #addPoint(sample: ClusterSample): void {
+    this.#pointAt = this.#o.clock.now();
+    this.#history.add(sample);
   }
 
   #seen(view: ProxyView): void {
+    if (view.master?.node !== this.#view?.master?.node) this.#pollsFrom = 0;
     this.#view = view;
     this.#callHooks(view);
     this.#cancelDemotion();
@@ -142,13 +172,22 @@ export class Monitor {
     return (await this.#cluster.get()).status;
   }
 
-  /** Starts to poll the cluster every few seconds, for the graphs and for on_node_down. */
+  /** Starts to sample the cluster every few seconds, for the graphs and for on_node_down. */
   start(): void {
+    const { clock } = this.#o;
+    this.#poll();
+    this.#cancelSample = atEveryBeat(clock, SAMPLE_MS, () => {
+      if (clock.now() >= this.#pollsFrom) this.#poll();
+    });
+  }
+
+  #poll(): void {
     const { clock, log } = this.#o;
     this.#cluster
       .get()
       .then(({ status, replies }) => {
-        this.#history.sample(clock.wall(), status, replies);
+        this.#addPoint(sampleOfPoll(clock.wall(), status, replies));
+        this.#answered = status.nodes.filter(({ reachable }) => reachable).map(({ id }) => id);
         // If most voters were too late for a master that still has its lease, the poll says nothing about them.
         if (status.master !== null && !hasMajority(status)) return;
         const down = new Map(
@@ -159,7 +198,6 @@ export class Monitor {
         if (status.master !== null && down.get(status.master) === '') this.#down = down;
       })
       .catch((error: unknown) => log.warn('cannot poll the status of the cluster', { reason: reasonOf(error) }));
-    this.#cancelSample = clock.after(SAMPLE_MS, () => this.start());
   }
 
   /** The node is stopping, so it is no longer master, whatever the last view said. This waits for the hooks. */

@@ -2,6 +2,7 @@ import type { NodePids } from '../../base/ipc.ts';
 import type { StallNews } from '../../mysqld/stalls/stall-news.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { MeasureAnswer } from '../metrics/measures.ts';
+import type { ClusterSample } from './cluster-sample.ts';
 
 // This file defines the messages that the supervisor sends to the monitor.
 
@@ -17,4 +18,9 @@ export type NodeNews = Readonly<{
 }>;
 
 /** All messages from the supervisor to the monitor. The view is the same one that the proxies get. */
-export type ToMonitor = NodeNews | Readonly<{ kind: 'view'; view: ProxyView }> | MeasureAnswer | StallNews;
+export type ToMonitor =
+  | NodeNews
+  | Readonly<{ kind: 'view'; view: ProxyView }>
+  | Readonly<{ kind: 'sample'; sample: ClusterSample }>
+  | MeasureAnswer
+  | StallNews;

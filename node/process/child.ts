@@ -2,6 +2,7 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { reasonOf } from '../../base/errors.ts';
+import { atNextBeat } from '../../base/heartbeat.ts';
 import { isAliveMessage } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { closeOutput, outputTo } from '../files.ts';
@@ -70,6 +71,8 @@ export class Child {
   #cancelWait: () => void = () => {};
   #liveness: Liveness = NOT_ASKED;
   #cancelAsk: () => void = () => {};
+  /** A check has gone out with another message since the last beat. */
+  #wasAsked = false;
   #waitingMessages = 0;
   #onStopped: (() => void)[] = [];
   #starts = 0;
@@ -147,16 +150,33 @@ export class Child {
   #ask(): void {
     const { patience, clock, askEveryMs = ASK_EVERY_MS, log, name } = this.#options;
     if (patience === undefined) return;
-    this.#cancelAsk = clock.after(askEveryMs, () => {
+    this.#cancelAsk = atNextBeat(clock, askEveryMs, () => {
       if (isFrozen(this.#liveness, patience)) {
         log.event('process', 'process does not answer: killed', { process: name, child: this.pid, ...this.#liveness });
         this.#signal('SIGKILL');
         return;
       }
-      this.#liveness = asked(this.#liveness);
-      this.send({ kind: 'alive' });
+      if (!this.#wasAsked) {
+        this.#liveness = asked(this.#liveness);
+        this.send({ kind: 'alive' });
+      }
+      this.#wasAsked = false;
       this.#ask();
     });
+  }
+
+  /**
+   * Sends a periodic message, which takes the next liveness check along and so saves the child a wake-up. After an
+   * unanswered check the next one goes by itself, because a child of an older release answers only those.
+   */
+  sendWithCheck(message: Readonly<Record<string, unknown>>): void {
+    if (this.#wasAsked || this.#liveness !== HEARD) {
+      this.send(message);
+      return;
+    }
+    this.#wasAsked = true;
+    this.#liveness = asked(this.#liveness);
+    this.send({ ...message, asksIfAlive: true });
   }
 
   /**

@@ -3,8 +3,9 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { withDeadline } from '../../base/async.ts';
-import { isBackupMessage } from '../../base/backup-report.ts';
+import { type BackupMessage, isBackupMessage } from '../../base/backup-report.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
+import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
@@ -14,6 +15,7 @@ import type { ConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage, type LevelMessage } from '../log-level.ts';
 import { isMeasureAnswer, isMeasureQuestion, type MeasureAnswer } from '../metrics/measures.ts';
 import { ProcessMeasures } from '../metrics/of-process.ts';
+import { type ClusterSample, SAMPLE_MS } from '../monitor/cluster-sample.ts';
 import type { NodeNews, ToMonitor } from '../monitor/news.ts';
 import { INHERITED_SCHEDULING, type Scheduling } from './batch-scheduling.ts';
 import { Child } from './child.ts';
@@ -53,7 +55,7 @@ export type SupervisorOptions = Readonly<{
   /** Runs only while needs-archiver.ts says so. */
   archiver?: Command;
   /** Follows the cluster's views for the proxy workers; called once, `deliver` with each new view. */
-  startFeed: (deliver: (view: object) => void) => ProxyFeed;
+  startFeed: (deliver: (view: object, isRenewal?: boolean) => void) => ProxyFeed;
   /** Called with the cluster-wide settings when binlogsvr starts and when they change. */
   onClusterSettings?: (settings: ClusterSettings) => void;
   clock: Clock;
@@ -68,6 +70,8 @@ export type SupervisorOptions = Readonly<{
 /** Gives the proxy workers their views and answers their requests. `answer` returns null for any other message. */
 export interface ProxyFeed extends AsyncDisposable {
   answer(question: unknown): Promise<Readonly<Record<string, unknown>> | null>;
+  /** Returns the figures for the monitor's graphs, or null if the monitor has to ask the nodes itself. */
+  sample?(): ClusterSample | null;
 }
 
 /**
@@ -96,6 +100,8 @@ export class Supervisor {
   #config: NodeConfig;
   #feed: ProxyFeed | null = null;
   #lastView: object | null = null;
+  #lastBackup: BackupMessage | null = null;
+  #stopSamples: () => void = () => {};
   /** The log levels that were set, by component, oldest first. */
   readonly #levels = new Map<string, LevelMessage>();
   #monitorBegun = false;
@@ -148,7 +154,10 @@ export class Supervisor {
       if (this.#lastView !== null) child.send({ kind: 'view', view: this.#lastView });
     };
     this.#binlogsvr = component('binlogsvr', options.binlogsvr, {
-      up: lastView,
+      up: (child) => {
+        lastView(child);
+        if (this.#lastBackup !== null) child.send(this.#lastBackup);
+      },
       down: () => this.#madeWay?.resolve(),
       message: (message) => {
         if (isMakeWay(message)) this.#madeWay?.resolve();
@@ -157,13 +166,16 @@ export class Supervisor {
         if (isClusterSettingsMessage(message)) options.onClusterSettings?.(message.settings);
       },
     });
-    const tellMysqld = (agent: Child): boolean => agent.send(this.#mysqld.state());
+    const tellAgent = (agent: Child): void => {
+      agent.send(this.#mysqld.state());
+      lastView(agent);
+    };
     const fromAgent = (message: unknown): void => {
       if (isStallNews(message)) this.#monitor.send(message satisfies ToMonitor);
       else this.#fromAgent(message as FromAgent);
     };
     this.#agent =
-      options.agent === null ? null : component('agent', options.agent, { up: tellMysqld, message: fromAgent });
+      options.agent === null ? null : component('agent', options.agent, { up: tellAgent, message: fromAgent });
     this.#proxies = options.proxies.map((command, i) => {
       const name = options.proxies.length === 1 ? 'proxy' : `proxy-${i + 1}`;
       const fromProxy = (message: unknown, child: Child): Promise<void> => this.#fromProxy(child, message);
@@ -173,7 +185,7 @@ export class Supervisor {
     this.#monitor = component('monitor', options.monitor, { up: lastView, message: fromMonitor });
     const ofArchiver: ChildHandlers = {
       message: (message, child) => this.#fromArchiver(message, child),
-      down: () => this.#binlogsvr.send({ kind: 'backup', report: null } satisfies ToBinlogsvr),
+      down: () => this.#tellBackup({ kind: 'backup', report: null }),
     };
     this.#newArchiver = (command) => component('archiver', command, ofArchiver);
   }
@@ -182,13 +194,27 @@ export class Supervisor {
     this.#binlogsvr.start();
     this.#agent?.start();
     for (const proxy of this.#proxies) proxy.start();
-    this.#feed = this.#options.startFeed((view) => {
-      this.#lastView = view;
-      for (const proxy of this.#proxies) proxy.send({ kind: 'view', view });
-      for (const child of [this.#monitor, this.#binlogsvr, this.#agent]) child?.send({ kind: 'view', view });
+    this.#feed = this.#options.startFeed((view, isRenewal = false) => this.#tellView(view, isRenewal));
+    this.#stopSamples = atEveryBeat(this.#options.clock, SAMPLE_MS, () => {
+      const sample = this.#feed?.sample?.();
+      if (sample) this.#monitor.send({ kind: 'sample', sample } satisfies ToMonitor);
     });
     if (this.#agent === null) this.#beginMonitor();
     else this.#options.clock.after(MONITOR_LATEST_MS, () => this.#beginMonitor());
+  }
+
+  /** The agent has no use for the proxies' lease bound. */
+  #tellView(view: object, isRenewal: boolean): void {
+    this.#lastView = view;
+    const message = { kind: 'view', view };
+    const children = [...this.#proxies, this.#monitor, this.#binlogsvr];
+    if (isRenewal) for (const child of children) child.sendWithCheck(message);
+    else for (const child of [...children, this.#agent]) child?.send(message);
+  }
+
+  #tellBackup(message: BackupMessage): void {
+    this.#lastBackup = message;
+    this.#binlogsvr.send(message satisfies ToBinlogsvr);
   }
 
   /** Starts the monitor once. After that it is restarted like the other components. */
@@ -210,7 +236,7 @@ export class Supervisor {
 
   #fromArchiver(message: unknown, archiver: Child): void {
     if (!isBackupMessage(message)) return;
-    this.#binlogsvr.send(message);
+    this.#tellBackup(message);
     if (message.report !== null || archiver !== this.#archiver || needsArchiver(this.#config)) return;
     this.#archiver = null;
     void archiver.stop(STOP_MS.archiver);
@@ -268,6 +294,7 @@ export class Supervisor {
   async #stopInOrder(): Promise<void> {
     const { clock, log } = this.#options;
     log.info('stopping');
+    this.#stopSamples();
     this.#monitor.send(this.#news(this.pids()) satisfies ToMonitor);
     const masterUntil = clock.now() + STOP_MS.switchover;
     if (this.#isMaster()) await this.#makeWay();

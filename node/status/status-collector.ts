@@ -163,7 +163,7 @@ export class StatusCollector {
     const known = this.#asked.get(address.id);
     if (known !== undefined && sameAddress(known.address, address)) return known.client;
     void known?.client[Symbol.asyncDispose]();
-    const client = createBinlogsvrClient(rpcAddress(address), this.#source.security, address.id);
+    const client = createBinlogsvrClient(rpcAddress(address), this.#source.security, address.id, 'during calls');
     this.#asked.set(address.id, { address, client });
     return client;
   }

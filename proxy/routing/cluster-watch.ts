@@ -1,7 +1,7 @@
 // This file watches the cluster, so that the proxy workers know the master and the healthy replicas.
 
-import { delay, LinkedAbort, untilSilent } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { LeaseTimes, NodeAddress } from '../../base/topology.ts';
 import type { BinlogsvrClient, DrainPhase, View } from '../../proto/binlogsvr-types.ts';
@@ -14,24 +14,25 @@ import {
   learn,
   leaseHolderOf,
   MASTER_VIEW_TIMES,
+  nextChangeAt,
   proxyViewOf,
   sameView,
 } from './master-view.ts';
+import { NodeWatch } from './node-watch.ts';
 import type { Confirmation } from './read-confirmer.ts';
 import { type FromProxy, NO_VIEW, type ProxyView, type StatesQuestion, samePhase, type ToProxy } from './view.ts';
 
-const RESUBSCRIBE_MS_MIN = 100;
-const RESUBSCRIBE_MS_MAX = 1000;
 /** Views that differ only in the lease bound are published at most this often. */
 const LEASE_NEWS_MS = 100;
-/** How often we check for a node that has fallen silent, or a lease bound that has passed. */
-const TICK_MS = 250;
+/** A quarter of the default lease. The holder is asked on these beats, and the view is checked on them. */
+const CALM_BEAT_MS = 3 * BEAT_MS;
 /** We ask again this soon while the elected node holds no lease yet, or does not answer. */
 const LEASE_RETRY_MS = 50;
 const POSITION_TRIES = 2;
 const DRAIN_CALL_MS = 1500;
 
-type Watch = Readonly<{ address: NodeAddress; client: BinlogsvrClient; end: () => Promise<void> }>;
+/** With `isRenewal`, the view routes clients as the previous one did, and has a new lease bound. */
+export type ViewListener = (view: ProxyView, isRenewal: boolean) => void;
 
 export type ClusterWatchOptions = Readonly<{
   /** The configured nodes. The log's members replace them as soon as a node reports those. */
@@ -53,9 +54,9 @@ export class ClusterWatch implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #connect: ClusterWatchOptions['connect'];
-  readonly #watches = new Map<number, Watch>();
+  readonly #watches = new Map<number, NodeWatch>();
   readonly #stop = new AbortController();
-  readonly #listeners = new Set<(view: ProxyView) => void>();
+  readonly #listeners = new Set<ViewListener>();
   readonly #confirmer = new EpochConfirmer(() => this.#barrier());
   readonly #workers: number;
   /** How many workers have reported the current phase of a drain. */
@@ -67,6 +68,8 @@ export class ClusterWatch implements AsyncDisposable {
   #asked = '';
   #cancelAsk: () => void = () => {};
   #cancelTick: () => void = () => {};
+  /** The next check of the view comes by this time. */
+  #tickBy = Number.POSITIVE_INFINITY;
   #closing: Promise<void> | undefined;
 
   constructor(options: ClusterWatchOptions) {
@@ -80,17 +83,25 @@ export class ClusterWatch implements AsyncDisposable {
     this.#known = { ...initialKnown(options.nodes, options.self.id, times), fallsBackToSuspects };
     this.#connect = options.connect;
     this.#watchAll();
-    this.#tick();
+    this.#publish();
   }
 
   get view(): ProxyView {
     return this.#view;
   }
 
+  get known(): ClusterKnown {
+    return this.#known;
+  }
+
+  get #proxiesOf(): number {
+    return this.#workers > 0 ? this.#known.self : 0;
+  }
+
   /** Calls `listener` with the current view and with each new one. Returns a function that unsubscribes. */
-  onView(listener: (view: ProxyView) => void): () => void {
+  onView(listener: ViewListener): () => void {
     this.#listeners.add(listener);
-    listener(this.#view);
+    listener(this.#view, false);
     return () => this.#listeners.delete(listener);
   }
 
@@ -183,56 +194,20 @@ export class ClusterWatch implements AsyncDisposable {
     }
     for (const { address } of nodes) {
       if (this.#watches.has(address.id) || address.rpc === 0) continue;
-      const abort = new LinkedAbort(this.#stop.signal);
-      const client = this.#connect(address);
-      const loop = this.#watch(address, client, abort.signal);
-      const end = async (): Promise<void> => {
-        abort.abort();
-        await loop;
-        abort[Symbol.dispose]();
-        await client[Symbol.asyncDispose]();
-      };
-      this.#watches.set(address.id, { address, client, end });
-    }
-  }
-
-  /** Reads one node's reports, and subscribes again whenever the stream ends. Never rejects. */
-  async #watch(node: NodeAddress, client: BinlogsvrClient, signal: AbortSignal): Promise<void> {
-    let waitMs = RESUBSCRIBE_MS_MIN;
-    let heard = false;
-    const { silentMs } = this.#known.times;
-    const proxiesOf = this.#workers > 0 ? this.#known.self : 0;
-    while (!signal.aborted) {
-      let why = `nothing came for ${silentMs} ms`;
-      try {
-        for await (const view of untilSilent(this.#clock, silentMs, signal, (until) =>
-          client.subscribe(until, proxiesOf),
-        )) {
-          waitMs = RESUBSCRIBE_MS_MIN;
-          if (view.node !== node.id) {
-            why = `node ${view.node} answers at the address of node ${node.id} (${client.address})`;
-            break;
-          }
-          heard = true;
-          this.#learn({ kind: 'view', at: this.#clock.now(), view });
-        }
-      } catch (error) {
-        why = reasonOf(error);
-      }
-      if (signal.aborted) return;
-      if (heard) this.#log.warn('reports of a node stopped', { node: node.id, reason: why });
-      heard = false;
-      this.#learn({ kind: 'lost', at: this.#clock.now(), node: node.id });
-      try {
-        await delay(this.#clock, waitMs, signal);
-      } catch {
-        return; // The watch is being closed.
-      }
-      waitMs = Math.min(waitMs * 2, RESUBSCRIBE_MS_MAX);
+      const watch = new NodeWatch(address, {
+        connect: this.#connect,
+        proxiesOf: this.#proxiesOf,
+        silentMs: this.#known.times.silentMs,
+        learn: (event) => this.#learn(event),
+        clock: this.#clock,
+        log: this.#log,
+      });
+      this.#watches.set(address.id, watch);
     }
   }
 
   #learn(event: ClusterEvent): void {
+    if (this.#stop.signal.aborted) return;
     const { configVersion } = this.#known;
     this.#known = learn(this.#known, event);
     if (this.#known.configVersion !== configVersion) this.#watchAll();
@@ -268,18 +243,21 @@ export class ClusterWatch implements AsyncDisposable {
     // Both clocks are read before the request is sent, so any delay can only shorten the bound (I5).
     const askedAt = this.#clock.now();
     const askedWall = this.#clock.wall();
-    const again = (ms: number): void => {
-      if (turn === this.#askTurn) this.#cancelAsk = this.#clock.after(ms, () => this.#ask());
+    const again = (ms: number, isOnBeat = false): void => {
+      if (turn !== this.#askTurn) return;
+      const ask = (): void => this.#ask();
+      this.#cancelAsk = isOnBeat ? atNextBeat(this.#clock, ms, ask) : this.#clock.after(ms, ask);
     };
-    client.lease(this.#lease.leaseMs / 2).then(
+    client.lease(this.#lease.leaseMs / 2, this.#proxiesOf).then(
       (reply) => {
-        if (this.#stop.signal.aborted) return;
         this.#learn({ kind: 'lease', askedAt, askedWall, reply });
         const holds = reply.epoch === this.#known.epoch && reply.remainingMs > 0;
         // If the holder's renewals are late, little of its lease is left. The next answer must arrive before that ends.
         const tookMs = this.#clock.now() - askedAt;
-        const pauseMs = Math.min(this.#lease.leaseMs / 4, reply.remainingMs / 2) - tookMs;
-        again(holds ? Math.max(0, pauseMs) : LEASE_RETRY_MS);
+        const everyMs = Math.min(this.#lease.leaseMs / 4, reply.remainingMs / 2);
+        if (!holds) again(LEASE_RETRY_MS);
+        else if (everyMs >= CALM_BEAT_MS && tookMs < BEAT_MS) again(everyMs - (everyMs % CALM_BEAT_MS), true);
+        else again(Math.max(0, everyMs - tookMs));
       },
       () => again(LEASE_RETRY_MS), // The bound expires by itself, and the view then gives the reason.
     );
@@ -301,19 +279,28 @@ export class ClusterWatch implements AsyncDisposable {
     throw failure;
   }
 
-  #tick(): void {
-    this.#publish();
-    this.#cancelTick = this.#clock.after(TICK_MS, () => this.#tick());
+  /** Checks the view again at the first beat after `at`, or sooner. */
+  #checkAt(at: number, now: number): void {
+    const ms = at - now < CALM_BEAT_MS ? BEAT_MS : CALM_BEAT_MS;
+    if (this.#tickBy <= now + ms || this.#tickBy < at) return;
+    this.#cancelTick();
+    this.#tickBy = now + ms;
+    this.#cancelTick = atNextBeat(this.#clock, ms, () => {
+      this.#tickBy = Number.POSITIVE_INFINITY;
+      this.#cancelTick = () => {};
+      this.#publish();
+    });
   }
 
   #publish(): void {
     const now = this.#clock.now();
-    const next = proxyViewOf(this.#known, now, this.#clock.wall());
+    const wall = this.#clock.wall();
+    const next = proxyViewOf(this.#known, now, wall);
     const before = this.#view;
-    if (before.seq > 0 && sameView(before, next)) {
-      if (next.readUntil === before.readUntil) return;
-      if (next.readUntil > before.readUntil && now - this.#toldAt < LEASE_NEWS_MS) return;
-    }
+    const isRenewal = before.seq > 0 && sameView(before, next);
+    const isTooSoon = isRenewal && next.readUntil > before.readUntil && now - this.#toldAt < LEASE_NEWS_MS;
+    this.#checkAt(isTooSoon ? now : nextChangeAt(this.#known, now, wall), now);
+    if (isTooSoon || (isRenewal && next.readUntil === before.readUntil)) return;
     this.#toldAt = now;
     if (!samePhase(before.drain, next.drain)) this.#drainedWorkers = 0;
     this.#view = { seq: before.seq + 1, ...next };
@@ -321,6 +308,6 @@ export class ClusterWatch implements AsyncDisposable {
       const fields = { epoch: next.epoch, master: next.master?.node ?? null, reason: next.reason };
       this.#log.info('proxy view changed', fields);
     }
-    for (const listener of this.#listeners) listener(this.#view);
+    for (const listener of this.#listeners) listener(this.#view, isRenewal);
   }
 }

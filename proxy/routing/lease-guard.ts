@@ -26,11 +26,17 @@ export class LeaseGuard {
     this.#epoch = view.epoch;
     this.#untilMs = over ? 0 : view.readUntil;
     this.#untilWallMs = over ? 0 : view.readUntilWall;
+    if (this.#wallOverAt !== null && this.#clock.wall() <= this.#untilWallMs) this.#wallOverAt = null;
   }
 
   /** `epoch` is the one in which the session was opened. */
   mayForward(epoch: number): boolean {
     return epoch === this.#epoch && this.#clock.now() <= this.#untilMs && this.#clock.wall() <= this.#untilWallMs;
+  }
+
+  /** Returns how long the bound still holds by both clocks. It is negative once it has passed. */
+  leftMs(): number {
+    return Math.min(this.#untilMs - this.#clock.now(), this.#untilWallMs - this.#clock.wall());
   }
 
   /**

@@ -7,7 +7,7 @@ import type { LeaseReply, View } from '../../proto/binlogsvr-types.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { idStepOf } from '../net/connection-ids.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
-import { isFresh, lostReplicasOf, replicasOf, servesReads } from './replica-health.ts';
+import { isFresh, lostReplicasOf, nextChangeOf, replicasOf, servesReads } from './replica-health.ts';
 import { type ProxyView, samePhase } from './view.ts';
 
 export const MASTER_VIEW_TIMES: MasterViewTimes = {
@@ -177,6 +177,14 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     ...drainOf(known, now),
     ...stoppingOf(known, now),
   };
+}
+
+/** Returns the earliest time at which `proxyViewOf` may give another view although no event has arrived. */
+export function nextChangeAt({ lease, nodes, times }: ClusterKnown, now: MonoMs, wall: number): number {
+  const leftMs = lease === null ? -1 : Math.min(lease.until - now, lease.untilWall - wall);
+  let at = leftMs < 0 ? Number.POSITIVE_INFINITY : now + leftMs;
+  for (const node of nodes) at = Math.min(at, nextChangeOf(times, node, now));
+  return at;
 }
 
 function drainOf({ nodes, elected, epoch, closed, times }: ClusterKnown, now: MonoMs): Pick<ProxyView, 'drain'> {

@@ -25,7 +25,8 @@ function freshUntil(times: MasterViewTimes, { viewAt, lostAt }: NodeKnown): numb
 function isReadable(known: ClusterKnown, node: NodeKnown, now: MonoMs): boolean {
   const { address, view } = node;
   if (view === null || address.mysql === 0 || !isFresh(known.times, node, now)) return false;
-  return servesReads(view) && !isElected(known, node);
+  // An empty mysqld counts as a replica for some seconds, until its agent begins the clone.
+  return servesReads(view) && !view.needsClone && !isElected(known, node);
 }
 
 /** Returns why readers are kept away from the data of the node that sent `view`, or ''. */
@@ -63,13 +64,27 @@ export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostR
   const lost: LostReplica[] = [];
   for (const node of known.nodes) {
     if (node.view === null || node.servedAt === null || isElected(known, node)) continue;
-    const healthyAt = servesReads(node.view) || finishesReads(node.view) ? freshUntil(times, node) : node.servedAt;
     const suspicion = whyAvoided(known, node.view, now);
     if (suspicion !== '') lost.push({ node: node.address.id, reason: suspicion });
-    else if (now - healthyAt > times.replicaLostMs)
+    else if (now - healthyUntil(times, node) > times.replicaLostMs)
       lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
   }
   return lost;
+}
+
+/** Returns when the node next falls silent, counts as lost or lags a second more, unless news arrives before. */
+export function nextChangeOf(times: MasterViewTimes, node: NodeKnown, now: MonoMs): number {
+  if (node.view === null) return Number.POSITIVE_INFINITY;
+  const silentAt = freshUntil(times, node);
+  const lostAt = healthyUntil(times, node) + times.replicaLostMs;
+  const next = lostAt >= now ? lostAt : Number.POSITIVE_INFINITY;
+  if (silentAt < now) return next;
+  return Math.min(next, silentAt, node.behind === null ? next : now + 1000 - ((now - node.behind.since) % 1000));
+}
+
+function healthyUntil(times: MasterViewTimes, node: NodeKnown): number {
+  const { view, servedAt } = node;
+  return view !== null && (servesReads(view) || finishesReads(view)) ? freshUntil(times, node) : (servedAt ?? 0);
 }
 
 const isElected = ({ closed, elected }: ClusterKnown, { address }: NodeKnown): boolean =>

@@ -1,6 +1,7 @@
 // Relays the SQL of MySQL accounts on the dump port, with the login and the relay of the statement-aware port.
 
 import type { SecureContext } from 'node:tls';
+import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
 import type { ProxySession } from '../../base/proxy-session.ts';
 import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { Logins } from '../net/logins.ts';
@@ -13,7 +14,6 @@ import { type Replicas, SnapshotLocks } from './snapshot-locks.ts';
 import { SourceSession } from './source-session.ts';
 
 const READ_BUFFER_BYTES = 64 * 1024;
-const LEASE_WATCH_MS = 250;
 
 export type SourceRelayOptions = Pick<SplitPortOptions, 'limits' | 'settings' | 'sendsHeader' | 'clock' | 'log'> &
   Readonly<{
@@ -89,7 +89,7 @@ export class SourceRelay implements SqlRelay {
   #watchLease(): void {
     this.#watchesLease = this.#sessions.size > 0;
     if (!this.#watchesLease) return;
-    this.#port.clock.after(LEASE_WATCH_MS, () => {
+    atNextBeat(this.#port.clock, BEAT_MS, () => {
       if (this.#guard.pastMs() > this.#leaseLostMs) {
         for (const session of this.#sessions)
           session.leaseLost('the lease of the master was not confirmed for too long');

@@ -1,4 +1,5 @@
 /** `phxsql node`: locks a node's directory, runs the node, and passes the signals on to it. */
+
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
@@ -13,6 +14,7 @@ import { DirLock } from '../../../node/process/dir-lock.ts';
 import { preferMemoryToSpeed } from '../../../node/process/heap.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
+import { pollCertificatesOnBeats } from '../../../proto/tls-files.ts';
 import { endAllOf } from '../../local/manager.ts';
 import { checkSeries, checkSetup } from './node-setup.ts';
 import { RunningNode } from './running-node.ts';
@@ -39,6 +41,7 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   await endAllOf(config.dataDir, systemClock);
   const setup = await checkSetup(config, log);
   await checkSeries(setup, log);
+  pollCertificatesOnBeats(systemClock);
   node = new RunningNode(setup, log);
   rotateLogs(join(config.dataDir, 'log'), systemClock, log, join(config.dataDir, 'store'));
   const signal = await stopRequest.promise;

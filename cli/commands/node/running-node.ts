@@ -7,6 +7,7 @@ import { readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { keepStartedFile } from '../../../node/config/started-file.ts';
 import { programArgs } from '../../../node/entry.ts';
+import { sampleOfViews } from '../../../node/monitor/cluster-sample.ts';
 import { APPLY_SIGNAL, type ApplyOutcome, writeApplyState } from '../../../node/process/apply-request.ts';
 import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/batch-scheduling.ts';
 import type { Command } from '../../../node/process/launcher.ts';
@@ -20,7 +21,7 @@ import {
 } from '../../../node/process/runtime.ts';
 import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
-import { ClusterWatch } from '../../../proxy/routing/cluster-watch.ts';
+import { ClusterWatch, type ViewListener } from '../../../proxy/routing/cluster-watch.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { endAllOf } from '../../local/manager.ts';
 import { checkSeries, checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
@@ -160,14 +161,14 @@ function componentOf(name: string, config: NodeConfig, { flags, env }: Runtime):
   };
 }
 
-function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => void): ProxyFeed {
+function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): ProxyFeed {
   const { readOnlyFallback, masterServesReads } = config.proxy;
   const watch = new ClusterWatch({
     nodes: config.nodes,
     self: config.self,
     connect: (node) => {
       const host = node.id === config.node ? config.local : node.host;
-      return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id);
+      return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id, 'seldom');
     },
     fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
     workers: config.proxy.workers,
@@ -178,6 +179,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => v
   watch.onView(deliver);
   return {
     answer: (question) => watch.answer(question as FromProxy),
+    sample: () => sampleOfViews(watch.known, systemClock),
     [Symbol.asyncDispose]: () => watch.close(),
   };
 }

@@ -21,6 +21,7 @@ import type {
   TailTransaction,
   View,
 } from '../../../proto/binlogsvr-types.ts';
+import { type ViewUpdate, withProgress } from '../../../proto/view-progress.ts';
 import type { Tally } from '../tally.ts';
 import type { Kernel } from './kernel.ts';
 import type { SimProcess } from './process.ts';
@@ -172,7 +173,10 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
           forget();
           return;
         }
-        const push = (view: View): boolean => {
+        let previous: View;
+        const push = (_: View, update: ViewUpdate): boolean => {
+          const view = update.progress ? withProgress(previous, update.progress) : update;
+          previous = view;
           if (!server.process.alive) return true;
           lastAt = Math.max(lastAt, this.#kernel.now + this.#delay());
           if (!this.#path.back()) return true;

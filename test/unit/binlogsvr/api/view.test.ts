@@ -6,6 +6,9 @@ import { DEFERRED_MS, HEARTBEAT_MS, ViewFeed } from '../../../../binlogsvr/api/v
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
+import { serviceClass } from '../../../../proto/loader.ts';
+import { serverDefinition } from '../../../../proto/server-definition.ts';
+import { type ViewUpdate, withProgress } from '../../../../proto/view-progress.ts';
 import { replicaReport } from '../../../support/fakes/agent-report.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { UUID } from '../log-world.ts';
@@ -145,6 +148,46 @@ test('a subscriber gets the view at once and urgent changes without delay, and a
   expect(quick.length).toBe(before + 3);
   remove();
   feed.close();
+});
+
+test('steady writes send only the progress, from which a subscriber gets exactly the whole view', async () => {
+  const overTheWire = (update: ViewUpdate): ViewUpdate =>
+    serviceClass('Binlogsvr').service['Subscribe']!.responseDeserialize(
+      serverDefinition('Binlogsvr')['Subscribe']!.responseSerialize(update),
+    );
+  const clock = new HandClock();
+  let facts: ViewFacts = { ...FACTS, sync: SYNC, membership: MEMBERSHIP };
+  const feed = new ViewFeed(clock, () => buildView(facts));
+  const subscribe = (): ViewUpdate[] => {
+    const updates: ViewUpdate[] = [];
+    let known: View;
+    const push = (view: View, update: ViewUpdate): boolean => {
+      const received = overTheWire(update);
+      known = received.progress ? withProgress(known, received.progress) : received;
+      expect(known).toEqual(overTheWire(view));
+      return updates.push(update) > 0;
+    };
+    feed.add({ push });
+    return updates;
+  };
+  const write = async (change: Partial<ViewFacts> = {}): Promise<void> => {
+    const n = facts.state.appendSeq + 1;
+    const gtidSet = GtidSet.parse(`${UUID}:1-${n}`);
+    const state = { ...open, appendSeq: n, renewal: n, gtidSet };
+    const report = { report: { ...REPORT, gtidExecuted: gtidSet.toString() }, atMs: 1000 };
+    facts = { ...facts, state, report, sync: { ...SYNC, appends: n }, lagMs: n % 2, takeoverInMs: n, ...change };
+    await clock.pass(HEARTBEAT_MS);
+  };
+  const kinds = (updates: ViewUpdate[]): string => updates.map(({ progress }) => (progress ? '.' : 'V')).join('');
+  const first = subscribe();
+  for (let i = 0; i < 4; i += 1) await write();
+  const second = subscribe();
+  for (let i = 0; i < 2; i += 1) await write();
+  // This change is not urgent, and is no part of the progress either.
+  await write({ purged: GtidSet.parse(`${UUID}:1`) });
+  await clock.pass(2 * HEARTBEAT_MS);
+  expect([kinds(first), kinds(second)]).toEqual(['VV.....V..', 'VV.V..']);
+  expect(first.at(-1)).toBe(second.at(-1));
 });
 
 const DRAIN = { id: 7, to: 3, overdue: false };

@@ -317,3 +317,19 @@ describe('the drain of a switchover', () => {
     expect(trio.drainer.announced).toBeNull();
   });
 });
+
+test('a drain stops waiting for a supervisor that no longer asks for the lease', async () => {
+  const { drainer, clock } = new Trio();
+  for (const node of [1, 2]) {
+    drainer.addProxies(node);
+    drainer.askedForLease(node, 3400);
+  }
+  const drained = drainer.drain(7, 2, 60_000, new AbortController().signal);
+  for (let i = 0; i < 6; i += 1) {
+    await clock.run(750);
+    if (i === 0) drainer.reported({ id: 7, overdue: false, node: 1 });
+    drainer.askedForLease(1, 3400);
+  }
+  await clock.run(70_000);
+  expect((await drained).tookMs).toBe(3750);
+});

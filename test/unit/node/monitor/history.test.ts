@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { HISTORY_MS, History, SAMPLE_MS } from '../../../../node/monitor/history.ts';
+import { SAMPLE_MS, sampleOfPoll } from '../../../../node/monitor/cluster-sample.ts';
+import { HISTORY_MS, History } from '../../../../node/monitor/history.ts';
 import { switchoverAnswer } from '../../../../node/monitor/switchover-action.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
 import type { ClusterStatus } from '../../../../node/status/status.ts';
@@ -20,11 +21,11 @@ const acks = (count: number, ms: number, pid = 7): ReadonlyMap<number, Reply> =>
 
 it('computes rates between two samples, and null where they are unknown', () => {
   const history = new History();
-  history.sample(0, status(100), acks(10, 50));
-  history.sample(5000, status(600), acks(510, 2550));
-  history.sample(10_000, status(0), new Map());
-  history.sample(15_000, status(700), acks(5, 10, 8));
-  history.sample(20_000, status(700), acks(5, 10, 8));
+  history.add(sampleOfPoll(0, status(100), acks(10, 50)));
+  history.add(sampleOfPoll(5000, status(600), acks(510, 2550)));
+  history.add(sampleOfPoll(10_000, status(0), new Map()));
+  history.add(sampleOfPoll(15_000, status(700), acks(5, 10, 8)));
+  history.add(sampleOfPoll(20_000, status(700), acks(5, 10, 8)));
   expect(history.points.map(({ tps, ackMs }) => [tps, ackMs])).toEqual([
     [null, null],
     [100, 5],
@@ -37,7 +38,7 @@ it('computes rates between two samples, and null where they are unknown', () => 
 
 it('forgets what is older than an hour', () => {
   const history = new History();
-  for (let at = 0; at <= 2 * HISTORY_MS; at += SAMPLE_MS) history.sample(at, status(1), new Map());
+  for (let at = 0; at <= 2 * HISTORY_MS; at += SAMPLE_MS) history.add(sampleOfPoll(at, status(1), new Map()));
   expect(history.points.length).toBeLessThanOrEqual(HISTORY_MS / SAMPLE_MS);
   expect(history.points[0]?.at).toBeGreaterThan(HISTORY_MS);
 });

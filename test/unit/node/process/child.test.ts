@@ -6,8 +6,10 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { INHERITED_SCHEDULING } from '../../../../node/process/batch-scheduling.ts';
 import { Child } from '../../../../node/process/child.ts';
 import { Launcher } from '../../../../node/process/launcher.ts';
+import { PROXY_PATIENCE } from '../../../../node/process/liveness.ts';
 import { MysqldChild } from '../../../../node/process/mysqld-child.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
+import { until } from './fake/events.ts';
 
 /** No memory for a fork, so many times: Node throws that. */
 class PoorLauncher extends Launcher {
@@ -66,4 +68,43 @@ it('a mysqld that could not be started for lack of memory is reported as ended, 
   expect(told.at(-1)).toMatchObject({ pid: mysqld.pid, exit: null });
   expect(mysqld.pid).not.toBeNull();
   await mysqld.kill();
+});
+
+it.each([
+  ['takes the liveness checks with other messages', 'm.kind === "alive" || m.asksIfAlive', 1],
+  ['is of an older release gets separate checks too', 'm.kind === "alive"', 6],
+])('a process that %s, and is killed within 7 s of freezing', async (_, isCheck, separateChecks) => {
+  using at = arrange('x.log', 0);
+  const script = `process.on('message', (m) => {
+    if (${isCheck}) process.send({ kind: 'alive' });
+    process.send({ got: m.kind });
+  })`;
+  const got: string[] = [];
+  const logged: string[] = [];
+  const child = new Child({
+    ...at.common,
+    name: 'x',
+    command: { file: process.execPath, args: ['-e', script] },
+    logFile: at.logFile,
+    patience: PROXY_PATIENCE,
+    log: { ...silentLogger, event: (_kind, what) => void logged.push(what) },
+    events: { message: (message) => got.push((message as { got: string }).got) },
+  });
+  await using _end = { [Symbol.asyncDispose]: () => child.kill() };
+  const second = async (): Promise<void> => {
+    child.sendWithCheck({ kind: 'view' });
+    await at.clock.pass(1000);
+  };
+  child.start();
+  for (let i = 1; i <= 11; i += 1) {
+    await second();
+    child.send({ kind: `mark ${i}` });
+    await until(() => got.includes(`mark ${i}`));
+  }
+  expect(got.filter((kind) => kind === 'alive')).toHaveLength(separateChecks);
+  process.kill(child.pid as number, 'SIGSTOP');
+  for (let i = 0; i < 5; i += 1) await second();
+  expect(logged).toEqual([]);
+  for (let i = 0; i < 2; i += 1) await second();
+  expect(logged[0]).toBe('process does not answer: killed');
 });

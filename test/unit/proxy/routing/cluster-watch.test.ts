@@ -14,6 +14,7 @@ import { nodes, until, view } from '../fakes.ts';
 /** One node's binlogsvr as far as the watch uses it: a stream to push to and a lease to be asked for. */
 class FakeBinlogsvr {
   subscriptions = 0;
+  connections = 0;
   asks = 0;
   ended = 0;
   lease: () => LeaseReply | Promise<LeaseReply> = () => {
@@ -38,6 +39,7 @@ class FakeBinlogsvr {
 
   client(address: NodeAddress): BinlogsvrClient {
     const self = this;
+    this.connections += 1;
     const unused = (): never => {
       throw new Error('the watch does not call this');
     };
@@ -208,8 +210,77 @@ describe('ClusterWatch', () => {
       await clock.pass(1_500);
     }
     expect([server(1).subscriptions, server(2).ended]).toEqual([1, 2]);
-    await clock.pass(2_000);
-    expect(server(1).subscriptions).toBe(2);
+    await clock.pass(1_000);
+    expect([server(1).subscriptions, server(1).connections]).toEqual([2, 1]);
+    // The connection is replaced within 3 s of the last view. A new one, which may be slow to open, is left alone.
+    await clock.pass(500);
+    expect(server(1).connections).toBe(2);
+    await clock.pass(10_000);
+    expect([server(1).connections, server(2).connections]).toEqual([2, 1]);
+  });
+
+  /** Node 2 is master, and every node sends a view twice a second. */
+  function steady(clock: HandClock) {
+    const started = start(3, 3, clock);
+    started.server(2).lease = () => ({ node: 2, epoch: 3, remainingMs: 2500 });
+    const run = async (ms: number): Promise<void> => {
+      for (let passed = 0; passed < ms; passed += 500) {
+        await clock.pass(500);
+        for (const node of [1, 2, 3]) started.server(node).push(node === 2 ? master(2, 3) : replica(node, 3, 2));
+      }
+      await clock.pass(0);
+    };
+    return { ...started, run };
+  }
+
+  it('wakes only to ask for the lease while nothing changes, and then publishes only renewals', async () => {
+    let wakeUps = 0;
+    class CountingClock extends HandClock {
+      override after(ms: number, fire: () => void): () => void {
+        return super.after(ms, () => {
+          wakeUps += 1;
+          fire();
+        });
+      }
+    }
+    const { watch, server, run } = steady(new CountingClock());
+    await using _watch = watch;
+    await run(3000);
+    const renewals: boolean[] = [];
+    watch.onView((_, isRenewal) => renewals.push(isRenewal));
+    [wakeUps, server(2).asks] = [0, 0];
+    await run(15_000);
+    expect([wakeUps, server(2).asks]).toEqual([20, 20]);
+    expect(renewals.slice(1)).toEqual(Array(20).fill(true));
+  });
+
+  it.each([3000, 3500, 4000])('acts within 250 ms of each limit if all news ends after %i ms', async (ms) => {
+    const clock = new HandClock();
+    const { watch, server, run, last } = steady(clock);
+    await using _watch = watch;
+    await run(ms);
+    server(2).lease = () => new Promise(() => {});
+    const limits: readonly (readonly [number, () => boolean])[] = [
+      [last().readUntil, () => last().master === null],
+      [clock.now() + 3000, () => last().replicas.length === 0],
+      [clock.now() + 6000, () => last().lostReplicas.length === 2],
+    ];
+    for (const [at, isNoticed] of limits) {
+      await clock.pass(at - clock.now());
+      expect(isNoticed()).toBe(false);
+      await clock.pass(250);
+      expect(isNoticed()).toBe(true);
+    }
+  });
+
+  it('sends no reader to a replica that is about to be cloned', async () => {
+    const clock = new HandClock();
+    const { watch, server, run, last } = steady(clock);
+    await using _watch = watch;
+    await run(500);
+    server(3).push({ ...replica(3, 3, 2), needsClone: 'its MySQL is empty' });
+    await clock.pass(0);
+    expect(last().replicas.map(({ node }) => node)).toEqual([1]);
   });
 
   it('asks a successor for its lease as soon as it accepts writes', async () => {
