@@ -4,9 +4,11 @@
  * replica has the shortest delay, so it normally does all the work. If it is down or cannot reach the target, the next
  * node's delay ends within the allowed lag. If two work at once, their files overlap, which does no harm.
  */
+
 import { isDeepStrictEqual } from 'node:util';
-import { delay, LinkedAbort, unlessAborted } from '../../base/async.ts';
+import { LinkedAbort, unlessAborted } from '../../base/async.ts';
 import { adviceOf, PhxError } from '../../base/errors.ts';
+import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
@@ -15,6 +17,7 @@ import { type Head, storesOf } from './head.ts';
 
 /** The first node's delay, the increase for each further node, and the upper limit, as fractions of the allowed lag. */
 const PATIENCE = { first: 0.35, step: 0.2, max: 0.8 } as const;
+/** binlogsvr sends its views this often. */
 const TICK_MS_MAX = 500;
 /** Even a quiet cluster checks this often that the target can be reached. */
 const CHECK_EVERY_MS = 30_000;
@@ -31,6 +34,8 @@ export type ArchiverPort = Readonly<{
   maxLagMs: number;
   /** Asks this node's binlogsvr. `held` says whether the log has the archive's hold. */
   status: () => Promise<Readonly<{ view: View; held: boolean }>>;
+  /** Follows this node's binlogsvr, which costs much less than asking it. */
+  views: (signal: AbortSignal) => AsyncIterable<View>;
   head: (view: View, signal: AbortSignal) => Promise<Head>;
   /** Throws DIR_FOREIGN if the archive holds another history than this node's log. `archive` does so too. */
   compare: (view: View, head: Head, signal: AbortSignal) => Promise<void>;
@@ -89,13 +94,13 @@ export class Archiver {
     const repeat = async (ms: number, step: () => Promise<void>): Promise<void> => {
       while (!signal.aborted) {
         await step().catch((error: unknown) => log.debug('a step failed', { reason: adviceOf(error) }));
-        await delay(clock, ms, signal).catch(() => {});
+        await nextBeat(clock, ms, signal).catch(() => {});
       }
     };
-    const tickMs = Math.min(TICK_MS_MAX, maxLagMs / 20);
+    const tickMs = Math.min(TICK_MS_MAX, Math.ceil(maxLagMs / 20));
     await Promise.all([
-      repeat(tickMs, () => this.#poll().then(() => {})),
-      repeat(tickMs / 2, () => this.#work(signal)),
+      repeat(tickMs, () => (tickMs < TICK_MS_MAX ? this.#poll().then(() => {}) : this.#follow(signal))),
+      repeat(tickMs, () => this.#work(signal)),
       repeat(Math.min(HOLD_EVERY_MS, maxLagMs), () => this.#hold()),
     ]);
   }
@@ -108,10 +113,19 @@ export class Archiver {
 
   async #poll(): Promise<View> {
     const { view, held } = await this.#port.status();
-    this.#view = view;
     this.#held = held;
+    this.#take(view);
+    return view;
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    for await (const view of this.#port.views(signal)) this.#take(view);
+  }
+
+  #take(view: View): void {
+    this.#view = view;
     const position = GtidSet.parse(view.gtidSet).count();
-    if (position <= Math.max(this.#archived, this.#waiting.at(-1)?.position ?? 0)) return view;
+    if (position <= Math.max(this.#archived, this.#waiting.at(-1)?.position ?? 0)) return;
     this.#waiting.push({ position, at: this.#port.clock.now() });
     if (this.#waiting.length >= SAMPLES_MAX) {
       // Two neighbours become one with the earlier time, so the lag is never understated.
@@ -119,7 +133,6 @@ export class Archiver {
         i % 2 === 0 ? [{ at: sample.at, position: (all[i + 1] ?? sample).position }] : [],
       );
     }
-    return view;
   }
 
   async #work(signal: AbortSignal): Promise<void> {
@@ -206,8 +219,9 @@ export class Archiver {
 
   /** The node that has archived moves the hold. Any node creates it, even if it has never reached the target. */
   async #hold(): Promise<void> {
-    const view = this.#view;
-    if (view === null || (this.#held && !this.#holdIsBehind)) return;
+    if (this.#view === null) return;
+    const view = await this.#poll();
+    if (this.#held && !this.#holdIsBehind) return;
     const head = this.#head;
     await this.#port.hold(view, head?.gtidSet ?? '');
     this.#holdIsBehind = head?.gtidSet !== this.#head?.gtidSet;

@@ -2,8 +2,10 @@
  * Takes the backups that [backup] schedules, and prunes the target after each. The nodes take turns in the same order
  * as for the archive. The one that takes a backup keeps renewing a small file in the target, so that the others wait.
  */
+
 import { delay, LinkedAbort } from '../../base/async.ts';
 import { adviceOf } from '../../base/errors.ts';
+import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -84,7 +86,7 @@ export class ScheduledBackups {
     while (!signal.aborted) {
       // The archiver reports a target that cannot be reached.
       await this.#step(signal).catch((error: unknown) => log.debug('cannot list backups', { reason: adviceOf(error) }));
-      await delay(clock, TICK_MS, signal).catch(() => {});
+      await nextBeat(clock, TICK_MS, signal).catch(() => {});
     }
   }
 

@@ -17,6 +17,7 @@ import { visit } from '../../backup/target/visitors.ts';
 import { delay } from '../../base/async.ts';
 import type { BackupMessage, BackupReport } from '../../base/backup-report.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { nextBeat } from '../../base/heartbeat.ts';
 import type { Logger } from '../../base/ports.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { rpcAddress } from '../../base/topology.ts';
@@ -54,7 +55,8 @@ export async function runArchiver(): Promise<void> {
   journal = new JournalFile(live.now.dataDir, 'archiver', live.now.node, clock);
   const log = createLogger('archiver', live.now.node, 1, journal);
   onStop(STOP_MS.archiver, log, async () => work?.stop(STOP_MS.archiver - 1000));
-  for (let settings: BackupConfig | null | undefined; ; await delay(clock, REPORT_EVERY_MS)) {
+  let reported: BackupReport | null = null;
+  for (let settings: BackupConfig | null | undefined; ; await nextBeat(clock, REPORT_EVERY_MS)) {
     if (!isDeepStrictEqual(settings, live.now.backup)) {
       settings = live.now.backup;
       await work?.stop(0);
@@ -65,6 +67,8 @@ export async function runArchiver(): Promise<void> {
     }
     // The supervisor stops this process when backups are turned off and the hold is released.
     const message: BackupMessage = { kind: 'backup', report: work?.report() ?? null };
+    if (message.report !== null && isDeepStrictEqual(message.report, reported)) continue;
+    reported = message.report;
     process.send?.(message, undefined, undefined, () => {});
   }
 }
@@ -90,6 +94,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       const { view, holds = [] } = await own.status(ASK_MS);
       return { view, held: holds.some(({ name }) => name === HOLD_NAME) };
     },
+    views: (signal) => own.subscribe(signal),
     head: async (view, signal) => claimTarget(await archive(), view, signal),
     compare: async (view, head, signal) => {
       const log = logOf({ ...dumpPort, view }, signal);

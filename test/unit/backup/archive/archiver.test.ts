@@ -53,6 +53,14 @@ class Archivers {
     return worst;
   }
 
+  /** The views arrive just after the archiver's beats, which is the worst moment. */
+  async *#views(node: number, signal: AbortSignal): AsyncGenerator<View> {
+    for (let ms = 1; ; ms = 500) {
+      await delay(this.clock, ms, signal);
+      yield viewOf(node, this.commitTimes.length);
+    }
+  }
+
   #start(node: number): Archiver {
     const reach = (ms: number): Promise<void> =>
       this.stalled.has(node) ? new Promise(() => {}) : delay(this.clock, ms);
@@ -60,6 +68,7 @@ class Archivers {
       clock: this.clock,
       log: silentLogger,
       maxLagMs: 10_000,
+      views: (signal) => this.#views(node, signal),
       status: async () => ({ view: viewOf(node, this.commitTimes.length), held: this.hold !== null }),
       head: () => reach(50).then(() => this.head),
       compare: async () => {
