@@ -4,6 +4,7 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import { LogFollower } from '../../../node/log-follower.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
 
@@ -28,4 +29,23 @@ test("The follower writes each new line of every process once, and mysqld's as J
       .split('\n')
       .map((line) => JSON.parse(line)),
   ).toEqual([ofAgent('new'), { level: 'error', time: '2027-01-31T10:00:01.000Z', node: 2, component: 'mysqld', msg }]);
+});
+
+test('A follower that has found nothing new reads again as soon as a file changes.', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'phx-follower-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  mkdirSync(join(dir, 'log'));
+  // The beats come quickly while the time stands still, so only a reported change ends the rest.
+  let beats = 0;
+  const clock = new HandClock();
+  clock.after = (_, fire) => {
+    beats += 1;
+    return systemClock.after(1, fire);
+  };
+  let output = '';
+  const follower = await LogFollower.start(dir, 2, clock, (text) => (output += text));
+  onTestFinished(() => follower.close());
+  await expect.poll(() => beats, { timeout: 10_000 }).toBeGreaterThan(2);
+  appendFileSync(join(dir, 'log', 'mysqld.log'), 'ready for connections\n');
+  await expect.poll(() => output, { timeout: 10_000 }).toContain('ready for connections');
 });
