@@ -167,8 +167,8 @@ export class Supervisor {
       },
     });
     const tellAgent = (agent: Child): void => {
-      agent.send(this.#mysqld.state());
       lastView(agent);
+      agent.send(this.#mysqld.state());
     };
     const fromAgent = (message: unknown): void => {
       if (isStallNews(message)) this.#monitor.send(message satisfies ToMonitor);

@@ -61,7 +61,10 @@ describe('supervisor', () => {
     const { agent, mysqld } = await allUp();
     process.kill(agent ?? 0, 'SIGKILL');
     await until(() => arena.of('agent', 'started').length === 2);
-    await until(() => arena.of('agent', 'message').at(-1)?.pid !== agent);
+    const toNewAgent = () =>
+      arena.of('agent', 'message').flatMap(({ pid, message }) => (pid === agent ? [] : [message]));
+    await until(() => toNewAgent().some((message) => (message as { kind: string }).kind === 'mysqld'));
+    expect(toNewAgent()).toContainEqual({ kind: 'view', view: { seq: 42 } });
     expect(lastState()).toMatchObject({ kind: 'mysqld', pid: mysqld, exit: null });
     expect(arena.of('mysqld', 'started')).toHaveLength(1);
   });
