@@ -181,6 +181,8 @@ export const UNDER_LOAD: Readonly<Record<string, Step>> = {
     run: async (namespace) => {
       const lastPod = (): Promise<string> => namespace.field(`pod/${podOf(DB, 3)}`, '.metadata.uid');
       const before = await lastPod();
+      // Helm keeps only ten revisions, so the first may be gone.
+      const revision = String(JSON.parse(await namespace.helm(['status', DB, '--output', 'json'])).version);
       await assert.rejects(upgrade(namespace, { mysqld: { max_conections: 3000 } }), /did you mean max_connections/);
       await assert.rejects(upgrade(namespace, { fullnameOverride: 'other' }), /would replace it with an empty one/);
 
@@ -196,11 +198,11 @@ export const UNDER_LOAD: Readonly<Record<string, Step>> = {
         const cure = { skipChecks: true, service: { annotations: { cured: 'yes' } } };
         await namespace.helm(['upgrade', DB, CHART, '--reuse-values'], cure);
         assert.equal(await namespace.field(`service/${DB}-rw`, '.metadata.annotations.cured'), 'yes');
-        await assert.rejects(namespace.helm(['rollback', DB, '1']), refusal);
+        await assert.rejects(namespace.helm(['rollback', DB, revision]), refusal);
       });
       await namespace.healthy(DB);
       // Helm leaves a refused rollback pending, and takes no upgrade until another one has finished.
-      await namespace.helm(['rollback', DB, '1', ...WAIT]);
+      await namespace.helm(['rollback', DB, revision, ...WAIT]);
       await upgrade(namespace, {});
       assert.equal(await lastPod(), before, 'A refused change has restarted a pod.');
     },
