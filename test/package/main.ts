@@ -147,7 +147,7 @@ await step("MySQL is sized for the host's memory", async () => {
   const { innodb_buffer_pool_size: pool, innodb_redo_log_capacity: redo } = memorySettings(HOST_MEMORY_GIB * 2 ** 30);
   const sizes = await sql('db1', 'SELECT @@innodb_buffer_pool_size, @@innodb_redo_log_capacity');
   assert.equal(sizes, `${parseSize(pool)}\t${parseSize(redo)}`);
-  assert.match(await hosts.run('db1', `phxsql doctor --all ${CONFIG}`), /^ok +memory/m);
+  assert.match(await hosts.run('db1', 'phxsql doctor --all'), /^ok +memory/m);
 });
 
 await step('logrotate rotates the slow query log', async () => {
