@@ -9,7 +9,8 @@ import { shellWord } from '../../../base/text/wording.ts';
 import { ROOT } from '../../../deploy/app-files.ts';
 import { dockerCompose } from '../../../deploy/docker-compose.ts';
 import { machineMirror } from '../../../node/install/machine-sources.ts';
-import { type ComposeStatus, IMAGE } from '../../support/compose.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
+import { IMAGE } from '../../support/compose.ts';
 
 const COMMAND_MS_MAX = 15 * 60_000;
 
@@ -59,7 +60,7 @@ export class Terminal {
     return this.type(`docker compose exec node${node} phxsql sql -e ${shellWord(statement)} -- -N`);
   }
 
-  async status(): Promise<ComposeStatus & Readonly<{ voters: { total: number } }>> {
+  async status(): Promise<ClusterStatus> {
     return JSON.parse(await this.type('docker compose exec node1 phxsql status --json'));
   }
 
