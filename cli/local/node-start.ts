@@ -1,6 +1,6 @@
 /** Starts a node in the background, and asks one to stop. */
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
@@ -58,6 +58,18 @@ export function askNodeToStop(dataDir: string): boolean {
   const { supervisor } = readLivePids(dataDir);
   const id = supervisor === null ? null : identify(supervisor);
   return id !== null && signalProcess(id, 'SIGTERM');
+}
+
+/** Returns a function that gives the last error with which the node has ended since this call, or null. */
+export function watchStartErrors(dataDir: string): () => string | null {
+  const file = join(dataDir, 'log', 'supervisor.log');
+  const read = (): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
+  const { length } = read();
+  return () =>
+    read()
+      .slice(length)
+      .match(/(?<=^phxsql: ).*/gm)
+      ?.at(-1) ?? null;
 }
 
 export function lastLine(file: string): string {

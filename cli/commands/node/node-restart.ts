@@ -26,7 +26,7 @@ import { StatusCollector, type StatusSource } from '../../../node/status/status-
 import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
-import { type StartedNode, startNode } from '../../local/node-start.ts';
+import { type StartedNode, startNode, watchStartErrors } from '../../local/node-start.ts';
 import {
   agreementRefusal,
   awaitingRestart,
@@ -263,6 +263,7 @@ async function bounce(
     await until(NODE_STOP_MS, async () => (isAlive(before) ? stillRuns : null), LEFT_HINT);
     say(`node ${node}: stopped after ${Math.round(systemClock.now() - began)} ms`);
   }
+  const startError = watchStartErrors(dataDir);
   const goneAt = systemClock.now();
   let ours: StartedNode | null = null;
   let onlyLags = false;
@@ -287,7 +288,9 @@ async function bounce(
     });
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;
-    return { code: error.code, message: error.message, onlyLags };
+    const cause = readLivePids(dataDir).supervisor === null && error.code === 'TIMEOUT' ? startError() : null;
+    const message = cause === null ? error.message : `Node ${node} does not start again: ${cause}`;
+    return { code: error.code, message, onlyLags };
   }
   say(`node ${node}: back after ${Math.round(systemClock.now() - began)} ms`);
   return null;
