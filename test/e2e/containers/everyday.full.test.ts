@@ -57,7 +57,7 @@ describe.runIf(canRun(await dockerMissing()))('the everyday tasks under Compose'
 
   test('`node restart` restarts the processes of a node, and its container keeps running', async () => {
     const pids = async (): Promise<NodePids> =>
-      JSON.parse(await user.type('docker compose exec node2 cat /var/lib/phxsql/run/pids.json'));
+      JSON.parse(await user.type('docker compose exec node2 cat /var/lib/phxsql/run/pids.json')).pids;
     const before = await pids();
     expect(await user.type('docker compose exec node2 phxsql node restart 2>&1')).toContain('restarted node 2');
     const after = await pids();
