@@ -50,16 +50,16 @@ export class AckPacer {
       return;
     }
     const now = this.#clock.now();
-    const inMs = this.#sentAt + this.#step() - now;
+    const inMs = this.#sentAt + this.#step(now) - now;
     if (inMs <= 0) {
-      this.#leave(position);
+      this.#leave(position, now);
       return;
     }
     this.#waiting = position;
     this.#cancelSend = this.#clock.after(inMs, () => {
       const last = this.#waiting;
       this.#waiting = null;
-      if (last !== null) this.#leave(last);
+      if (last !== null) this.#leave(last, this.#clock.now());
     });
   }
 
@@ -71,14 +71,15 @@ export class AckPacer {
     if (this.#told !== 0) this.#changed(0);
   }
 
-  #leave(position: BinlogPosition): void {
-    this.#sentAt = this.#clock.now();
+  #leave(position: BinlogPosition, now: number): void {
+    this.#sentAt = now;
     this.#send(position);
   }
 
   /** Updates the delay. While there is one, a timer keeps updating it, because it must end even if nobody writes. */
-  #step(): number {
-    const delayMs = this.#control.step(this.#flow.candidateLagMs(), this.#clock.now());
+  #step(now: number): number {
+    const control = this.#control;
+    const delayMs = control.isStepDue(now) ? control.step(this.#flow.candidateLagMs(), now) : control.delayMs;
     if (Math.round(delayMs) !== this.#told) {
       this.#told = Math.round(delayMs);
       this.#changed(this.#told);
@@ -87,7 +88,7 @@ export class AckPacer {
       this.#stepping = true;
       this.#cancelStep = this.#clock.after(STEP_MS, () => {
         this.#stepping = false;
-        this.#step();
+        this.#step(this.#clock.now());
       });
     }
     return delayMs;

@@ -35,6 +35,10 @@ export class FlowControl {
     return this.#delayMs;
   }
 
+  isStepDue(now: number): boolean {
+    return now - this.#steppedAt >= STEP_MS;
+  }
+
   /** Returns the current delay. `lagMs` is that of the least-lagged candidate, or null if there is none. */
   step(lagMs: number | null, now: number): number {
     const steps = Math.min(STEPS, Math.floor((now - this.#steppedAt) / STEP_MS));
