@@ -2,6 +2,7 @@
 
 import { createConnection, type Socket } from 'node:net';
 import { PhxError } from '../base/errors.ts';
+import { copyOf, writeTo } from '../base/system/direct-io.ts';
 import { CAPABILITY } from '../mysql/protocol/capabilities.ts';
 import { logIn } from '../mysql/protocol/client-login.ts';
 import {
@@ -19,6 +20,8 @@ import type { ConnectSource, DumpRequest, SourceConnection } from './source-conn
 
 const MAX_PACKET_BYTES = 0x4000_0000;
 const LARGE_PACKET_STEP_BYTES = 4 * 1024 * 1024;
+/** All connections read into this buffer, and copy what they have read. */
+const ARRIVED = Buffer.allocUnsafeSlow(64 * 1024);
 const CLIENT_CAPABILITIES =
   CAPABILITY.LONG_PASSWORD |
   CAPABILITY.LONG_FLAG |
@@ -48,10 +51,13 @@ export class MysqldSource implements SourceConnection {
   #closed: Error | null = null;
   readonly #closeListeners: ((error: Error) => void)[] = [];
 
-  private constructor(socket: Socket) {
+  private constructor(path: string) {
+    const callback = (length: number): boolean => {
+      this.#receive(copyOf(ARRIVED, 0, length));
+      return true;
+    };
+    const socket = createConnection({ path, onread: { buffer: ARRIVED, callback } });
     this.#socket = socket;
-    socket.setNoDelay(true);
-    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('error', (error) => this.#fail(new PhxError('MYSQL_DOWN', `read mysqld: ${error.message}`)));
     socket.on('close', () => this.#fail(new PhxError('MYSQL_DOWN', 'mysqld closed the connection')));
   }
@@ -60,8 +66,7 @@ export class MysqldSource implements SourceConnection {
   static async open(
     options: Readonly<{ socketPath: string; user: string; password: string; signal: AbortSignal }>,
   ): Promise<MysqldSource> {
-    const socket = createConnection({ path: options.socketPath });
-    const connection = new MysqldSource(socket);
+    const connection = new MysqldSource(options.socketPath);
     const abort = (): void => connection.destroy(new PhxError('TIMEOUT', 'log in to mysqld: no answer in time'));
     options.signal.addEventListener('abort', abort, { once: true });
     try {
@@ -156,7 +161,7 @@ export class MysqldSource implements SourceConnection {
   }
 
   #write(payload: Uint8Array, sequence: number): void {
-    if (this.#closed === null) this.#socket.write(encodePacket(payload, sequence));
+    if (this.#closed === null) writeTo(this.#socket, encodePacket(payload, sequence));
   }
 
   #receive(chunk: Buffer): void {

@@ -1,6 +1,6 @@
 /**
- * Reads and writes a net.Socket without TLS past Node's streams. That saves the statement-aware port about a fifth of
- * its processor time for point selects. The stream still handles the end, errors and back-pressure.
+ * Reads and writes a net.Socket past Node's streams. That saves the statement-aware port about a fifth of
+ * its processor time for point selects, and each append several steps. The stream still handles the end, errors and back-pressure.
  *
  * Like proxy/net/wire.ts this relies on the insides of Node 24 and 26, and the proxy's tests fail if they change.
  */
@@ -25,6 +25,12 @@ export function tryWriteTo(socket: Socket, bytes: Buffer, length: number): numbe
     // The socket is full or broken. The caller's ordinary write of the rest finds out which.
     return 0;
   }
+}
+
+/** Works like socket.write, but uses the stream only for what the kernel does not take at once. */
+export function writeTo(socket: Socket, bytes: Buffer): boolean {
+  const written = tryWriteTo(socket, bytes, bytes.length);
+  return written === bytes.length || socket.write(bytes.subarray(written));
 }
 
 /**

@@ -1,8 +1,13 @@
 // Carries the frames of proto/paxos.proto over a socket, which costs much less processor time than gRPC.
 
 import { EventEmitter } from 'node:events';
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { MethodDefinition } from '@grpc/grpc-js';
+import { atEveryBeat } from '../../base/heartbeat.ts';
+import type { Clock } from '../../base/ports.ts';
+import { copyOf, readInto } from '../../base/system/direct-io.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
 import { serviceClass } from '../../proto/loader.ts';
 import { MESSAGE_BYTES_MAX } from '../../proto/rpc-channel.ts';
 import type { WireFrame } from './peer-codec.ts';
@@ -14,6 +19,8 @@ const TICK_MS = 500;
 /** Ticks are counted instead of time, so that a process that was stalled itself does not drop its peers. */
 const SILENT_TICKS_MAX = 4;
 const EMPTY = Buffer.alloc(0);
+/** All sockets read into this buffer, and copy what they have read. */
+const ARRIVED = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** Returns `body` with its length in front. */
 export function recordOf(body: Uint8Array): Buffer {
@@ -43,7 +50,7 @@ export class RecordReader {
     if (length > MESSAGE_BYTES_MAX) throw new Error(`the peer has announced a frame of ${length} bytes`);
     const end = LENGTH_BYTES + length;
     const isComplete = end <= bytes.length;
-    const rest = isComplete ? bytes.subarray(end) : bytes;
+    const rest = end === bytes.length ? EMPTY : isComplete ? bytes.subarray(end) : bytes;
     this.#chunks = rest.length === 0 ? [] : [rest];
     this.#bytes = rest.length;
     this.#needed = isComplete ? LENGTH_BYTES : end;
@@ -62,22 +69,25 @@ export class FrameSocket extends EventEmitter implements FrameCall {
   #silentTicks = 0;
   #hasSent = false;
 
-  constructor(socket: Duplex) {
+  constructor(socket: Duplex, clock: Clock = systemClock) {
     super();
     this.#socket = socket;
-    const ticks = setInterval(() => this.#tick(), TICK_MS).unref();
-    this.on('error', () => socket.destroy());
+    const stopTicks = atEveryBeat(clock, TICK_MS, () => this.#tick());
+    this.on('error', () => {
+      stopTicks();
+      socket.destroy();
+    });
     socket.on('error', (error) => this.emit('error', error));
     socket.on('end', () => this.emit('end'));
     socket.on('close', () => {
-      clearInterval(ticks);
+      stopTicks();
       this.emit('close');
     });
-    socket.on('data', (chunk: Buffer) => {
-      this.#silentTicks = 0;
-      this.#reader.push(chunk);
-      for (let frame = this.#nextFrame(); frame !== null; frame = this.#nextFrame()) this.emit('data', frame);
-    });
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+    // readInto() delivers buffered bytes at once, so it waits until the owner listens.
+    if (socket instanceof Socket) {
+      socket.once('data', () => readInto(socket, ARRIVED, (length) => this.#receive(copyOf(ARRIVED, 0, length))));
+    }
   }
 
   write(frame: WireFrame, done: (error?: Error | null) => void): boolean {
@@ -92,6 +102,12 @@ export class FrameSocket extends EventEmitter implements FrameCall {
 
   end(): void {
     this.#socket.end();
+  }
+
+  #receive(chunk: Buffer): void {
+    this.#silentTicks = 0;
+    this.#reader.push(chunk);
+    for (let frame = this.#nextFrame(); frame !== null; frame = this.#nextFrame()) this.emit('data', frame);
   }
 
   #nextFrame(): WireFrame | null {

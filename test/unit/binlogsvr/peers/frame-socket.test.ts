@@ -2,13 +2,12 @@
 
 import { once } from 'node:events';
 import { duplexPair } from 'node:stream';
-import { afterEach, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { FrameSocket, RecordReader, recordOf } from '../../../../binlogsvr/peers/frame-socket.ts';
 import { fromWire, toWire } from '../../../../binlogsvr/peers/peer-codec.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { MESSAGES } from './peer-messages.ts';
-
-afterEach(() => vi.useRealTimers());
 
 /** A pair of streams in memory has delivered everything by then. */
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -71,12 +70,12 @@ test('Random records either decode or end the connection with one error.', async
 });
 
 test('An idle peer stays connected, and a silent one is dropped.', async () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  const [idle] = duplexPair().map((side) => listenTo(new FrameSocket(side)));
-  const silent = listenTo(new FrameSocket(duplexPair()[0]));
+  const clock = new HandClock();
+  const [idle] = duplexPair().map((side) => listenTo(new FrameSocket(side, clock)));
+  const silent = listenTo(new FrameSocket(duplexPair()[0], clock));
   const pass = async (ms: number) => {
     for (let left = ms; left > 0; left -= 100) {
-      vi.advanceTimersByTime(100);
+      await clock.pass(100);
       await nextTurn();
     }
   };
