@@ -5,10 +5,8 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { BATCH_USER } from '../../base/accounts.ts';
-import { LinkedAbort } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { encodeHeartbeat } from '../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, verifyCachingSha2 } from '../../mysql/protocol/auth.ts';
 import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
@@ -35,10 +33,10 @@ import { sendTable } from '../../mysql/source/table.ts';
 import type { Consumers } from '../log/consumers.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { answerQuery, bareStatement, type DumpFacts, heartbeatMsOf } from './dump-queries.ts';
+import { DumpSender } from './dump-sender.ts';
 import type { DumpSlots } from './dump-slots.ts';
-import { type DumpStart, RUNS_BYTES } from './dump-stream.ts';
+import type { DumpStart } from './dump-stream.ts';
 import type { DumpedLog } from './dumped-log.ts';
-import { EventWriter } from './event-writer.ts';
 import { DumpFeed, type OnChange, type Waiting } from './feed.ts';
 import type { AskApplier } from './full-text-tables.ts';
 import type { RepairedTables } from './repaired-tables.ts';
@@ -107,8 +105,6 @@ const LOGIN_TIMEOUT_MS = 10_000;
  * reset the connection and that reply could be lost.
  */
 const LINGER_MS = 1_000;
-/** A heartbeat period can be longer than a timer can run. */
-const WAIT_MS_MAX = 3_600_000;
 const DUMP_NON_BLOCK = 0x01;
 
 const SERVER_CAPABILITIES =
@@ -419,35 +415,15 @@ export class DumpSession {
       return;
     }
     const { serverId: ownId } = this.#options;
-    const socket = this.#socket;
-    const writer = new EventWriter(
-      {
-        write: (piece) => socket.write(piece),
-        cork: () => socket.cork(),
-        uncork: () => socket.uncork(),
-        drained: () => once(socket, 'drain', { signal: this.#gone.signal }),
-        isFlushed: () => socket.writable && socket.writableLength === 0,
-      },
-      1,
-    );
-    let sentAt = this.#options.clock.now();
-    const flush = async (): Promise<void> => {
-      if (!writer.holds) return;
-      await writer.flush();
-      sentAt = this.#options.clock.now();
-    };
-    const periodMs = heartbeatMsOf(this.#variables);
     const version = (flags & BINLOG_DUMP_HEARTBEAT_V2) === 0 ? 1 : 2;
-    // Heartbeats are also due while the log grows with nothing to send, as when a large transaction is incomplete.
-    const beat = async (stream: DumpFeed): Promise<void> => {
-      await flush();
-      if (this.#options.clock.now() - sentAt < periodMs) return;
-      sentAt = this.#options.clock.now();
-      const { at } = stream;
-      if (at === null) return;
-      await writer.push([encodeHeartbeat({ file: at.file, logPos: at.position, serverId: ownId, version })]);
-      await flush();
-    };
+    const sender = new DumpSender({
+      socket: this.#socket,
+      gone: this.#gone.signal,
+      heartbeat: { periodMs: heartbeatMsOf(this.#variables), serverId: ownId, version },
+      takeTurn: own ? null : () => this.#shared.takeTurn(),
+      clock: this.#options.clock,
+    });
+    const { writer } = sender;
     try {
       const { source, ownSource = source, applier, clock, log } = this.#options;
       // The agent has checked the GTIDs of the node's own mysqld.
@@ -470,20 +446,8 @@ export class DumpSession {
         ? undefined
         : this.#options.consumers?.attach({ ...consumer, position: () => stream.state, at: () => stream.at });
       this.#options.log.info('dump started', { client: this.name, from: describe(start) });
-      for (;;) {
-        for await (const events of stream.events()) {
-          if (events.length === 0) await beat(stream);
-          else await writer.pushRuns(events);
-          if (!own && (events.length === 0 || writer.takeWritten(RUNS_BYTES))) await this.#shared.takeTurn();
-        }
-        await flush();
-        if ((flags & DUMP_NON_BLOCK) !== 0) {
-          this.#send(encodeEof(), writer.sequence);
-          return;
-        }
-        await this.#waitForLog(stream, sentAt + periodMs - this.#options.clock.now());
-        await beat(stream);
-      }
+      await sender.send(stream, (flags & DUMP_NON_BLOCK) !== 0);
+      this.#send(encodeEof(), writer.sequence);
     } catch (error) {
       if (this.#gone.signal.aborted) return;
       void writer.flush().catch(() => {}); // The valid events are sent before the error.
@@ -501,19 +465,6 @@ export class DumpSession {
   #clientName(serverId: number): string {
     const uuid = this.#replicaUuid;
     return uuid !== '' || serverId === 0 ? uuid : `server id ${serverId}`;
-  }
-
-  /** Waits until something new is applied, for at most `ms`. */
-  async #waitForLog(stream: DumpFeed, ms: number): Promise<void> {
-    using timeout = new LinkedAbort(this.#gone.signal);
-    const cancel = this.#options.clock.after(Math.min(Math.max(0, ms), WAIT_MS_MAX), () => timeout.abort());
-    try {
-      await stream.wait(timeout.signal);
-    } catch (error) {
-      if (this.#gone.signal.aborted || !timeout.signal.aborted) throw error;
-    } finally {
-      cancel();
-    }
   }
 
   #fatal(message: string, sequence = 1): void {

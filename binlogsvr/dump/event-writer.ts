@@ -91,13 +91,18 @@ export class EventWriter {
     return true;
   }
 
+  /** Adds an event to the next write. */
+  gather(event: Buffer): void {
+    const { packets, next } = frameEvent(event, this.#sequence);
+    this.#sequence = next;
+    for (const packet of packets) this.#pieces.push(packet);
+    this.#bytes += event.length;
+  }
+
   /** Gathers events, and writes them at GATHER_BYTES. Rejects if the client disconnects while the socket is full. */
   async push(events: readonly Buffer[]): Promise<void> {
     for (const event of events) {
-      const { packets, next } = frameEvent(event, this.#sequence);
-      this.#sequence = next;
-      for (const packet of packets) this.#pieces.push(packet);
-      this.#bytes += event.length;
+      this.gather(event);
       if (this.#bytes >= GATHER_BYTES) await this.flush();
     }
   }
@@ -159,11 +164,18 @@ export class EventWriter {
     this.#pieces = [];
     this.#written += this.#bytes;
     this.#bytes = 0;
+    const room = this.#write(joined(pieces));
+    if (!room && this.#socket.isFlushed?.() !== true) await this.#socket.drained();
+  }
+
+  /** Returns false if the socket has no room for more. */
+  #write(pieces: readonly Buffer[]): boolean {
+    if (pieces.length === 1) return this.#socket.write(pieces[0] as Buffer);
     this.#socket.cork();
     let room = true;
-    for (const piece of joined(pieces)) room = this.#socket.write(piece);
+    for (const piece of pieces) room = this.#socket.write(piece);
     this.#socket.uncork();
-    if (!room && this.#socket.isFlushed?.() !== true) await this.#socket.drained();
+    return room;
   }
 }
 

@@ -1,6 +1,6 @@
 // Decides what each binlog client is sent, and when.
 
-import { delay, LinkedAbort } from '../../base/async.ts';
+import { delay } from '../../base/async.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
@@ -219,19 +219,24 @@ export class DumpFeed {
    * The end of an epoch cuts the wait short, because no node can campaign before it has executed what is held back
    * here.
    */
-  async #waitForBatches(signal: AbortSignal): Promise<void> {
+  #waitForBatches(signal: AbortSignal): Promise<void> {
     const { clock, batches } = this.#options;
-    using early = new LinkedAbort(signal);
-    const unsubscribe = batches?.onChange?.(() => {
-      if (batches.waiting() === 'election') early.abort();
-    });
-    try {
-      await delay(clock, BATCH_EVERY_MS, early.signal);
-    } catch (error) {
-      if (signal.aborted || !early.signal.aborted) throw error;
-    } finally {
-      unsubscribe?.();
-    }
+    const after: Clock['after'] = (ms, fire) => {
+      const cancel = (): void => {
+        cancelTimer();
+        unsubscribe?.();
+      };
+      const end = (): void => {
+        cancel();
+        fire();
+      };
+      const cancelTimer = clock.after(ms, end);
+      const unsubscribe = batches?.onChange?.(() => {
+        if (batches.waiting() === 'election') end();
+      });
+      return cancel;
+    };
+    return delay({ after }, BATCH_EVERY_MS, signal);
   }
 
   /** An older build that cloned a replica with open holes would apply the members of those batches a second time. */

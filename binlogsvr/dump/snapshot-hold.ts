@@ -53,9 +53,9 @@ export class SnapshotHold {
         const at = ruleHolds('read-lock-holds-the-replica') ? this.#hold?.at : undefined;
         return at === undefined ? entries : entries.filter(({ instance }) => instance <= at);
       },
-      waitApplied: async (beyond, signal) => {
-        while (this.#hold !== null && beyond >= this.#hold.at && !signal.aborted) await this.#nextEnd(signal);
-        return source.waitApplied(beyond, signal);
+      waitApplied: (beyond, signal) => {
+        if (this.#hold === null || beyond < this.#hold.at || signal.aborted) return source.waitApplied(beyond, signal);
+        return this.#nextEnd(signal).then(() => this.source.waitApplied(beyond, signal));
       },
       judgedAt: (instance) => source.judgedAt?.(instance),
       formatDescriptionOf: (file) => source.formatDescriptionOf(file),

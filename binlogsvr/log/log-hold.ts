@@ -104,10 +104,9 @@ export class LogHold implements LogSource {
     return this.#options.source.judgedAt?.(instance);
   }
 
-  async waitApplied(beyond: InstanceId, signal: AbortSignal): Promise<void> {
-    while (this.#hold !== null && beyond >= this.#hold.at)
-      await unlessAborted(signal, 'wait cancelled', this.#hold.ended);
-    return this.#options.source.waitApplied(beyond, signal);
+  waitApplied(beyond: InstanceId, signal: AbortSignal): Promise<void> {
+    if (this.#hold === null || beyond < this.#hold.at) return this.#options.source.waitApplied(beyond, signal);
+    return unlessAborted(signal, 'wait cancelled', this.#hold.ended).then(() => this.waitApplied(beyond, signal));
   }
 
   formatDescriptionOf(file: NonNullable<ReplicatedState['file']>): Promise<Uint8Array> {
