@@ -2,7 +2,9 @@
 
 import { rm } from 'node:fs/promises';
 import type { InstanceId } from '../../base/brands.ts';
+import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
 import type { Logger } from '../../base/ports.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
 import { decodeJson, encodeJson } from './bytes.ts';
 import { causeOf, type Database, dirInUse, faultOf, openDatabase, storeIo } from './store-database.ts';
 import type { Sample, SavedState } from './store-port.ts';
@@ -13,10 +15,10 @@ const HINT_KEY = Buffer.from('d');
 const SAMPLE_PREFIX = 's';
 
 /**
- * Under load the durable hint is written at this interval, and after a pause it is written at once. Writing it after
- * every append would cost about 10 %.
+ * Under load the durable hint is written at this interval, and after a pause it is written at once. It costs about as
+ * much as the append's own write, and matters only if the disk loses a record that it has confirmed.
  */
-const HINT_EVERY_MS = 20;
+const HINT_EVERY_MS = BEAT_MS;
 
 /** One call deletes at most this many samples. */
 const SAMPLES_DROPPED = 256;
@@ -46,7 +48,7 @@ export class StateDatabase {
   #seq = 0;
   #position = 0;
   #hintedPosition = 0;
-  #hintTimer: NodeJS.Timeout | null = null;
+  #cancelHint: (() => void) | null = null;
 
   private constructor(db: Database, log: Logger) {
     this.#db = db;
@@ -99,7 +101,7 @@ export class StateDatabase {
   noteDurable(seq: number, position: number): void {
     this.#seq = seq;
     this.#position = position;
-    if (this.#hintTimer === null) this.#writeHint();
+    if (this.#cancelHint === null) this.#writeHint();
   }
 
   async sampleAtOrBelow(instance: InstanceId): Promise<Sample | null> {
@@ -123,22 +125,22 @@ export class StateDatabase {
   }
 
   async close(): Promise<void> {
-    if (this.#hintTimer !== null) clearTimeout(this.#hintTimer);
+    this.#cancelHint?.();
     this.#writeHint();
-    if (this.#hintTimer !== null) clearTimeout(this.#hintTimer);
+    this.#cancelHint?.();
     await this.#queue;
     await this.#db.close();
   }
 
   #writeHint(): void {
-    this.#hintTimer = null;
+    this.#cancelHint = null;
     if (this.#position === this.#hintedPosition) return;
     const hint: DurableHint = { seq: this.#seq, position: this.#position };
     this.#hintedPosition = hint.position;
     this.#enqueue(() => this.#db.put(HINT_KEY, encodeJson(HINT_KEY, hint))).catch((error: unknown) => {
       this.#log.error('write durable hint failed', { reason: causeOf(error) });
     });
-    this.#hintTimer = setTimeout(() => this.#writeHint(), HINT_EVERY_MS);
+    this.#cancelHint = atNextBeat(systemClock, HINT_EVERY_MS, () => this.#writeHint());
   }
 
   #enqueue(work: () => Promise<void>): Promise<void> {
