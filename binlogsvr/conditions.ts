@@ -16,7 +16,17 @@ type Waiter = Readonly<{
 /** Lets callers wait until a condition holds. The owner calls poke() after every change, and at least every tick. */
 export class Conditions {
   readonly #waiting = new Set<Waiter>();
+  readonly #onDeadline: () => void;
   #closed = false;
+
+  /** `onDeadline` is called when a wait with a deadline has begun. */
+  constructor(onDeadline: () => void = () => {}) {
+    this.#onDeadline = onDeadline;
+  }
+
+  get hasDeadlines(): boolean {
+    return this.#waiting.values().some(({ deadline }) => Number.isFinite(deadline));
+  }
 
   /**
    * Resolves to true once `holds` returns true, or to false at the deadline. Rejects with CANCELLED when `signal`
@@ -49,6 +59,7 @@ export class Conditions {
       };
       this.#waiting.add(waiting);
       signal?.addEventListener('abort', onAbort, { once: true });
+      if (Number.isFinite(deadline)) this.#onDeadline();
     });
   }
 

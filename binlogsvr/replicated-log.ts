@@ -40,6 +40,7 @@ import { changesMembers, changesVoters, decodeValue, encodeValue, isAppend } fro
 import type { LogValue, Member, PeerAddress } from './state/values.ts';
 import type { LogStore, OpenReport } from './store/store-port.ts';
 import { StoreWriter, type WriteStart } from './store/store-writer.ts';
+import { type Pace, Ticker } from './ticker.ts';
 
 /** The settings and dependencies of a ReplicatedLog. */
 export type ReplicatedLogOptions = RetentionOptions &
@@ -99,8 +100,8 @@ class InOrder<T> {
   }
 }
 
-// The tick interval. It is doubled while this node has no proposal in flight and the lease has enough time left.
-const TICK_MS = 50;
+/** The ticks become quick when the lease may be taken over within this time. */
+const TAKEOVER_NEAR_MS = 1000;
 
 const holdsAppend = ({ value }: Chosen): boolean => isAppend(value);
 
@@ -135,7 +136,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #saver: StateSaver;
   readonly #applied: AppliedLog;
   readonly #proposals: Proposals;
-  readonly #conditions = new Conditions();
+  readonly #conditions = new Conditions(() => this.#ticker.reconsider());
+  readonly #ticker: Ticker;
   readonly #campaigner: Campaigner;
   readonly #rivalWait = new RivalWait();
   readonly #barriers: ReadBarriers;
@@ -155,7 +157,6 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   #stopped = false;
   /** It replaces that of the options once the agent has reported a change. */
   #runs: Software | undefined;
-  #cancelTick: () => void = () => {};
 
   private constructor(
     options: ReplicatedLogOptions,
@@ -169,6 +170,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#voting = voting;
     this.watermarks = watermarks;
     this.#state = state;
+    this.#ticker = new Ticker(
+      clock,
+      () => this.#pace(),
+      () => this.#tick(),
+    );
     this.#leases = new Leases(self, lease, clock, state, report.tail);
     const noticeWaitMs = Math.min(NOTICE_WAIT_MS, options.groupCommitMs ?? NOTICE_WAIT_MS);
     // Read barriers use the positive ids.
@@ -615,7 +621,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   #proposeNow(bytes: Uint8Array, lane: Lane): InstanceId | null {
     if (this.#stopped) return null;
-    return this.#step({ kind: 'propose', value: bytes, lane }).proposed;
+    return this.#step({ kind: 'propose', value: bytes, lane, now: this.#options.clock.now() }).proposed;
   }
 
   #start(): void {
@@ -629,17 +635,18 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       changed: () => this.events.changed(),
       failed: (error) => this.#fatal(error),
     });
-    this.#armTick();
+    this.events.onChange(() => this.#ticker.reconsider());
+    this.#ticker.start();
   }
 
-  #armTick(): void {
-    const leads = this.#core.leading || this.#state.master !== this.self.node;
-    const calm = leads && this.#proposals.placed === 0 && this.#state.open && this.takeoverInMs > 1000;
-    this.#cancelTick = this.#options.clock.after(calm ? 2 * TICK_MS : TICK_MS, () => this.#tick());
+  #pace(): Pace {
+    const { master, open } = this.#state;
+    const mustLead = master === this.self.node && !this.#core.leading;
+    if (mustLead || this.#proposals.placed > 0 || !open || this.takeoverInMs <= TAKEOVER_NEAR_MS) return 'urgent';
+    return this.#core.needsTicks || this.#conditions.hasDeadlines ? 'busy' : 'resting';
   }
 
   #tick(): void {
-    this.#armTick();
     const now = this.#options.clock.now();
     this.#step({ kind: 'tick', now });
     this.#proposals.expire(now);
@@ -657,7 +664,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   #stop(): void {
     this.#stopped = true;
-    this.#cancelTick();
+    this.#ticker.stop();
     this.#notices.flush();
     this.#proposals.close();
     this.#conditions.close();

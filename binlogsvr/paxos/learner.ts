@@ -79,6 +79,10 @@ export class Learner {
     return this.#window.knownUpTo < this.#due && this.#now - this.#advanced.at < LEARN_RETRY_MS_MAX;
   }
 
+  get mayLag(): boolean {
+    return this.#lag !== null || this.#asked !== null || this.#pausedUntilTick;
+  }
+
   setVoters(self: NodeId, voters: readonly NodeId[]): void {
     this.#getsAccepts = voters.includes(self);
     this.#oneVoter = voters.length === 1;

@@ -117,6 +117,12 @@ export class PaxosNode {
     return this.#learner.catchesUp;
   }
 
+  /** True if this node campaigns, may lack values, or has non-voters to tell of its position. */
+  get needsTicks(): boolean {
+    const hasNonVoters = [this.#node, ...this.#knownPeers].some((node) => !this.#proposer.isVoter(node));
+    return hasNonVoters || this.campaigning || this.#learner.mayLag;
+  }
+
   get proposerState(): ProposerState {
     return this.#proposer.state;
   }
@@ -172,7 +178,7 @@ export class PaxosNode {
         this.#proposer.giveUp(effects);
         break;
       case 'propose':
-        effects.proposed = this.#proposer.propose(input.value, input.lane, effects);
+        effects.proposed = this.#proposer.propose(input.value, input.lane, effects, input.now);
         break;
       case 'tick':
         this.#onTick(input.now, effects);

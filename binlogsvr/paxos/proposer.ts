@@ -184,7 +184,8 @@ export class Proposer {
   }
 
   /** Returns the instance of the proposal, or null if this node is not the leader or the lane is full. */
-  propose(value: ValueBytes, lane: Lane, effects: Effects): InstanceId | null {
+  propose(value: ValueBytes, lane: Lane, effects: Effects, now: number = this.#now): InstanceId | null {
+    this.#now = now;
     if (this.#state !== 'leading' || this.awaitsVoters) return null;
     const changesVoters = this.#options.changesVoters(value);
     if (!this.#pipeline.hasRoom(value.length, lane, changesVoters)) return null;

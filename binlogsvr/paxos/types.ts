@@ -94,7 +94,8 @@ export type Input =
   /** Abandons a campaign whose peers do not reply. It has no effect on a leader or on an idle proposer. */
   | Readonly<{ kind: 'giveUp' }>
   /** Proposes a value. The lease lane has a reserved window, so that a renewal never waits behind binlog data. */
-  | Readonly<{ kind: 'propose'; value: ValueBytes; lane: 'lease' | 'data' }>
+  /** Without `now`, the proposal counts as sent at the last tick. */
+  | Readonly<{ kind: 'propose'; value: ValueBytes; lane: 'lease' | 'data'; now?: number }>
   /** Arrives about every 50 ms and triggers resends. `now` is monotonic time in ms. */
   | Readonly<{ kind: 'tick'; now: number }>
   /** A new stream to this peer is open. Unanswered messages to it may have been lost. */
