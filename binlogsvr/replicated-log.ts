@@ -155,6 +155,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #applying = new InOrder<Chosen>((chosen) => this.#apply(chosen));
   #state: ReplicatedState;
   #stopped = false;
+  #majorityTripMs = Number.POSITIVE_INFINITY;
   /** It replaces that of the options once the agent has reported a change. */
   #runs: Software | undefined;
 
@@ -362,6 +363,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   /** The longest round trip to a connected voter. */
   get roundTripMs(): number {
     return this.#roundTrips.longestMs(this.#voting.nodes);
+  }
+
+  /** The network's round trip to a majority, as of the last tick. */
+  get majorityTripMs(): number {
+    return this.#majorityTripMs;
   }
 
   peers(): readonly PeerStatus[] {
@@ -654,6 +660,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#saver.tick(now);
     this.#barriers.tick(now);
     this.#roundTrips.tick(now);
+    this.#majorityTripMs = this.#roundTrips.majorityMs(this.#voting.nodes);
     this.#campaigner.tick(now);
     this.membership.tick(now);
     this.retention.tick(now);

@@ -25,6 +25,8 @@ export type AppendResult = Readonly<{
   reason: string;
   /** The longest round trip to a voter at that time. */
   roundTripMs?: number;
+  /** The network's round trip to a majority. */
+  majorityTripMs?: number;
 }>;
 
 /** What sync needs from the replicated log, which runs in the same process. */
@@ -52,6 +54,7 @@ type Append = Readonly<{ kind: 'append'; epoch: Epoch; follows: number; items: r
 export interface AppendLog {
   readonly state: StoreState & Readonly<{ epoch: number; open: boolean }>;
   readonly roundTripMs: number;
+  readonly majorityTripMs: number;
   lead(timeoutMs: number): Promise<void>;
   /** The most instances that a leader has proposed beyond the last one that it knows to be chosen. */
   readonly inFlightMax: number;
@@ -83,7 +86,8 @@ export function appendStoreOf(log: AppendLog): AppendStore {
       const proposed = log.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', APPEND_MS);
       inFlight.add(proposed);
       try {
-        return { ...(await proposed), roundTripMs: log.roundTripMs };
+        const { accepted, code, reason } = await proposed;
+        return { accepted, code, reason, roundTripMs: log.roundTripMs, majorityTripMs: log.majorityTripMs };
       } finally {
         inFlight.delete(proposed);
       }

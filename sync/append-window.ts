@@ -15,6 +15,7 @@ const FORGETTING = 1.02;
  * collect and leave together.
  *
  * Only the shortest recent append counts. The others include time in queues, which a larger window would lengthen.
+ * When the processors are short, even that one is slow. The network's round trip therefore limits the window too.
  */
 export class AppendWindow {
   #shortestMs = Number.POSITIVE_INFINITY;
@@ -25,8 +26,9 @@ export class AppendWindow {
     return this.#size;
   }
 
-  measured(appendMs: number): void {
+  measured(appendMs: number, majorityTripMs: number = Number.POSITIVE_INFINITY): void {
     this.#shortestMs = Math.max(SHORTEST_MS_MIN, Math.min(appendMs, this.#shortestMs * FORGETTING));
-    this.#size = Math.min(WINDOW_MAX, 1 + Math.floor(this.#shortestMs / APPEND_COST_MS));
+    const coveredMs = Math.min(this.#shortestMs, majorityTripMs + APPEND_COST_MS);
+    this.#size = Math.min(WINDOW_MAX, 1 + Math.floor(coveredMs / APPEND_COST_MS));
   }
 }

@@ -177,14 +177,14 @@ export class SyncStream {
     const lastCommit = this.reader.applied(batch);
     if (lastCommit !== null) this.#ack(lastCommit);
     const ended = clock.now();
-    this.#window.measured(ended - began);
+    this.#window.measured(ended - began, result.majorityTripMs);
     this.#budget.measured(inFlightBytes, began, ended, result.roundTripMs);
     events.applied(batch, ended);
     if (this.#isPaused && this.reader.pendingBytes < PENDING_BYTES_MAX / 2) {
       this.#isPaused = false;
       this.#connection.resume();
     }
-    void this.#appendPending();
+    if (this.reader.pendingBytes > 0) void this.#appendPending();
   }
 
   #ack(position: BinlogPosition): void {

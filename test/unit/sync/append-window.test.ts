@@ -19,3 +19,9 @@ test('a stalled append does not widen the window, but a network that stays slow 
   expect(sizeAfter(1, 5000)).toBe(sizeAfter(1));
   expect(sizeAfter(1, ...Array(200).fill(21))).toBe(sizeAfter(21));
 });
+
+test('appends that stay slow on a fast network do not widen the window', () => {
+  const window = new AppendWindow();
+  for (let i = 0; i < 1000; i += 1) window.measured(40, 4.5);
+  expect(window.size).toBe(sizeAfter(6));
+});

@@ -22,3 +22,22 @@ test('The round trip ignores one late answer, follows a slower network, and is f
   trips.peerDown(peer);
   expect(trips.longestMs([peer])).toBe(0);
 });
+
+test('The round trip to a majority ignores a busy half minute, and a distant voter until it is needed.', async () => {
+  const clock = new HandClock();
+  const [self, near, far] = [nodeId(1), nodeId(2), nodeId(3)];
+  const trips = new RoundTrips({ clock, ask: () => 1, chosenUpTo: () => 0 });
+  for (const peer of [near, far]) trips.peerUp(peer);
+  for (const ms of [4, ...Array(15).fill(30)]) {
+    await clock.pass(ms);
+    trips.answered(near, 1);
+    await clock.pass(76);
+    trips.answered(far, 1);
+    await clock.pass(2000);
+    trips.tick(clock.now());
+  }
+  expect(trips.majorityMs([self, near, far])).toBe(4);
+  trips.peerDown(near);
+  expect(trips.majorityMs([self, near, far])).toBe(80);
+  expect(trips.majorityMs([self])).toBe(0);
+});
