@@ -29,13 +29,20 @@ export function usageOf(processes: readonly RigProcess[]): Usage {
   return { cpu, rss, pss };
 }
 
+export const cpuSeconds = (pid: number): number => ticksOf(pid, 11) / TICKS_PER_SECOND;
+
 /**
  * The scheduler counts nanoseconds, but forgets the threads that have ended. The ticks include those threads, but are
- * too coarse for an idle process. Neither count is ever too high, so the larger one is the better one.
+ * too coarse for an idle process. They count only if they are ahead by more than their rounding.
  */
-export function cpuSeconds(pid: number): number {
-  const nanoseconds = readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanosecondsOf(pid, thread), 0);
-  return Math.max(nanoseconds / 1e9, ticksOf(pid, 11) / TICKS_PER_SECOND);
+function watchProcess(pid: number): () => number {
+  const ofThreads = (): number =>
+    readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanosecondsOf(pid, thread), 0) / 1e9;
+  const [fineBefore, coarseBefore] = [ofThreads(), cpuSeconds(pid)];
+  return () => {
+    const [fine, coarse] = [ofThreads() - fineBefore, cpuSeconds(pid) - coarseBefore];
+    return fine < 0 || coarse - fine > 2 / TICKS_PER_SECOND ? coarse : fine;
+  };
 }
 
 function nanosecondsOf(pid: number, thread: string): number {
@@ -48,10 +55,10 @@ function nanosecondsOf(pid: number, thread: string): number {
 
 /** Returns a function that gives the CPU seconds since now, by role. It throws if a process has ended. */
 export function watchCpu(processes: readonly RigProcess[]): () => Record<string, number> {
-  const before = processes.map(({ pid }) => cpuSeconds(pid));
+  const watches = processes.map(({ role, pid }) => [role, watchProcess(pid)] as const);
   return () => {
     const used: Record<string, number> = {};
-    for (const [i, { role, pid }] of processes.entries()) used[role] = (used[role] ?? 0) + cpuSeconds(pid) - before[i]!;
+    for (const [role, seconds] of watches) used[role] = (used[role] ?? 0) + seconds();
     return used;
   };
 }
