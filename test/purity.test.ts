@@ -8,6 +8,8 @@ import { describe, expect, it } from 'vitest';
  * these folders that is not named below as an adapter touches none of them, and imports no file that does.
  */
 const FOLDERS = ['base', 'mysql', 'mysqld', 'binlogsvr', 'agent', 'sync'];
+/** These files of other folders are held to the same rules. */
+const FILES = ['proto/view-progress.ts'];
 
 /** Behind the ports: what a simulator replaces, and what only a real process has. */
 const ADAPTERS: readonly RegExp[] = [
@@ -17,7 +19,7 @@ const ADAPTERS: readonly RegExp[] = [
   // The connections of peers and callers, and the process that has them.
   /^binlogsvr\/(peers\/(peers|peer-dial|frame-socket)|api\/(rpc-(port|server)|closed-store)|binlogsvr)\.ts$/,
   // The replication protocol over TCP.
-  /^binlogsvr\/dump\/dump-(server|session)\.ts$/,
+  /^binlogsvr\/dump\/dump-(server|session|sender)\.ts$/,
   // LevelDB and the files beside it, behind LogStore (store-port.ts).
   /^binlogsvr\/store\/(store-(database|state)|table-check)\.ts$/,
   /^binlogsvr\/store\/(log-(store|index|reader)|segment-(files|writer)|directory|replay|migration\/(migration|legacy-store))\.ts$/,
@@ -70,7 +72,7 @@ const OUTSIDE: readonly RegExp[] = [
 
 type Source = Readonly<{ path: string; text: string }>;
 
-const inScope = (path: string): boolean => FOLDERS.includes(path.split('/')[0] ?? '');
+const inScope = (path: string): boolean => FILES.includes(path) || FOLDERS.includes(path.split('/')[0] ?? '');
 const isAdapter = (path: string): boolean => ADAPTERS.some((pattern) => pattern.test(path));
 
 /** Comments and what strings say do not reach anywhere; what is inside `${}` does. */
@@ -121,6 +123,7 @@ function sources(): readonly Source[] {
   return FOLDERS.flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name)),
   )
+    .concat(FILES)
     .filter((path) => path.endsWith('.ts'))
     .map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }));
 }
