@@ -30,7 +30,6 @@ import { JournalFile } from '../journal/journal-file.ts';
 import { createLogger } from '../logger.ts';
 import { archiverSamples } from '../metrics/of-archiver.ts';
 import { eventSamples } from '../metrics/of-journal.ts';
-import { preferMemoryToSpeed } from '../process/heap.ts';
 import { holdMarkerOf } from '../process/needs-archiver.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
@@ -44,7 +43,6 @@ type Work = Readonly<{ report: () => BackupReport; stop: (lastMs: number) => Pro
 
 export async function runArchiver(): Promise<void> {
   dieWithSupervisor();
-  preferMemoryToSpeed();
   let work: Work | null = null;
   let journal: JournalFile | null = null;
   answerSupervisor('archiver', () => [

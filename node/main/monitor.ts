@@ -18,7 +18,6 @@ import { Monitor } from '../monitor/monitor.ts';
 import type { ToMonitor } from '../monitor/news.ts';
 import { answer, routesOf } from '../monitor/routes.ts';
 import type { SwitchoverAction } from '../monitor/switchover-action.ts';
-import { preferMemoryToSpeed } from '../process/heap.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { StatusCollector } from '../status/status-collector.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
@@ -31,7 +30,6 @@ const SWITCHOVER_MS = 10_000;
  */
 export async function runMonitor(): Promise<void> {
   dieWithSupervisor();
-  preferMemoryToSpeed();
   answerSupervisor('monitor');
   const config = await givenConfig();
   const { self, nodes, security, http, listen, local } = config;

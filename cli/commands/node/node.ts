@@ -11,7 +11,7 @@ import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
 import { APPLY_SIGNAL } from '../../../node/process/apply-request.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
-import { preferMemoryToSpeed } from '../../../node/process/heap.ts';
+import { limitHeapGrowth } from '../../../node/process/heap.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { pollCertificatesOnBeats } from '../../../proto/tls-files.ts';
@@ -22,7 +22,7 @@ import { RunningNode } from './running-node.ts';
 /** Runs the node until a signal stops it. `afterStop` runs when all its processes have ended. */
 export async function runNode(file: string, afterStop: () => Promise<void> = async () => {}): Promise<void> {
   const config = readNodeConfig(file);
-  preferMemoryToSpeed();
+  limitHeapGrowth();
   const journal = new JournalFile(config.dataDir, 'supervisor', config.node, systemClock);
   const log = createLogger('supervisor', config.node, 1, journal);
   const stopRequest = Promise.withResolvers<string>();
