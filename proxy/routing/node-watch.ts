@@ -11,6 +11,11 @@ const RESUBSCRIBE_MS_MIN = 100;
 const RESUBSCRIBE_MS_MAX = 1000;
 /** After a stream has fallen silent, the next one on the same connection gets this long for its first view. */
 const LAST_CHANCE_MS = 750;
+/**
+ * A new connection is replaced after this many streams without a view, which is long enough for a distant handshake.
+ * TCP repeats an unanswered SYN ever more rarely, so the end of a long partition would be noticed late.
+ */
+const SILENT_STREAMS_MAX = 2;
 
 export type NodeWatchOptions = Readonly<{
   connect: (node: NodeAddress) => BinlogsvrClient;
@@ -57,13 +62,16 @@ export class NodeWatch {
     const node = this.address.id;
     let waitMs = RESUBSCRIBE_MS_MIN;
     let fellSilent = false;
+    let silentStreams = 0;
     while (!signal.aborted) {
       const { heard, failure } = await this.#read(fellSilent);
       if (signal.aborted) return;
+      silentStreams = heard || failure !== null ? 0 : silentStreams + 1;
       if (heard) {
         waitMs = RESUBSCRIBE_MS_MIN;
         log.warn('reports of a node stopped', { node, reason: failure ?? `nothing came for ${silentMs} ms` });
-      } else if (fellSilent && failure === null) {
+      } else if (silentStreams >= (fellSilent ? 1 : SILENT_STREAMS_MAX)) {
+        silentStreams = 0;
         void this.#client[Symbol.asyncDispose]();
         this.#client = this.#options.connect(this.address);
       }

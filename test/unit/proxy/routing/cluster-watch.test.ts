@@ -212,11 +212,13 @@ describe('ClusterWatch', () => {
     expect([server(1).subscriptions, server(2).ended]).toEqual([1, 2]);
     await clock.pass(1_000);
     expect([server(1).subscriptions, server(1).connections]).toEqual([2, 1]);
-    // The connection is replaced within 3 s of the last view. A new one, which may be slow to open, is left alone.
+    // The connection is replaced within 3 s of the last view. A new one, which may be slow to open, gets 4 s.
     await clock.pass(500);
     expect(server(1).connections).toBe(2);
-    await clock.pass(10_000);
-    expect([server(1).connections, server(2).connections]).toEqual([2, 1]);
+    await clock.pass(4_000);
+    expect(server(1).connections).toBe(2);
+    await clock.pass(1_000);
+    expect(server(1).connections).toBe(3);
   });
 
   /** Node 2 is master, and every node sends a view twice a second. */
