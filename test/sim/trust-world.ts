@@ -19,6 +19,8 @@ import type { WorldOptions } from './world.ts';
 
 /** Like an upsert of a planted row, it stops the applier of every node whose data is not the master's. */
 const DEPENDENT_WRITE = 'write that depends on a planted row';
+/** A node with wrong data seldom becomes master unless an operator names it. */
+const WRONG_SUCCESSOR = 'switchover to a node with wrong data';
 const DEPENDENT_KEY = 'needs ';
 const STEP_MS = 500;
 const CALL_MS = 5_000;
@@ -38,6 +40,7 @@ export class TrustWorld extends FullWorld {
       new Map([
         [DEPENDENT_WRITE, 5_000],
         ['switchover', 2_500],
+        [WRONG_SUCCESSOR, 3_000],
       ]),
     );
     const world: CloneWorld = {
@@ -57,6 +60,13 @@ export class TrustWorld extends FullWorld {
       if (!master || !mysqld) return false;
       const key = `${DEPENDENT_KEY}${this.#variant(master.id)} ${this.unique()}`;
       mysqld.process.deliver(() => void mysqld.write({ [key]: 'row' }).catch(() => {}));
+      return true;
+    });
+    this.faults.define(WRONG_SUCCESSOR, () => {
+      const server = this.#master()?.server;
+      const wrong = this.#withData().find(({ id }) => this.#variant(id) === 'wrong');
+      if (!server || !wrong) return false;
+      server.process.deliver(() => void server.services.switchover(wrong.id, CALL_MS).catch(() => {}));
       return true;
     });
   }
