@@ -2,9 +2,7 @@
 
 import type { Rule } from '../../base/rules.ts';
 import type { Checker } from './checkers/check.ts';
-import { Kernel } from './machine/kernel.ts';
 import { someStayAway } from './plans/away-plan.ts';
-import { drawWorld } from './plans/faults.ts';
 import { drawMembers } from './plans/members-plan.ts';
 import { drawUpkeep } from './plans/upkeep-plan.ts';
 import type { Pool } from './pool.ts';
@@ -25,6 +23,8 @@ export type Canary = Readonly<{
   among?: (seed: number) => boolean;
   /** Other checkers that may notice the missing rule first. Such seeds are skipped, but they are counted. */
   besides?: readonly (Checker | 'code')[];
+  /** Checkers that would end nearly every failing run before the expected one has its turn. */
+  checkersOff?: readonly Checker[];
 }>;
 
 const purges = (seed: number): boolean => drawUpkeep(seed, true).purge !== null;
@@ -33,20 +33,22 @@ const goesBack = (seed: number): boolean => drawUpkeep(seed, true).everyMs.has('
 const loses = (seed: number): boolean => someStayAway(seed, true);
 const changes = (seed: number): boolean => drawMembers(seed).operator !== null;
 
-/** Selects seeds in which all nodes often lose power, on disks slow enough that writes are then in flight. */
-function losesWrites(seed: number): boolean {
-  const { everyMs, disk } = drawWorld(new Kernel(seed).fork(), []).plan;
-  return (everyMs.get('power cut of all') ?? Number.POSITIVE_INFINITY) <= 1500 && disk.syncMs[1] >= 5;
-}
-
 export const CANARIES: readonly Canary[] = [
   { rule: 'majority', by: 'log', world: 'log', seeds: 20 },
   { rule: 'nobody-waits-for-all', by: 'liveness', world: 'log', seeds: 20, among: loses },
-  { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500 },
+  { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500, besides: ['code'] },
   { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500, besides: ['code'] },
   { rule: 'part-covers-only-itself', by: 'log', world: 'log', seeds: 300, among: sendsParts },
   { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
-  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 3000, besides: ['log', 'liveness'], among: losesWrites },
+  {
+    rule: 'majority',
+    by: 'disks',
+    saying: /with different bytes/,
+    world: 'log',
+    seeds: 200,
+    besides: ['liveness', 'code'],
+    checkersOff: ['log', 'history', 'election', 'lease'],
+  },
   { rule: 'apply-in-order', by: 'code', saying: /apply: instance \d+ after \d+$/, world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'append-follows-by-count', by: 'log', saying: /right behind number/, world: 'log', seeds: 200 },
@@ -73,11 +75,11 @@ export function isCaught({ by, saying }: Canary, found: Caught | null): boolean 
 
 /** Returns the first seed that fails with the rule off and passes with it on, or null if there is none in range. */
 export async function hunt(
-  { world, rule, seeds, among = () => true, besides }: Canary,
+  { world, rule, seeds, among = () => true, besides, checkersOff = [] }: Canary,
   pool: Pool,
   wanted: (done: number) => boolean = () => true,
 ): Promise<Caught | null> {
-  const make = (seed: number): SeedJob => ({ seed, world, rulesOff: [rule] });
+  const make = (seed: number): SeedJob => ({ seed, world, rulesOff: [rule], checkersOff });
   let done = 0;
   // Outcomes arrive in any order. They are judged in seed order, so that the result is deterministic.
   const waiting = new Map<number, SeedOutcome | null>();

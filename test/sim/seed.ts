@@ -2,7 +2,7 @@
 
 import { reasonOf } from '../../base/errors.ts';
 import { type Rule, switchOff } from '../../base/rules.ts';
-import { type Checker, noticedBy } from './checkers/check.ts';
+import { type Checker, noticedBy, silence } from './checkers/check.ts';
 import { FullWorld } from './full-world.ts';
 import { LogWorld } from './log-world.ts';
 import type { FaultEvent } from './plans/faults.ts';
@@ -23,6 +23,7 @@ export type SeedJob = Readonly<{
   world?: WorldName;
   nodes?: 3 | 5;
   rulesOff?: readonly Rule[];
+  checkersOff?: readonly Checker[];
   /** The numbers of the fault events to skip. */
   skip?: readonly number[];
   trace?: boolean;
@@ -62,6 +63,7 @@ export async function runSeed(job: SeedJob): Promise<SeedOutcome> {
   if (job.trace !== true) Error.stackTraceLimit = 0;
   const simulated = new WORLDS[world](options);
   try {
+    silence(job.checkersOff ?? []);
     const result = await simulated.run();
     return {
       seed: job.seed,
@@ -78,6 +80,7 @@ export async function runSeed(job: SeedJob): Promise<SeedOutcome> {
     return { seed: job.seed, world, ...failed, faults, trace: kernel.traceLines };
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
+    silence([]);
     restore();
   }
 }

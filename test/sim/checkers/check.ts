@@ -29,9 +29,16 @@ class CheckFailed extends InvariantError {
 
 export type Check = (holds: boolean, what: () => string) => asserts holds;
 
+let silent: readonly Checker[] = [];
+
+/** Makes exactly these checkers pass everything. Only a canary names any. */
+export function silence(checkers: readonly Checker[]): void {
+  silent = checkers;
+}
+
 export function checkOf(checker: Checker): Check {
   return (holds, what) => {
-    if (!holds) throw new CheckFailed(checker, what());
+    if (!holds && !silent.includes(checker)) throw new CheckFailed(checker, what());
   };
 }
 
