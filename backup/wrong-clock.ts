@@ -1,6 +1,6 @@
 // Notices backups whose dates contradict the clock or their order in the log.
 
-import { CLOCK_SLACK_MS } from '../base/backup-report.ts';
+import { CLOCK_SLACK_MS } from '../base/messages/backup-report.ts';
 import type { Manifest } from './manifest.ts';
 
 export const isDatedAfter = ({ finishedAt }: Pick<Manifest, 'finishedAt'>, wallMs: number): boolean =>

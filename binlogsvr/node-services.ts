@@ -455,7 +455,7 @@ export class NodeServices {
     if (!isCount) this.feed.touch();
   }
 
-  /** Takes a NodePids (base/ipc.ts) as JSON. */
+  /** Takes a NodePids (base/messages/ipc.ts) as JSON. */
   setPids(json: string): void {
     this.#pidsJson = json;
   }

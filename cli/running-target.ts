@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import type { NodeId } from '../base/brands.ts';
 import { isAlarm } from '../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
-import type { NodePids } from '../base/ipc.ts';
+import type { NodePids } from '../base/messages/ipc.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import type { Electorate, NodeFacts } from '../chaos/history/event.ts';
 import { starve } from '../chaos/run/starver.ts';

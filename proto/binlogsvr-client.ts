@@ -2,10 +2,10 @@
 
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { SettingsChange } from '../base/cluster-settings.ts';
-import type { SessionState } from '../base/drain.ts';
 import { PhxError } from '../base/errors.ts';
+import type { SessionState } from '../base/messages/drain.ts';
+import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import { Newest } from '../base/newest.ts';
-import type { ProxySessions } from '../base/proxy-session.ts';
 import type { Security } from '../base/topology.ts';
 import type {
   AgentReport,

@@ -3,8 +3,8 @@
 import type { Damage } from '../base/check/damage.ts';
 import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
-import type { SessionState } from '../base/drain.ts';
-import type { ProxySessions } from '../base/proxy-session.ts';
+import type { SessionState } from '../base/messages/drain.ts';
+import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import type { NodePorts } from '../base/topology.ts';
 import type * as Wire from './binlogsvr.generated.ts';
 

@@ -657,7 +657,7 @@ export interface NodeStatus {
   'peers': (Peer)[];
   'pid': (number);
   /**
-   * A NodePids (base/ipc.ts) as JSON, or ''.
+   * A NodePids (base/messages/ipc.ts) as JSON, or ''.
    */
   'pidsJson': (string);
   'version': (string);
@@ -708,7 +708,7 @@ export interface NodeStatus {
   'consumers': (Consumer)[];
   'holds': (LogHold)[];
   /**
-   * A BackupReport (base/backup-report.ts) as JSON, or '' if the node has no [backup].
+   * A BackupReport (base/messages/backup-report.ts) as JSON, or '' if the node has no [backup].
    */
   'backupJson': (string);
   /**

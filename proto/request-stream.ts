@@ -1,7 +1,7 @@
 // The client side of the gRPC stream that carries frequent requests to binlogsvr.
 
-import type { SessionState } from '../base/drain.ts';
 import { type ErrorCode, PhxError } from '../base/errors.ts';
+import type { SessionState } from '../base/messages/drain.ts';
 import type { AgentReport, Drained, LeaseReply, Outcome, View } from './binlogsvr-types.ts';
 import { fromServiceError } from './rpc-errors.ts';
 

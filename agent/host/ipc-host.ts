@@ -1,7 +1,7 @@
 // Starts and stops mysqld by asking the supervisor, which is its parent process.
 
 import { PhxError } from '../../base/errors.ts';
-import type { FromAgent, ToAgent } from '../../base/ipc.ts';
+import type { FromAgent, ToAgent } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import {
   describeExit,

@@ -2,7 +2,7 @@
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { reasonOf } from '../../base/errors.ts';
-import { SESSION_ATTRIBUTE } from '../../base/proxy-session.ts';
+import { SESSION_ATTRIBUTE } from '../../base/messages/proxy-session.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import type { AgentContext } from '../shared/context.ts';
 

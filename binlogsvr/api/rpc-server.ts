@@ -13,7 +13,7 @@ import type {
 } from '@grpc/grpc-js';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { ProxySessions } from '../../base/proxy-session.ts';
+import type { ProxySessions } from '../../base/messages/proxy-session.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {

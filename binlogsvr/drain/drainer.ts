@@ -2,8 +2,8 @@
 
 import { delay } from '../../base/async.ts';
 import { monoMs } from '../../base/brands.ts';
-import { LAST_ANSWERS_MS, type SessionState } from '../../base/drain.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { LAST_ANSWERS_MS, type SessionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
 import { Conditions } from '../conditions.ts';

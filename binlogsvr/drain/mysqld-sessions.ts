@@ -1,7 +1,7 @@
 // Reads from performance_schema what the clients of this node's mysqld are doing.
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import type { SessionState } from '../../base/drain.ts';
+import type { SessionState } from '../../base/messages/drain.ts';
 import type { BusySession } from '../../proto/binlogsvr-types.ts';
 
 type Row = readonly unknown[];

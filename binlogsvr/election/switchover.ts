@@ -2,8 +2,8 @@
 
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import type { Suspect } from '../../base/check/trust.ts';
-import { DRAIN_MS_MAX } from '../../base/drain.ts';
 import { PhxError } from '../../base/errors.ts';
+import { DRAIN_MS_MAX } from '../../base/messages/drain.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AgentReport, DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
 import type { Drainer } from '../drain/drainer.ts';

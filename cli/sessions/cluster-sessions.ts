@@ -1,7 +1,7 @@
 // Joins the process lists of all mysqlds with what the proxies of all nodes know about their clients.
 
 import { PhxError } from '../../base/errors.ts';
-import type { ProxySession } from '../../base/proxy-session.ts';
+import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import { countOf } from '../../base/text/wording.ts';
 import type { Answered } from '../../node/status/node-clients.ts';
 import type { MysqlSession, NodeToolClient } from '../../proto/binlogsvr-types.ts';

@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { ToBinlogsvr } from '../../base/ipc.ts';
+import type { ToBinlogsvr } from '../../base/messages/ipc.ts';
+import type { ProxySessions } from '../../base/messages/proxy-session.ts';
 import type { Logger } from '../../base/ports.ts';
-import type { ProxySessions } from '../../base/proxy-session.ts';
 import { mysqldServerId, syncServerId } from '../../base/server-ids.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';

@@ -1,6 +1,6 @@
 /** What every component's process does for its supervisor: it answers it, stops on a signal, and dies with it. */
 import { atNextBeat } from '../../base/heartbeat.ts';
-import { type AliveQuestion, asksIfAlive, isAliveMessage } from '../../base/ipc.ts';
+import { type AliveQuestion, asksIfAlive, isAliveMessage } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { pollCertificatesOnBeats } from '../../proto/tls-files.ts';

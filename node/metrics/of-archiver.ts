@@ -1,4 +1,4 @@
-import type { BackupReport } from '../../base/backup-report.ts';
+import type { BackupReport } from '../../base/messages/backup-report.ts';
 import { flag, type Sample } from './measures.ts';
 
 /** The archiver's metrics. Those about backups are left out until the target has been listed. */

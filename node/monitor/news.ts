@@ -1,4 +1,4 @@
-import type { NodePids } from '../../base/ipc.ts';
+import type { NodePids } from '../../base/messages/ipc.ts';
 import type { StallNews } from '../../mysqld/stalls/stall-news.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { MeasureAnswer } from '../metrics/measures.ts';

@@ -3,7 +3,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { reasonOf } from '../../base/errors.ts';
 import { atNextBeat } from '../../base/heartbeat.ts';
-import { isAliveMessage } from '../../base/ipc.ts';
+import { isAliveMessage } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { closeOutput, outputTo } from '../files.ts';
 import type { Command, Launcher } from './launcher.ts';

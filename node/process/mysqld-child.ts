@@ -2,7 +2,7 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { reasonOf } from '../../base/errors.ts';
-import type { FromAgent, ToAgent } from '../../base/ipc.ts';
+import type { FromAgent, ToAgent } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import { closeOutput, outputTo } from '../files.ts';

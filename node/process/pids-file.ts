@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { NodePids } from '../../base/ipc.ts';
+import type { NodePids } from '../../base/messages/ipc.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { isAlive, type ProcessId, startTicksOf } from './processes.ts';
 

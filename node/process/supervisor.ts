@@ -3,10 +3,10 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { withDeadline } from '../../base/async.ts';
-import { type BackupMessage, isBackupMessage } from '../../base/backup-report.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
-import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
+import { type BackupMessage, isBackupMessage } from '../../base/messages/backup-report.ts';
+import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';

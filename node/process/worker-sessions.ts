@@ -1,7 +1,7 @@
 // Lets binlogsvr ask the node's proxy workers for their sessions. The supervisor passes the messages on.
 
+import type { ProxySession, ProxySessions } from '../../base/messages/proxy-session.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { ProxySession, ProxySessions } from '../../base/proxy-session.ts';
 
 export type SessionsQuestion = Readonly<{ kind: 'listSessions'; round: string }>;
 export type SessionsAnswer = Readonly<{ kind: 'sessions'; round: string; sessions: readonly ProxySession[] }>;

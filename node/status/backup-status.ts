@@ -1,6 +1,6 @@
 // Merges the archivers' reports into the backup status of the cluster, and words it for people.
 
-import { type BackupReport, CLOCK_SLACK_MS } from '../../base/backup-report.ts';
+import { type BackupReport, CLOCK_SLACK_MS } from '../../base/messages/backup-report.ts';
 import { durationText, nodeList, timeText } from '../../base/text/wording.ts';
 import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import type { Reply } from './reply.ts';

@@ -1,7 +1,7 @@
 import { delay, withDeadline } from '../../base/async.ts';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { NodePids } from '../../base/ipc.ts';
+import type { NodePids } from '../../base/messages/ipc.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';

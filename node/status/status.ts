@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import { checkStateOf } from '../../base/check/check-state.ts';
 import { ownSuspicion } from '../../base/check/trust.ts';
-import type { NodePids } from '../../base/ipc.ts';
+import type { NodePids } from '../../base/messages/ipc.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type {
   ActivityNote,

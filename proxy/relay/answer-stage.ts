@@ -1,6 +1,6 @@
 // This file follows a relayed session's packets to tell whether its client is waiting for an answer.
 
-import type { SessionState } from '../../base/drain.ts';
+import type { SessionState } from '../../base/messages/drain.ts';
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 

@@ -3,8 +3,8 @@
 import { connect } from 'node:net';
 import type { MonoMs } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
+import { clientText, type ProxySession } from '../../base/messages/proxy-session.ts';
 import type { Clock } from '../../base/ports.ts';
-import { clientText, type ProxySession } from '../../base/proxy-session.ts';
 import { connectionIdInGreeting } from '../../mysql/protocol/handshake.ts';
 import type { Admitted } from '../net/admission.ts';
 import { encodeRefusal, type RefusalCode } from '../net/client-error.ts';

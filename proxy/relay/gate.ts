@@ -1,6 +1,6 @@
 // Finds the moment between two transactions at which a relayed session can be closed.
 
-import type { SessionState } from '../../base/drain.ts';
+import type { SessionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PacketTracker } from './packet-tracker.ts';
 

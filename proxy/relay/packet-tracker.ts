@@ -1,6 +1,6 @@
 // This file follows the state of a relayed session from the packets in both directions.
 
-import type { SessionState } from '../../base/drain.ts';
+import type { SessionState } from '../../base/messages/drain.ts';
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { AnswerStage, SEEN_BYTES } from './answer-stage.ts';

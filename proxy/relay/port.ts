@@ -2,8 +2,8 @@
 
 import type { MonoMs } from '../../base/brands.ts';
 import { Histogram, type HistogramCounts, SECONDS } from '../../base/histogram.ts';
+import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { ProxySession } from '../../base/proxy-session.ts';
 import { Admission, type Admitted } from '../net/admission.ts';
 import { encodeSessionOver } from '../net/client-error.ts';
 import type { ConnectionIds } from '../net/connection-ids.ts';

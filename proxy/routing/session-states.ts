@@ -1,6 +1,6 @@
 // Lets a worker ask a mysqld about sessions whose packets it cannot read.
 
-import type { SessionState } from '../../base/drain.ts';
+import type { SessionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { StatesQuestion } from './view.ts';
 

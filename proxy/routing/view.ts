@@ -1,7 +1,7 @@
 // This file defines the view of the cluster by which the proxy workers route connections.
 
 import type { MonoMs } from '../../base/brands.ts';
-import type { SessionState } from '../../base/drain.ts';
+import type { SessionState } from '../../base/messages/drain.ts';
 import type { DrainPhase } from '../../proto/binlogsvr-types.ts';
 
 /** The address at which the proxy connects to a node's mysqld. */

@@ -2,7 +2,7 @@
 
 import type { SecureContext } from 'node:tls';
 import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
-import type { ProxySession } from '../../base/proxy-session.ts';
+import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { Logins } from '../net/logins.ts';
 import { Networks } from '../net/networks.ts';

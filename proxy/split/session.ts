@@ -1,7 +1,7 @@
 // Runs one client's session on the statement-aware port: the login, and then one command after another.
 
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { clientText, type ProxySession } from '../../base/proxy-session.ts';
+import { clientText, type ProxySession } from '../../base/messages/proxy-session.ts';
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
 import { parseChangeUser } from '../../mysql/protocol/change-user.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';

@@ -2,8 +2,8 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
+import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { ProxySession } from '../../base/proxy-session.ts';
 import { Admission, type AdmissionStats, type Admitted } from '../net/admission.ts';
 import { ConnectionIds } from '../net/connection-ids.ts';
 import type { Logins } from '../net/logins.ts';

@@ -3,7 +3,7 @@
 import { dirname } from 'node:path';
 import { parseTargetUrl } from '../../../backup/target/target-url.ts';
 import { delay } from '../../../base/async.ts';
-import type { BackupReport } from '../../../base/backup-report.ts';
+import type { BackupReport } from '../../../base/messages/backup-report.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { sharingWarnings } from '../../../node/status/backup-status.ts';
 import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';

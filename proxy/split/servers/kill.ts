@@ -8,7 +8,7 @@
  */
 
 import { PhxError } from '../../../base/errors.ts';
-import { SESSION_ATTRIBUTE } from '../../../base/proxy-session.ts';
+import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
 import type { Backend } from '../../routing/view.ts';
 import type { BackendSession } from '../connections/backend-session.ts';

@@ -1,6 +1,6 @@
 // Opens sessions on servers in a client's name, and gives them the settings of the client's session.
 
-import { SESSION_ATTRIBUTE } from '../../../base/proxy-session.ts';
+import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { TRACK_EVERYTHING, TRACK_GTIDS } from '../../../mysql/protocol/session-track.ts';

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { NodePids } from '../../../base/ipc.ts';
+import type { NodePids } from '../../../base/messages/ipc.ts';
 import { untilWell } from '../../../chaos/run/run.ts';
 import type { Disk, Means, ProcessKind, Signal } from '../../../chaos/run/target.ts';
 import { pidsOf, RunningTarget } from '../../../cli/running-target.ts';

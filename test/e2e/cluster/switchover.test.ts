@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { SESSION_ATTRIBUTE } from '../../../base/proxy-session.ts';
+import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.ts';

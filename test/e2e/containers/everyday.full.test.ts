@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { NodePids } from '../../../base/ipc.ts';
+import type { NodePids } from '../../../base/messages/ipc.ts';
 import { buildImage, dockerMissing } from '../../support/compose.ts';
 import { canRun } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -13,7 +13,7 @@ import { attachStatements } from '../../../agent/mysqld/replica-channel.ts';
 import { LeaseKeeper } from '../../../agent/roles/lease-keeper.ts';
 import { ViewKeeper } from '../../../agent/shared/view-keeper.ts';
 import { internalPassword } from '../../../base/accounts.ts';
-import type { FromAgent, ToAgent } from '../../../base/ipc.ts';
+import type { FromAgent, ToAgent } from '../../../base/messages/ipc.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysqld/accounts/accounts.ts';

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterEach, it } from 'vitest';
 import type { NodeId } from '../../../base/brands.ts';
-import type { NodePids } from '../../../base/ipc.ts';
+import type { NodePids } from '../../../base/messages/ipc.ts';
 import { RunningTarget } from '../../../cli/running-target.ts';
 import { NO_PIDS } from '../../../node/process/pids-file.ts';
 import { eventually } from '../../support/wait.ts';

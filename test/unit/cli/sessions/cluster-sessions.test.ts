@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { NodeId } from '../../../../base/brands.ts';
 import { reasonOf } from '../../../../base/errors.ts';
-import type { ProxySession } from '../../../../base/proxy-session.ts';
+import type { ProxySession } from '../../../../base/messages/proxy-session.ts';
 import { listClusterSessions, type SessionSources } from '../../../../cli/sessions/cluster-sessions.ts';
 import { sessionsText } from '../../../../cli/sessions/sessions-text.ts';
 import type { MysqlSession, NodeToolClient } from '../../../../proto/binlogsvr-types.ts';

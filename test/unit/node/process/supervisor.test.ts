@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { NodePids } from '../../../../base/ipc.ts';
+import type { NodePids } from '../../../../base/messages/ipc.ts';
 import { allPids, readLivePids } from '../../../../node/process/pids-file.ts';
 import { identify, isAlive, type ProcessId, waitGone } from '../../../../node/process/processes.ts';
 import { afterDeath, LIFE_MS_GOOD, NO_DEATHS } from '../../../../node/process/restart-policy.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { DirectoryTarget } from '../../../../backup/target/directory-target.ts';
 import { visit } from '../../../../backup/target/visitors.ts';
-import type { BackupReport } from '../../../../base/backup-report.ts';
+import type { BackupReport } from '../../../../base/messages/backup-report.ts';
 import { type BackupStatus, backupStatusOf, backupText } from '../../../../node/status/backup-status.ts';
 import { up } from '../../../support/fakes/status-replies.ts';
 

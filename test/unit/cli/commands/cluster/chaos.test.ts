@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { NodePids } from '../../../../../base/ipc.ts';
+import type { NodePids } from '../../../../../base/messages/ipc.ts';
 import { testCluster } from '../../../../../cli/commands/cluster/chaos.ts';
 import { pidsOf } from '../../../../../cli/running-target.ts';
 
