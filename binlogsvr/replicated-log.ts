@@ -355,6 +355,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.#leases.takeoverInMs(this.#state);
   }
 
+  /** The time since this node learned of the newest election or renewal. It is 0 if there has been none. */
+  get leaseAgeMs(): number {
+    return this.#leases.age()?.ageMs ?? 0;
+  }
+
   /** The lease time that this node may still claim. It is 0 unless this node holds the lease. */
   get leaseRemainingMs(): number {
     return this.#leases.remainingMs(this.#state);

@@ -106,12 +106,7 @@ export async function runBinlogsvr(): Promise<void> {
   holds = new VerifyHolds(held, gate);
   const sync = startSync(own, services, gate);
   samples = () => [
-    ...binlogsvrSamples(
-      { ...binlogsvr, meters: services.meters },
-      witness ? null : sync,
-      clock.now(),
-      config.lease.takeoverMs,
-    ),
+    ...binlogsvrSamples({ ...binlogsvr, meters: services.meters }, witness ? null : sync, clock.now()),
     ...eventSamples('binlogsvr', journal),
   ];
   const dump = witness ? null : await openDumpPort(own, services, source, held);

@@ -12,7 +12,6 @@ export function binlogsvrSamples(
   { meters, status, replicatedLog }: Pick<Binlogsvr, 'status' | 'replicatedLog'> & Readonly<{ meters: LogMeters }>,
   sync: Pick<Sync, 'meters' | 'status'> | null,
   now: number,
-  takeoverMs: number,
 ): readonly Sample[] {
   const said = status();
   const { view, peers } = said;
@@ -41,10 +40,7 @@ export function binlogsvrSamples(
     { name: 'phxsql_paxos_proposals_in_flight', value: placed },
     { name: 'phxsql_paxos_proposal_duration_seconds', histogram: meters.proposed.counted },
     { name: 'phxsql_lease_remaining_seconds', value: view.leaseRemainingMs / 1000 },
-    {
-      name: 'phxsql_lease_age_seconds',
-      value: view.open ? Math.max(0, takeoverMs - replicatedLog.takeoverInMs) / 1000 : 0,
-    },
+    { name: 'phxsql_lease_age_seconds', value: view.open ? replicatedLog.leaseAgeMs / 1000 : 0 },
     { name: 'phxsql_lease_renewals_total', value: meters.renewals },
     { name: 'phxsql_store_write_duration_seconds', histogram: meters.written.counted },
     { name: 'phxsql_store_written_bytes_total', value: meters.writtenBytes },

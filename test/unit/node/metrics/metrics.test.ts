@@ -105,15 +105,15 @@ describe('binlogsvr', () => {
         written: new Histogram(SECONDS),
       },
       status: () => ({ view, peers: [], purge: null, flow: null, lagMs: 0 }),
-      replicatedLog: { takeoverInMs: 1000 },
+      replicatedLog: { takeoverInMs: 0, leaseAgeMs: 60_000 },
     };
     const of = (open: boolean, name: string) => {
       view.open = open;
-      const samples = binlogsvrSamples(binlogsvr as never, null, 0, 3400);
+      const samples = binlogsvrSamples(binlogsvr as never, null, 0);
       const found = samples.find((sample) => sample.name === name);
       return found !== undefined && 'value' in found ? found.value : null;
     };
-    expect(of(true, 'phxsql_lease_age_seconds')).toBe(2.4);
+    expect(of(true, 'phxsql_lease_age_seconds')).toBe(60);
     expect(of(false, 'phxsql_lease_age_seconds')).toBe(0);
     expect(of(true, 'phxsql_paxos_proposals_waiting')).toBe(2);
     expect(of(true, 'phxsql_paxos_proposals_in_flight')).toBe(5);
