@@ -46,6 +46,11 @@ const BARRIER_MS_MAX = 3_000;
 /** A last transaction of many GiB has to be read from the log in full. The supervisor kills a binlogsvr that hangs. */
 const COMPARE_MS_MAX = 300_000;
 const ATTACH_MS_MAX = 10_000;
+/**
+ * This limit applies when neither a client nor an applier can block the statements. START REPLICA starts its workers
+ * one by one, which can take longer than ATTACH_MS_MAX on a busy host, and would do so again after each kill.
+ */
+const UNBLOCKED_ATTACH_MS_MAX = 60_000;
 /** Each attempt takes processor time from the start that it waits for, so they get rarer as that takes longer. */
 const CONNECT_EVERY_MS = { min: 25, max: 150, shareOfWait: 0.02 };
 const WAITERS_MS_MAX = 500;
@@ -334,16 +339,17 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
   const channel = await admin.channelForWork(ATTACH_MS_MAX).catch(asUnsafe('read the replication status'));
   if (channel !== null && channel.receiver !== 'OFF' && channel.applier && channel.error === '') return;
   if (channel?.refusal) watch.triesAgain();
-  const { logsReplicated = false, semiSync } = watch.probe ?? {};
+  const { logsReplicated = false, semiSync, offlineMode } = watch.probe ?? {};
   if (logsReplicated && semiSync?.on === true) {
     throw new MysqldUnsafeError('mysqld logs what it replicates and would wait for acks, so it has to be restarted');
   }
   const source = { host: options.dumpHost ?? '127.0.0.1', port: options.self.dump };
   const statements = attachStatements(source, options.security, logsReplicated, channel, options.batchApply);
+  const limitMs = offlineMode && !channel?.applier ? UNBLOCKED_ATTACH_MS_MAX : ATTACH_MS_MAX;
   await admin
     .work(APPLIER_SETTINGS, ATTACH_MS_MAX)
     .catch(unlessTableIsMissing)
-    .then(() => admin.work(statements, ATTACH_MS_MAX))
+    .then(() => admin.work(statements, limitMs))
     .catch(asUnsafe('start replication'));
   await watch.probeNow();
 }
