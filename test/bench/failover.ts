@@ -36,8 +36,6 @@ export async function measureGaps({ start, port }: FailingRig): Promise<Record<s
   const gapsMs: Record<string, number> = {};
   try {
     for (const kind of Object.keys(FAULTS)) gapsMs[kind] = await gapAt(kind, target, acks);
-    // The recovery of the last node must not disturb the set-up that is measured next.
-    await untilWell(target, WAIT_MS_MAX);
   } finally {
     over.abort();
     await Promise.all(clients);

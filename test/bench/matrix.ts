@@ -20,11 +20,13 @@ export type Run = Pace &
 
 export type Task = Run | 'idle' | 'backlog' | 'gaps';
 
-/** The rigs that run side by side, and what is measured on them in each of `rounds` rounds. */
+/** The rigs that take turns, and what is measured on them in each of `rounds` rounds. */
 export type Plan = Readonly<{
   network: NetworkKind;
   rigs: readonly string[];
   runs: readonly Run[];
+  /** Those of the runs that the release makes too. */
+  releaseRuns: readonly Run[];
   /** The rigs that are measured without clients, those whose backlog is measured, and those whose write gaps are. */
   idle: readonly string[];
   backlog: readonly string[];
@@ -54,8 +56,6 @@ export type Cell = Readonly<{
 /** Each task gives only its own figures. */
 export type Figures = Readonly<{
   cell?: Cell;
-  /** The cores that the waiting set-ups and the handicap took during that cell (neighbours.ts). */
-  neighbourCores?: number;
   /** The cores that it used without clients, by role. */
   idleCores?: Readonly<Record<string, number>>;
   /** The transactions a second at which a replica worked off a backlog (backlog.ts). */
@@ -77,13 +77,6 @@ export type Results = Readonly<{
 
 export const samplesOf = ({ samples }: Results, rig: string, task: Task): readonly Sample[] =>
   samples.filter((sample) => sample.rig === rig && sameTask(sample.task, task));
-
-/** Adds samples, in place of earlier ones of the same rig, task and round. */
-export function withSamples(results: Results, added: readonly Sample[]): Results {
-  const isReplaced = (old: Sample): boolean =>
-    added.some(({ rig, task, round }) => old.rig === rig && old.round === round && sameTask(old.task, task));
-  return { ...results, samples: [...results.samples.filter((old) => !isReplaced(old)), ...added] };
-}
 
 export const sameTask = (a: Task, b: Task): boolean =>
   typeof a === 'string' || typeof b === 'string' ? a === b : sameRun(a, b);

@@ -14,8 +14,8 @@ const RIG_NAMES = RIGS.map(({ name }) => name);
 
 export const USAGE = `usage: npm run bench -- [options]
 
-Without options it measures the targets beside the release, and then these rows and the chart beside semi-sync and
-Group Replication. Everything has three interleaved rounds.
+Without options it measures these rows and the chart on PhxSQL, semi-sync and Group Replication, and the targets on
+the release too. Everything has three interleaved rounds.
 
 ${ROWS.map((run, i) => `  ${String(i + 1).padEnd(9)}${`${run.rttMs} ms`.padEnd(8)}${titleOfRun(run)}`).join('\n')}
   idle     the processor time without clients
@@ -24,7 +24,7 @@ ${ROWS.map((run, i) => `  ${String(i + 1).padEnd(9)}${`${run.rttMs} ms`.padEnd(8
   targets  stands for ${TARGET_ROWS.join(',')}
 
 Each set-up runs on three hosts in network namespaces. Without root it runs on loopback, with no delay.
-The set-ups run side by side and take turns. After a stop or a failure, the same command measures what is missing.
+Only one set-up runs at a time. After a stop or a failure, the same command measures what is missing.
 
   --rows R,…         only these rows
   --rtt MS,…         only the rows with these round trips; with --rows or a matrix, runs those at these round trips
@@ -38,7 +38,7 @@ The set-ups run side by side and take turns. After a stop or a failure, the same
   --slow-fsync       adds 1 ms to every fsync of every set-up
   --loopback         uses no namespaces, even as root
   --minutes M        begins no round that is expected to end later than that
-  --state FILE       where results are kept after each round (default .bench/rows.json, curve.json, full.json, quick.json or chosen.json)
+  --state FILE       where results are kept after each run (default .bench/rows.json, curve.json, full.json, quick.json or chosen.json)
   --report           measures nothing, and writes the results of the same command into test/bench/results/ or into --out DIR;
                      the tables of the default run and the chart also go into docs/
 

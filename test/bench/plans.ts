@@ -29,8 +29,6 @@ export const ROW_NAMES: readonly string[] = [
 ];
 /** `--rows targets` stands for these, in which a build is compared with the release. */
 export const TARGET_ROWS: readonly string[] = ['2', '4', '10', '11', 'idle', 'gaps'];
-/** Their runs are longer, because a difference of a tenth counts there. */
-const TARGET_SECONDS = 6;
 /** Idle set-ups are watched for as long as this many runs. */
 export const RUNS_PER_IDLE = 3;
 const WARM_UP_SECONDS = 60;
@@ -38,7 +36,7 @@ const WARM_UP_SECONDS = 60;
 export const USUAL_RTT_MS = 4;
 const WITH_PEERS = ['phxsql', 'semi-sync', 'group-replication'];
 const USUAL_RIGS = ['release', ...WITH_PEERS];
-const USUAL_LENGTH = { rounds: 3, seconds: 4 };
+const USUAL_LENGTH = { rounds: 3, seconds: 5 };
 
 type Matrix = Pick<Plan, 'rigs' | 'rounds' | 'seconds'> &
   Readonly<{ workloads: readonly Workload[]; threads: readonly number[]; rates?: readonly number[] }>;
@@ -86,19 +84,25 @@ export type Choice = Pick<Plan, 'network' | 'settings'> &
 const hasAllRows = ({ matrix, rows, rttsMs }: Choice): boolean => (matrix ?? rows ?? rttsMs) === undefined;
 
 /**
- * The default run has two plans. PhxSQL first runs beside the release, and then beside its peers, so that the figures
- * which are published lose no processor time to a waiting release.
+ * By default the release makes only the runs of the targets. Those come first, so that both builds have done the same
+ * work when they are compared. The chart comes last.
  */
-export function plansOf(choice: Choice): readonly Plan[] {
-  if (!hasAllRows(choice) || choice.rigs !== undefined) return [planOf(choice)];
-  const withPeers = planOf({ ...choice, rigs: WITH_PEERS, noFailover: true });
-  return [
-    planOf({ ...choice, rigs: ['release', 'phxsql'], rows: ['targets'] }),
-    { ...withPeers, runs: [...withPeers.runs, ...planOf({ ...choice, matrix: 'curve' }).runs] },
-  ];
+export function planOf(choice: Choice): Plan {
+  const plan = chosenPlan(choice);
+  if (!hasAllRows(choice) || choice.rigs !== undefined) return plan;
+  const targets = chosenPlan({ ...choice, rows: ['targets'] }).runs;
+  return {
+    ...plan,
+    runs: distinct([...targets, ...plan.runs, ...chosenPlan({ ...choice, matrix: 'curve' }).runs]),
+    releaseRuns: targets,
+    backlog: plan.backlog.filter((rig) => rig !== 'release'),
+  };
 }
 
-export function planOf(choice: Choice): Plan {
+const distinct = (runs: readonly Run[]): Run[] =>
+  runs.filter((run, i) => runs.findIndex((other) => sameRun(run, other)) === i);
+
+function chosenPlan(choice: Choice): Plan {
   const { network, settings, rttsMs } = choice;
   const rows = choice.rows?.flatMap((row) => (row === 'targets' ? TARGET_ROWS : row));
   const base: Matrix = MATRICES[choice.matrix ?? 'chosen'];
@@ -114,17 +118,19 @@ export function planOf(choice: Choice): Plan {
   // The peers get a fault only if it is asked for by name, so that the default run stays short.
   const rigsFor = (row: string): readonly string[] =>
     rows?.includes(row) ? rigs : rigs.filter((rig) => hasAllRows(choice) && isOurBuild(rig));
+  const ordered = distinct(runs).sort(byOrder);
   const gaps = choice.matrix === 'full' ? rigs : rigsFor('gaps');
   return {
     network,
     rigs,
-    runs: runs.filter((run, i) => runs.findIndex((other) => sameRun(run, other)) === i).sort(byOrder),
+    runs: ordered,
+    releaseRuns: ordered,
     idle: hasAllRows(choice) ? rigs : rigsFor('idle'),
     backlog: rigsFor('backlog'),
     gaps: choice.noFailover ? [] : gaps,
     faultRttMs: possibleRtt(network, rttsMs?.[0] ?? USUAL_RTT_MS),
     rounds: choice.rounds ?? base.rounds,
-    seconds: choice.seconds ?? (choice.rows?.includes('targets') ? TARGET_SECONDS : base.seconds),
+    seconds: choice.seconds ?? base.seconds,
     warmUpSeconds: choice.warmUpSeconds ?? WARM_UP_SECONDS,
     settings,
   };

@@ -4,8 +4,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { latencyChart } from './chart.ts';
 import { refuse } from './flags.ts';
-import { median, type Results, roundsOf, sameRun, type Task, titleOfRoundTrip, withSamples } from './matrix.ts';
-import { report, reportOfAll, shortReport } from './report.ts';
+import { median, type Results, roundsOf, sameRun, type Task, titleOfRoundTrip } from './matrix.ts';
+import { report, shortReport } from './report.ts';
 import { rigNamed } from './rigs/all.ts';
 
 /** The lines of docs/PERFORMANCE.md between which `writeIntoPage` puts its tables. */
@@ -15,24 +15,26 @@ const [BEGIN, END] = ['<!-- npm run bench -- --report writes from here -->', '<!
  * Keeps every sample in NAME.json, and the whole report in NAME.md. The chart and the tables of the default run also go
  * into the docs of the checkout at `root`. With `out`, everything goes into that folder, and the page stays as it is.
  */
-export function publish(all: readonly Results[], name: string, root: string, out?: string): void {
+export function publish(results: Results, name: string, root: string, out?: string): void {
   const [dir, docs] = [out ?? join(root, 'test', 'bench', 'results'), out ?? join(root, 'docs')];
   const write = (file: string, text: string): void =>
     writeFileSync(join(dir, file), `# PhxSQL beside its peers\n\n${text}\n`);
   mkdirSync(dir, { recursive: true });
-  writeFileSync(join(dir, `${name}.json`), `${JSON.stringify(all)}\n`);
-  write(`${name}.md`, reportOfAll(name === 'rows' ? all.map(rowsOf) : all));
-  const withPeers = all.at(-1)!;
+  writeFileSync(join(dir, `${name}.json`), `${JSON.stringify(results)}\n`);
+  write(`${name}.md`, report(name === 'rows' ? rowsOf(results) : results));
+  const withPeers = name === 'rows' ? withoutRelease(results) : results;
   const curve = curveOf(withPeers);
   if (['rows', 'curve'].includes(name) && curve.samples.length > 0) {
     write('curve.md', report(curve));
     writeChart(curve, docs);
   }
-  if (name !== 'rows' || out !== undefined) return;
-  // The write gaps are measured only once, beside the release.
-  const gaps = all[0]!.samples.filter(({ rig, task }) => task === 'gaps' && withPeers.plan.rigs.includes(rig));
-  writeIntoPage(withSamples(rowsOf(withPeers), gaps), docs);
+  if (name === 'rows' && out === undefined) writeIntoPage(rowsOf(withPeers), docs);
 }
+
+const withoutRelease = ({ plan, ...rest }: Results): Results => ({
+  ...rest,
+  plan: { ...plan, rigs: plan.rigs.filter((rig) => rig !== 'release') },
+});
 
 const isOnCurve = (task: Task): boolean => typeof task !== 'string' && task.curve === true;
 

@@ -8,7 +8,9 @@ import {
   type Results,
   type Run,
   roundsOf,
+  sameRun,
   samplesOf,
+  type Task,
   titleOfRoundTrip,
   titleOfRun,
 } from './matrix.ts';
@@ -30,19 +32,14 @@ const CPU_COLUMNS: Readonly<Record<string, RegExp>> = {
   'the rest': /^(supervisor|monitor)/,
 };
 
-const SHORT_PARTS = [machineText, neighbourText, stolenTimeText, ratioTable, faultTable];
+const SHORT_PARTS = [machineText, stolenTimeText, ratioTable, faultTable];
 
 /** Has one figure for each run and set-up. */
 export const shortReport = (results: Results): string => joined(SHORT_PARTS.map((part) => part(results)));
 
+/** Has all figures, and ends with the ratios to the release. */
 export const report = (results: Results): string =>
-  joined([...SHORT_PARTS, detailTable, lossTable].map((part) => part(results)));
-
-/** Reports each plan that has been begun, the last one first, and ends with the ratios to the release. */
-export function reportOfAll(all: readonly Results[]): string {
-  const begun = all.filter(({ samples }) => samples.length > 0).reverse();
-  return joined([...begun.map(report), ...begun.flatMap(releaseTables)]);
-}
+  joined([...SHORT_PARTS, detailTable, lossTable, releaseTables].flatMap((part) => part(results)));
 
 const joined = (parts: readonly string[]): string => parts.filter((part) => part !== '').join('\n\n');
 const titleOf = (rig: string): string => rigNamed(rig).title;
@@ -64,16 +61,6 @@ function machineText(results: Results): string {
       ? []
       : [`Our nodes had these settings: \`${plan.settings.trim().replaceAll('\n', ' ')}\``]),
   ].join('\n');
-}
-
-function neighbourText({ plan, samples }: Results): string {
-  const each = plan.rigs.flatMap((rig) => {
-    const cores = median(
-      samples.filter((sample) => sample.rig === rig).flatMap(({ neighbourCores }) => neighbourCores ?? []),
-    );
-    return cores > 0 ? [`${cores.toFixed(2)} cores from ${titleOf(rig)}`] : [];
-  });
-  return each.length === 0 ? '' : `Running side by side took ${each.join(', ')}.`;
 }
 
 /** Says for each set-up how many samples lost more than STOLEN_SHARE_MAX. Those still count in the medians. */
@@ -158,8 +145,12 @@ function faultTable(results: Results): string {
 }
 
 /** Returns a table for each other build of ours that ran beside the release. */
-function releaseTables(results: Results): readonly string[] {
-  const { plan } = results;
+function releaseTables({ samples, ...rest }: Results): readonly string[] {
+  const { plan } = rest;
+  // The lag and the memory are maxima, so both builds need the same runs.
+  const isShared = (task: Task): boolean =>
+    typeof task === 'string' || plan.releaseRuns.some((run) => sameRun(run, task));
+  const results = { ...rest, samples: samples.filter(({ task }) => isShared(task)) };
   const named = (task: Run | 'idle'): string =>
     task === 'idle' ? titleOfTask(task) : `${titleOfRoundTrip(plan, task.rttMs)}, ${titleOfTask(task)}`;
   const lines: readonly Line[] = [

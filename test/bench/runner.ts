@@ -1,92 +1,46 @@
+// Measures one set-up in one round.
+
 import { JUMBO_MTU } from './hosts/links.ts';
 import { Network } from './hosts/network.ts';
-import { type Figures, type Plan, type Sample, type Task, titleOfRoundTrip, titleOfRun } from './matrix.ts';
-import { burn, handicapOf, watchNeighbours } from './neighbours.ts';
+import { type Figures, type Results, type Sample, type Task, titleOfRoundTrip, titleOfRun } from './matrix.ts';
 import { OWN_ROLES, totalOf } from './proc-usage.ts';
 import { SetUp } from './set-up.ts';
 import { SlowFsync } from './slow-fsync.ts';
 import { percent, watchStolenTime } from './stolen-time.ts';
-import type { Repeats, Turn } from './turns.ts';
+import { type Repeats, type Turn, tasksLeft } from './turns.ts';
 
-/** Keeps the set-ups of one plan running side by side, and measures them in turns. */
-export class Runner implements AsyncDisposable {
-  readonly #plan: Plan;
-  readonly #repeats: Repeats;
-  readonly #running = new AsyncDisposableStack();
-  /** A set-up that did not start, or did not recover from a failure, is not among these. */
-  readonly #setUps = new Map<string, SetUp>();
-  /** What each set-up used when it last had no clients. */
-  readonly #restingCores = new Map<string, number>();
-
-  constructor(plan: Plan, repeats: Repeats) {
-    this.#plan = plan;
-    this.#repeats = repeats;
+/** Yields the results so far after each sample. Throws if the set-up does not start, or does not recover from a failure. */
+export async function* takeTurn(before: Results, turn: Turn, repeats: Repeats): AsyncGenerator<Results> {
+  const { plan } = before;
+  console.log(`${elapsed()} Round ${turn.round} of ${turn.rig} begins.`);
+  await using network = await Network.start(plan.network, JUMBO_MTU);
+  using disk = plan.runs.some((run) => run.slowFsync) ? new SlowFsync(network.hosts[0].dir) : null;
+  await using setUp = new SetUp(turn.rig, plan, network, disk);
+  await setUp.start();
+  let results = before;
+  for (const task of tasksLeft(before, turn)) {
+    // The set-up may have left the chart meanwhile.
+    if (!tasksLeft(results, turn).includes(task)) continue;
+    const title = typeof task === 'string' ? task : `${titleOfRoundTrip(plan, task.rttMs)}, ${titleOfRun(task)}`;
+    console.log(`${elapsed()} ${title}`);
+    const sample = await repeats.best(() => attempt(setUp, turn, task));
+    if (sample === null) continue;
+    results = { ...results, samples: [...results.samples, sample] };
+    yield results;
   }
+}
 
-  /** All start at once, so that builds which are compared have the same age. */
-  async start(): Promise<void> {
-    const plan = this.#plan;
-    console.log(`${elapsed()} Starting and warming up ${plan.rigs.join(', ')}.`);
-    for (const [i, name] of plan.rigs.entries()) {
-      const network = this.#running.use(await Network.start(plan.network, JUMBO_MTU, i));
-      const disk = this.#running.use(
-        plan.runs.some((run) => run.slowFsync) ? new SlowFsync(network.hosts[0].dir) : null,
-      );
-      this.#setUps.set(name, this.#running.use(new SetUp(name, plan, network, disk)));
-    }
-    await Promise.all(
-      [...this.#setUps.values()].map((setUp) => setUp.start().catch((error) => this.#giveUp(setUp, error))),
-    );
-  }
-
-  /** Returns the samples that could be taken. Idle set-ups are measured at the same time, and all others one by one. */
-  async take(turn: Turn): Promise<readonly Sample[]> {
-    const { task, round, rigs } = turn;
-    const title = typeof task === 'string' ? task : `${titleOfRoundTrip(this.#plan, task.rttMs)}, ${titleOfRun(task)}`;
-    console.log(`${elapsed()} ${title}, round ${round}`);
-    const samples: Sample[] = [];
-    for (const together of task === 'idle' ? [rigs] : rigs.map((rig) => [rig])) {
-      samples.push(...((await this.#repeats.best(() => this.#attempt({ ...turn, rigs: together })))?.samples ?? []));
-    }
-    return samples;
-  }
-
-  async #attempt({ task, round, rigs }: Turn): Promise<Readonly<{ stolen: number; samples: Sample[] }> | null> {
-    const setUps = rigs.flatMap((rig) => this.#setUps.get(rig) ?? []);
-    try {
-      for (const setUp of setUps) await setUp.prepareFor(task);
-      const stolenShare = watchStolenTime();
-      const figures = await Promise.all(setUps.map((setUp) => this.#measure(setUp, task)));
-      const stolen = stolenShare();
-      const samples = setUps.map(({ name }, i) => ({ rig: name, task, round, stolen, ...figures[i] }));
-      for (const sample of samples) console.log(`  ${sample.rig} (${percent(stolen)} stolen): ${describe(sample)}`);
-      return { stolen, samples };
-    } catch (error) {
-      console.error(`  The measurement of ${rigs.join(', ')} failed: ${error}`);
-      // The process that has ended may also be a neighbour's.
-      for (const setUp of this.#setUps.values()) await setUp.refresh().catch((cause) => this.#giveUp(setUp, cause));
-      return null;
-    }
-  }
-
-  async #measure(setUp: SetUp, task: Task): Promise<Figures> {
-    if (typeof task === 'string') return setUp.measure(task);
-    const neighbours = watchNeighbours([...this.#setUps.values()].filter((other) => other !== setUp));
-    const handicap = handicapOf(setUp.name, this.#restingCores);
-    using _burning = handicap > 0 ? burn(handicap) : null;
-    const figures = await setUp.measure(task);
-    const resting = neighbours();
-    for (const [name, cores] of Object.entries(resting)) this.#restingCores.set(name, cores);
-    return { ...figures, neighbourCores: totalOf(resting) + handicap };
-  }
-
-  #giveUp({ name }: SetUp, error: unknown): void {
-    console.error(`The run goes on without ${name}:`, error);
-    this.#setUps.delete(name);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.#running.disposeAsync();
+async function attempt(setUp: SetUp, turn: Turn, task: Task): Promise<Sample | null> {
+  try {
+    await setUp.prepareFor(task);
+    const stolenShare = watchStolenTime();
+    const sample = { ...turn, task, ...(await setUp.measure(task)), stolen: stolenShare() };
+    console.log(`  ${turn.rig} (${percent(sample.stolen)} stolen): ${describe(sample)}`);
+    return sample;
+  } catch (error) {
+    console.error(`  The measurement of ${turn.rig} failed: ${error}`);
+    await setUp.refresh();
+    return null;
   }
 }
 

@@ -23,7 +23,7 @@ const WARM_UP_STEPS = [
 const ADAPT_SECONDS = 1;
 const ADAPT_THREADS = 16;
 
-/** A rig that runs on a network of its own for as long as its plan is measured. */
+/** A rig that runs on a network of its own for one turn. */
 export class SetUp implements AsyncDisposable {
   readonly name: string;
   /** Its processes at the last call of `refresh`. */
@@ -95,7 +95,7 @@ export class SetUp implements AsyncDisposable {
     return Object.fromEntries(Object.entries(cpu()).map(([role, used]) => [role, used / seconds]));
   }
 
-  /** A failure here must not keep the next plan from being measured. */
+  /** A failure here must not keep the next set-up from being measured. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#started?.down().catch((error) => console.error(`${this.name} did not end well:`, error));
   }

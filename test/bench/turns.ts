@@ -1,61 +1,54 @@
 // Decides what is measured next, and what is measured again.
 
 import { LATENCY_MS_MAX } from './chart.ts';
-import { type Plan, type Results, roundsOf, sameRun, samplesOf, type Task } from './matrix.ts';
-import { RUNS_PER_IDLE } from './plans.ts';
+import { type Plan, type Results, type Run, sameRun, samplesOf, type Task } from './matrix.ts';
+import { isOurBuild, RUNS_PER_IDLE } from './plans.ts';
 import { STOLEN_SHARE_MAX } from './stolen-time.ts';
 
-/** One round of one task, with the rigs in the order in which they are measured. */
-export type Turn = Readonly<{ task: Task; round: number; rigs: readonly string[] }>;
+/** In its turn a rig is started, measured and removed. It has the machine to itself meanwhile. */
+export type Turn = Readonly<{ rig: string; round: number }>;
 
-/**
- * Returns the turns that lack a sample. The rounds of a task follow each other, because a machine's speed drifts, and
- * each begins with another rig. The write gaps come last, because they restart mysqlds.
- */
+/** One slow point of the chart may be chance, so a rig is spared the higher rates only after this many. */
+const OVERLOADED_POINTS_MAX = 2;
+
+/** Returns the turns that lack a sample. A machine's speed drifts, so every second round has the opposite order. */
 export function turnsLeft(results: Results): readonly Turn[] {
-  const { runs, rounds } = results.plan;
-  const [rows, curve] = [runs.filter((run) => !run.curve), runs.filter((run) => run.curve)];
-  const tasks: readonly Task[] = ['idle', ...rows, 'backlog', ...curve, 'gaps'];
-  return tasks
-    .flatMap((task, place) => {
-      const rigs = rigsFor(results, task);
-      const rotated = (by: number): string[] => rigs.map((_, i) => rigs[(i + by) % rigs.length]!);
-      return Array.from({ length: rounds }, (_, i) => ({ task, round: i + 1, rigs: rotated(place + i) }));
-    })
-    .filter(({ task, round, rigs }) =>
-      rigs.some((rig) => !samplesOf(results, rig, task).some((sample) => sample.round === round)),
-    );
+  const { rigs, rounds } = results.plan;
+  return Array.from({ length: rounds }, (_, i) => (i % 2 === 0 ? rigs : rigs.toReversed()))
+    .flatMap((order, i) => order.map((rig) => ({ rig, round: i + 1 })))
+    .filter((turn) => tasksLeft(results, turn).length > 0);
 }
 
-/** A rig whose line has left the chart in most rounds is not measured at the higher rates. */
-function rigsFor(results: Results, task: Task): readonly string[] {
+/** Returns the tasks of a turn that lack a sample. The write gaps come last, because they restart mysqlds. */
+export function tasksLeft(results: Results, { rig, round }: Turn): readonly Task[] {
   const { plan } = results;
-  if (typeof task === 'string') return plan[task];
-  const lower = plan.runs.filter(
-    (run) => run.curve && run.rate! < task.rate! && sameRun({ ...run, rate: task.rate! }, task),
-  );
-  const isOverloaded = (meanMs: readonly number[] = []): boolean =>
-    meanMs.filter((ms) => ms > LATENCY_MS_MAX).length > plan.rounds / 2;
-  return plan.rigs.filter((rig) => !lower.some((run) => isOverloaded(roundsOf(results, rig, run)?.meanMs)));
+  const runs = rig === 'release' ? plan.releaseRuns : plan.runs;
+  const [rows, curve] = [runs.filter((run) => !run.curve), runs.filter((run) => run.curve)];
+  const sampleOf = (task: Task) => samplesOf(results, rig, task).find((sample) => sample.round === round);
+  const overloaded = curve.filter((run) => (sampleOf(run)?.cell?.result.latencyMs.avg ?? 0) > LATENCY_MS_MAX);
+  const isOnChart = (point: Run): boolean =>
+    overloaded.filter((run) => run.rate! < point.rate! && sameRun({ ...run, rate: point.rate! }, point)).length <
+    OVERLOADED_POINTS_MAX;
+  const tasks: readonly Task[] = ['idle', ...rows, 'backlog', ...curve.filter(isOnChart), 'gaps'];
+  return tasks.filter((task) => (typeof task !== 'string' || plan[task].includes(rig)) && sampleOf(task) === undefined);
 }
 
-/** Estimates in seconds: starting and loading the set-ups, what a run takes beyond its own time, and the faults. */
-const [UP_SECONDS, RUN_EXTRA_SECONDS, GAPS_SECONDS] = [35, 1, 22];
+/** Estimates in seconds: starting and loading a set-up, what a run takes beyond its own time, and the faults. */
+const [UP_SECONDS, RUN_EXTRA_SECONDS, GAPS_SECONDS] = [40, 1, 22];
 /** Writing a backlog and working it off takes about as long as this many runs. */
 const RUNS_PER_BACKLOG = 4;
 
-export const secondsToStart = ({ warmUpSeconds }: Plan): number => UP_SECONDS + warmUpSeconds;
-
-export function secondsOfTurn({ seconds }: Plan, { task, rigs }: Turn): number {
+function secondsOfTask({ seconds }: Plan, task: Task): number {
   if (task === 'idle') return RUNS_PER_IDLE * seconds;
-  if (task === 'gaps') return rigs.length * GAPS_SECONDS;
-  return rigs.length * (task === 'backlog' ? RUNS_PER_BACKLOG * seconds : seconds + RUN_EXTRA_SECONDS);
+  if (task === 'gaps') return GAPS_SECONDS;
+  return task === 'backlog' ? RUNS_PER_BACKLOG * seconds : seconds + RUN_EXTRA_SECONDS;
 }
 
-/** How long the rest of a plan is expected to take, without repeats and if no rig leaves the chart. */
-export function expectedSeconds(results: Results): number {
-  const times = turnsLeft(results).map((turn) => secondsOfTurn(results.plan, turn));
-  return times.length === 0 ? 0 : times.reduce((sum, each) => sum + each, secondsToStart(results.plan));
+/** How long a turn is expected to take, without repeats and if its rig stays on the chart. */
+export function secondsOfTurn(results: Results, turn: Turn): number {
+  const { plan } = results;
+  const toStart = UP_SECONDS + (isOurBuild(turn.rig) ? plan.warmUpSeconds : 0);
+  return tasksLeft(results, turn).reduce((sum, task) => sum + secondsOfTask(plan, task), toStart);
 }
 
 const ATTEMPTS_MAX = 3;

@@ -7,26 +7,16 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { latencyChart } from '../../bench/chart.ts';
 import { between, histogramIn, quantile } from '../../bench/histogram-text.ts';
 import type { Machine } from '../../bench/machine.ts';
-import {
-  cpuMsOf,
-  median,
-  type Plan,
-  type Results,
-  type Run,
-  roundsOf,
-  type Sample,
-  withSamples,
-} from '../../bench/matrix.ts';
-import { handicapOf } from '../../bench/neighbours.ts';
+import { cpuMsOf, median, type Plan, type Results, type Run, roundsOf, type Sample } from '../../bench/matrix.ts';
 import { parseOptions } from '../../bench/options.ts';
-import { planOf, plansOf, ROWS } from '../../bench/plans.ts';
+import { planOf, ROWS } from '../../bench/plans.ts';
 import { cpuBetween, cpuSeconds, watchCpu } from '../../bench/proc-usage.ts';
 import { publish, writeChart, writeIntoPage } from '../../bench/publish.ts';
-import { report, reportOfAll } from '../../bench/report.ts';
+import { report } from '../../bench/report.ts';
 import { SlowFsync } from '../../bench/slow-fsync.ts';
 import { watchStolenTime } from '../../bench/stolen-time.ts';
 import { parseSysbench } from '../../bench/sysbench.ts';
-import { Repeats, turnsLeft } from '../../bench/turns.ts';
+import { Repeats, tasksLeft, turnsLeft } from '../../bench/turns.ts';
 
 /** As sysbench 1.0.20 prints it. */
 const OUTPUT = `
@@ -113,45 +103,41 @@ const resultsOf = (samples: readonly (readonly Sample[])[], plan: Plan = planFor
   samples: samples.flat(),
 });
 
-const [WITH_RELEASE, WITH_PEERS] = plansOf({ network: 'netem', settings: '' }) as readonly [Plan, Plan];
-
 describe('the plan', () => {
   const runsOf = (plan: Plan): readonly string[] =>
     plan.runs.map(({ rttMs, workload, threads, rate }) => `${rttMs} ${workload} ${threads} ${rate ?? 'loop'}`);
 
-  test('by default it has the targets beside the release, and all rows and the chart beside the peers', () => {
-    const builds = ['release', 'phxsql'];
-    expect(WITH_RELEASE).toEqual(planFor('--rows targets --only release,phxsql'));
-    expect(WITH_RELEASE).toMatchObject({ rigs: builds, idle: builds, gaps: builds, rounds: 3, warmUpSeconds: 60 });
-    expect(runsOf(WITH_RELEASE)).toEqual([
+  test('by default it has all rows and the chart, and begins with the targets, which the release runs too', () => {
+    const plan = planFor('');
+    const rigs = ['release', 'phxsql', 'semi-sync', 'group-replication'];
+    const gaps = ['release', 'phxsql'];
+    expect(plan).toMatchObject({ rigs, idle: rigs, backlog: ['phxsql'], gaps, rounds: 3, warmUpSeconds: 60 });
+    expect(runsOf(plan).slice(0, 4)).toEqual([
       '4 oltp_write_only 64 150',
       '4 oltp_insert 64 50',
       '4 oltp_insert 64 200',
       '4 oltp_insert 200 loop',
     ]);
-    const rigs = ['phxsql', 'semi-sync', 'group-replication'];
-    expect(WITH_PEERS).toMatchObject({ rigs, idle: rigs, backlog: ['phxsql'], gaps: [] });
-    expect(new Set(WITH_PEERS.runs)).toEqual(new Set([...ROWS, ...planFor('--curve').runs]));
+    expect(tasksLeft(resultsOf([]), { rig: 'release', round: 1 })).toEqual(['idle', ...plan.runs.slice(0, 4), 'gaps']);
+    expect(new Set(plan.runs)).toEqual(new Set([...ROWS, ...planFor('--curve').runs]));
   });
 
-  test('each round begins with another set-up, and only an incomplete round is made again', () => {
-    const plan = planFor('--only phxsql,single --rounds 2 --rows idle');
-    const left = (results: Results): string[] => turnsLeft(results).map(({ round, rigs }) => `${round} ${rigs}`);
-    const begun = resultsOf([inRound('single', 1, [idle(1)])], plan);
-    expect(left(begun)).toEqual(['1 phxsql,single', '2 single,phxsql']);
-    const again = plan.rigs.flatMap((rig) => inRound(rig, 1, [idle(2)]));
-    expect(withSamples(begun, again).samples).toEqual(again);
-    expect(left(withSamples(begun, again))).toEqual(['2 single,phxsql']);
+  test('each round begins with another set-up, and only what is missing is measured', () => {
+    const plan = planFor('--only phxsql,single --rounds 2 --rows idle,4');
+    const begun = resultsOf([inRound('phxsql', 1, [idle(1), cell(CROWD, 1)]), inRound('single', 1, [idle(1)])], plan);
+    expect(turnsLeft(begun).map(({ round, rig }) => `${round} ${rig}`)).toEqual(['1 single', '2 single', '2 phxsql']);
+    expect(tasksLeft(begun, { rig: 'single', round: 1 })).toEqual([CROWD]);
   });
 
-  test('a set-up that has left the chart in most rounds is spared the higher rates', () => {
-    const plan = planFor('--curve --rates 100,200 --only phxsql,single');
-    const slow = [cell(plan.runs[0]!, 1, 900)];
-    const results = resultsOf(
-      [inRound('single', 1, slow), inRound('single', 2, slow), inRound('phxsql', 1, slow)],
-      plan,
-    );
-    expect(turnsLeft(results).at(-1)).toEqual({ task: plan.runs[1], round: 3, rigs: ['phxsql'] });
+  test('a set-up is spared the higher rates of a round once two points have left the chart', () => {
+    const plan = planFor('--curve --rates 100,200,300');
+    const left = (round: number, ...means: number[]) => {
+      const points = means.map((ms, i) => cell(plan.runs[i]!, 1, ms));
+      return tasksLeft(resultsOf([inRound('phxsql', 1, points)], plan), { rig: 'phxsql', round });
+    };
+    expect(left(1, 900, 900)).toEqual([]);
+    expect(left(1, 900, 5)).toEqual([plan.runs[2]]);
+    expect(left(2, 900, 900)).toEqual(plan.runs);
   });
 
   test.each([
@@ -196,12 +182,6 @@ test.each([
     return typeof stolen === 'number' ? { stolen } : null;
   });
   expect([best?.stolen, made]).toEqual([expected, shares.length]);
-});
-
-test('only PhxSQL gets a handicap, and only if another set-up is lighter at rest', () => {
-  const resting = new Map(Object.entries({ phxsql: 0.25, release: 0.5 }));
-  expect([handicapOf('phxsql', resting), handicapOf('release', resting)]).toEqual([0, 0]);
-  expect(handicapOf('phxsql', resting.set('semi-sync', 0.05))).toBeCloseTo(0.2);
 });
 
 describe('the figures of the rounds', () => {
@@ -272,22 +252,15 @@ describe('the report', () => {
     expect(withStolen(0.01, 0.05)).toContain("up to 5 % of the processors' time during a run.\n");
   });
 
-  const wholeRun = [
-    resultsOf(
-      [
-        inRound('release', 1, [idle(0.2), cell(CROWD, 1000), gap(400)]),
-        inRound('phxsql', 1, [idle(0.04), cell(CROWD, 1200), gap(420)]),
-      ],
-      WITH_RELEASE,
-    ),
-    resultsOf(
-      [inRound('phxsql', 1, [idle(0.03), cell(CROWD, 1500), cell(WITH_PEERS.runs.at(-1)!, 1, 7, { catchUpMs: 999 })])],
-      WITH_PEERS,
-    ),
-  ];
+  const lastPoint = cell(planFor('').runs.at(-1)!, 1, 7, { catchUpMs: 999 });
+  const wholeRun = resultsOf([
+    inRound('release', 1, [idle(0.2), cell(CROWD, 1000), gap(400)]),
+    inRound('phxsql', 1, [idle(0.04), cell(CROWD, 1200), gap(420), lastPoint]),
+  ]);
 
-  test('it ends with the ratios to the release, from the samples that were taken beside it', () => {
-    const last = reportOfAll(wholeRun).split('\n\n').at(-1);
+  test('it ends with the ratios to the release, from the runs that both builds have made', () => {
+    const last = report(wholeRun).split('\n\n').at(-1);
+    expect(last).toContain('the most of any workload | 5.00 | 5.00 | 1.00× |');
     expect(last).toContain('without mysqld: one idle second | 200 | 40.0 | 0.20× |');
     expect(last).toContain('a second: 4 ms, insert, 200 clients | 1,000 | 1,200 | 1.20× |');
     expect(last).toContain('| 400 | 420 | 1.05× |');
@@ -299,8 +272,8 @@ describe('the report', () => {
     cpSync(new URL('../../../docs/PERFORMANCE.md', import.meta.url), file);
     publish(wholeRun, 'rows', root);
     const tables = /from here -->.*<!-- to here/s.exec(readFileSync(file, 'utf8'))?.[0];
-    expect(tables).toContain('| one idle second |  |  |  | 80.0 (30.0) / – / – |');
-    expect(tables).toContain('| insert, 200 clients | 1,500/s |  |  | 2.00 / – / – |');
+    expect(tables).toContain('| one idle second |  |  |  | 90.0 (40.0) / – / – |');
+    expect(tables).toContain('| insert, 200 clients | 1,200/s |  |  | 2.00 / – / – |');
     expect(tables).toContain("master's mysqld | 420 |");
     expect(tables).not.toMatch(/release|switchover|999|3000 a second/);
     expect(readFileSync(join(root, 'docs/latency.svg'), 'utf8')).toContain('PhxSQL, 3000 a second: 7 ms');
