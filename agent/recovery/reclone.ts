@@ -44,6 +44,10 @@ const SLOW_POLL_MS = 1_000;
 const POLL_MS = 250;
 /** A donor that is silent for this long is given up. */
 const DONOR_SILENT_MS_MAX = 5_000;
+/** A donor serves one clone at a time. Waiting this long for it costs about as much as preparing a new attempt. */
+const DONOR_BUSY_MS_MAX = 20_000;
+/** The recipient quotes the donor's ER_TOO_MANY_CONCURRENT_CLONES. */
+const DONOR_IS_BUSY = /Clone Donor Error: 3634\b/;
 /** mysqld exits by itself after a complete copy, which takes a while with a large buffer pool. */
 const END_MS_MAX = 60_000;
 /** Data is replaced after mysqld has failed to start with it this many times in a row. */
@@ -448,7 +452,7 @@ export class Recloner {
     log.event('reprovision', 'cloning', { donor: donor.node, attempt: attempts, base: donor.gtidExecuted });
     const began = clock.now();
     try {
-      await this.#clone(context, donor, mysqld.pid);
+      await this.#cloneWhenFree(context, donor, mysqld.pid);
     } catch (error) {
       throw error instanceof RetryLaterError
         ? error
@@ -471,6 +475,19 @@ export class Recloner {
 
   #noteClone({ clock }: AgentContext, donor: number): void {
     this.#lastClone = { cloneId: Math.floor(clock.wall()), donor };
+  }
+
+  async #cloneWhenFree(context: AgentContext, donor: Donor, pid: number): Promise<void> {
+    const until = context.clock.now() + DONOR_BUSY_MS_MAX;
+    for (;;) {
+      try {
+        return await this.#clone(context, donor, pid);
+      } catch (error) {
+        if (!DONOR_IS_BUSY.test(reasonOf(error)) || context.clock.now() >= until) throw error;
+      }
+      context.say(`waiting for node ${donor.node} to finish another clone`);
+      await delay(context.clock, SLOW_POLL_MS);
+    }
   }
 
   /** Runs until the copy is complete and mysqld has exited. It throws if the copy stalls. */

@@ -66,6 +66,7 @@ class Scene {
         () => 'copied',
         (error: Error) => error.message,
       ),
+      30_000,
     );
   }
 
@@ -464,4 +465,19 @@ describe('a node that a re-clone does not help', () => {
 test('a node that has been master never gives up its data because a clone would be faster', async () => {
   expect(await (await Scene.begin()).weighsCloningAfter(['replica'])).toBe(true);
   expect(await (await Scene.begin()).weighsCloningAfter(['master', 'replica'])).toBe(false);
+});
+
+test.each([
+  ['is waited for', 5, /^copied$/],
+  ['is given up if it stays busy', 100, /Too many concurrent/],
+])('a donor that serves another clone %s', async (_, refusals, outcome) => {
+  const scene = await Scene.begin();
+  scene.host.offer(2, LOGGED);
+  let asked = 0;
+  scene.host.copies.set(102, async () => {
+    if (asked++ >= refusals) return LOGGED;
+    throw new Error('Clone Donor Error: 3634 : Too many concurrent clone operations. Maximum allowed - 1..');
+  });
+  expect(await scene.run()).toMatch(outcome);
+  expect(JSON.parse(scene.host.journal!)).toMatchObject({ attempts: 1 });
 });
