@@ -322,6 +322,9 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
   if (!asked && o.replacesDamaged) return { do: 'replaceDamaged' };
   const { cloneIsFaster = '', retryInMs } = o.reclone ?? {};
   if (!asked && cloneIsFaster !== '' && retryInMs === 0) return { do: 'reclone', kind: 'empty', reason: cloneIsFaster };
+  if (probe.offlineMode && o.trustedMs > 0) {
+    return wait('its mysqld stays offline for a few seconds, until no proxy can take it for the master');
+  }
   const partly = view.xa?.complete === false && (probe.prepared?.length ?? 0) > 0;
   const note = partly ? '; the log does not know all XA transactions that are prepared: compared in part only' : '';
   return wait(`follows node ${view.master}, the master${note}`);

@@ -189,7 +189,7 @@ function whyUnreachable(node: NodeState, mayHaveMoved: boolean, where: string): 
       return [`is not running (connection refused at ${at})`, start];
     }
     case 'name':
-      return [unreachable, 'Check DNS, and the host name in [[nodes]].'];
+      return [unreachable, 'If it is a container, start it. Otherwise check DNS, and the host name in [[nodes]].'];
     case 'secret':
       return [unreachable, 'Give every node the same secret_file.'];
     case 'certificate':

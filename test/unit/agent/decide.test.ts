@@ -168,7 +168,7 @@ table('replica', [
     'offline, and a proxy may still take it for the master',
     observe({ trustedMs: 1, mysqld: running({ probe: probe({ offlineMode: true }) }) }),
     'wait',
-    null,
+    /stays offline for a few seconds/,
   ],
   ['receiver connects', observe({ mysqld: running({ channel: channel({ receiver: 'CONNECTING' }) }) }), 'wait', null],
 ]);

@@ -44,6 +44,8 @@ describe('the advice about the size', () => {
   it('is not given if the sizes agree, or outside the chart', () => {
     expect(adviceFor(5, 'vvvvv', 5)).toBe('');
     expect(adviceFor(0, 'vvvll', 5)).toBe('');
-    expect(adviceFor(0, 'vvv', 2)).toBe('Check DNS, and the host name in [[nodes]].');
+    expect(adviceFor(0, 'vvv', 2)).toBe(
+      'If it is a container, start it. Otherwise check DNS, and the host name in [[nodes]].',
+    );
   });
 });
