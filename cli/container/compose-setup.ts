@@ -19,6 +19,7 @@ import { createFirstData } from './first-data.ts';
 import { initScripts, reportUnfinishedStep, stepIn } from './init-scripts.ts';
 import { DATA_DIR, hasInDataDir, OPTIONS_DIR, refuseMysqlVolume, stepFileIn } from './places.ts';
 import { forgetPasswords, recordPresentPassword, sharePasswords } from './shared-passwords.ts';
+import { recordTimeZone, timeZoneIn } from './time-zone.ts';
 import { givenVariables, readVariables } from './variables.ts';
 
 const OUT = '/setup';
@@ -47,7 +48,13 @@ export async function runSetup(task: 'init' | 'restore', args: readonly string[]
       hint: 'A restore never overwrites data. Name a new project with `docker compose -p NAME`.',
     });
   }
-  sharePasswords(configFiles().map((file) => dirname(file)));
+  const keysDirs = configFiles().map((file) => dirname(file));
+  sharePasswords(keysDirs);
+  const zone = keysDirs.map(timeZoneIn).find((each) => each !== '') ?? '';
+  for (const dir of keysDirs) recordTimeZone(dir, zone);
+  if ((process.env['TZ'] || zone) !== zone) {
+    say('warning: the cluster exists already, so TZ has no effect here. Give it to all nodes instead.');
+  }
 }
 
 /** One volume that was lost does not make a cluster new. */
@@ -60,6 +67,7 @@ function isNew(): boolean {
 function updateCluster(args: readonly string[]): void {
   const unused = [...givenVariables(process.env), ...initScripts(), ...optionFiles()];
   if (unused.length > 0) say(`The cluster exists already, so these have no effect: ${unused.join(', ')}.`);
+  if (optionFiles().length > 0) say('Change its settings with `phxsql config set`.');
   recordPresentPassword(caDirOf(OUT));
   phxsql(['init', ...args]);
 }
@@ -79,6 +87,7 @@ async function createCluster(task: 'init' | 'restore', args: readonly string[]):
   phxsql(['init', ...settingsFlag(), ...(restores ? INIT_FOR_RESTORE : args)], {
     PHXSQL_ROOT_PASSWORD: variables.rootPassword,
   });
+  for (const file of configFiles()) recordTimeZone(dirname(file), process.env['TZ'] ?? '');
   const config = readNodeConfig(FIRST_CONFIG);
   if (variables.rootPassword === '') say("Root's password is in /etc/phxsql/root.password on each node.");
   else if (readFileSync(config.rootPasswordFile, 'utf8').trim() !== variables.rootPassword) {

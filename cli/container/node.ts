@@ -7,6 +7,7 @@ import { readNodeConfig } from '../../node/config/config.ts';
 import { runNode } from '../commands/node/node.ts';
 import { say } from '../output.ts';
 import { CONFIG_FILE, hasInDataDir, SCRIPTS_DIR, SINGLE_DIR, stepFileIn } from './places.ts';
+import { timeZoneIn } from './time-zone.ts';
 import { givenVariables } from './variables.ts';
 
 export async function runContainerNode(args: readonly string[]): Promise<void> {
@@ -17,6 +18,8 @@ export async function runContainerNode(args: readonly string[]): Promise<void> {
   else checkMember(file, args);
   // The node's processes and hooks need not inherit the passwords.
   for (const name of givenVariables(process.env)) delete process.env[name];
+  const zone = timeZoneIn(dirname(file));
+  if (zone !== '') process.env['TZ'] ||= zone;
   const config = readNodeConfig(file);
   if (underCompose && config.join?.kind === 'voter') {
     if (!hasInDataDir('mysql')) {

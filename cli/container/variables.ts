@@ -40,7 +40,7 @@ export function readVariables(env: NodeJS.ProcessEnv): Variables {
     throw new PhxError('CONFIG_INVALID', 'MYSQL_ROOT_PASSWORD and PHXSQL_ROOT_PASSWORD differ. Remove one of them.');
   }
   if (/^\s|\s$|[\r\n]/.test(rootPassword)) {
-    throw new PhxError('CONFIG_INVALID', 'MYSQL_ROOT_PASSWORD must be one line, without spaces at its ends.');
+    throw new PhxError('CONFIG_INVALID', "Root's password must be one line, without spaces at its ends.");
   }
   if (user === 'root') {
     throw new PhxError('CONFIG_INVALID', 'MYSQL_USER cannot be root. Remove it, and set MYSQL_ROOT_PASSWORD.');

@@ -36,6 +36,7 @@ describe.runIf(canRun(await dockerMissing()))('WordPress on the cluster', () => 
     await user.type(
       'docker build --tag phxsql-test-php - < Dockerfile',
       "sed -i 's/# volumes:/volumes:/' database.yaml",
+      "sed -i 's|environment:|&\\n      TZ: Asia/Tokyo|' database.yaml",
     );
   }, 20 * 60_000);
   beforeEach(({ onTestFailed }) => onTestFailed(() => user.showLogs()));
@@ -52,6 +53,14 @@ describe.runIf(canRun(await dockerMissing()))('WordPress on the cluster', () => 
     await user.type(UP);
     expect(await user.sql(2, 'SELECT COUNT(*) FROM wordpress.runs')).toBe('2');
     expect(await user.status()).toMatchObject({ master: 1, voters: { total: 3 } });
+  });
+
+  test('the nodes have the time zone that `setup` was given', async () => {
+    expect(await user.sql(2, 'SELECT @@system_time_zone')).toBe('JST');
+  });
+
+  test('both new nodes copy the first data at their first attempt', async () => {
+    expect(await user.type('docker compose logs node2 node3')).not.toContain('"attempt":2');
   });
 
   test("both posts are kept when the master's container is killed between them", async () => {
