@@ -7,6 +7,8 @@ export type MergedEntry = JournalEntry & Readonly<{ nodes: readonly number[] }>;
 
 /** Nodes that see writes stop or resume within this time of each other have seen the same thing. */
 const SAME_CHANGE_MS = 5_000;
+/** A node that sees writes resume this much later than another one was cut off or frozen. */
+const LATE_NEWS_MS = 1_500;
 
 /**
  * Merges the journals of all nodes into one list. What several nodes recorded appears once: a decision of the
@@ -63,11 +65,14 @@ function isSameEvent(a: JournalEntry, b: JournalEntry, ends: ReadonlyMap<unknown
 
 /**
  * Keeps the earliest entry among those whose node knew the most. A master that saw its commits stall knows the start
- * and the cause better than the nodes that only saw its lease end. `group` is sorted by time.
+ * and the cause better than the nodes that only saw its lease end, but it may learn of the end late. `group` is sorted
+ * by time.
  */
 function mergeGroup(group: readonly JournalEntry[]): MergedEntry {
   const doubt = ({ facts }: JournalEntry): number =>
     Number(facts['local'] === true) + Number(facts['exact'] === false) - Number(facts['stall'] === true);
-  const best = group.reduce((known, entry) => (doubt(entry) < doubt(known) ? entry : known));
+  const end = group.find((entry) => entry.facts['state'] === 'resumed' && doubt(entry) <= 0);
+  const timely = group.filter(({ at }) => end === undefined || at <= end.at + LATE_NEWS_MS);
+  const best = timely.reduce((known, entry) => (doubt(entry) < doubt(known) ? entry : known));
   return { ...best, nodes: [...new Set(group.map(({ node }) => node))].sort((a, b) => a - b) };
 }

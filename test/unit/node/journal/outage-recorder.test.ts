@@ -64,6 +64,22 @@ it('records a lost majority from the last renewal of the lease, once for all nod
   ]);
 });
 
+it('ends the period when the new master takes writes, although the old one is cut off for longer', async () => {
+  const [old, next] = [startNode(1), startNode(2)];
+  for (const node of [old, next]) node.see(1);
+  await clock.pass(600);
+  old.stall('log');
+  await clock.pass(LEASE_MS);
+  for (const node of [old, next]) node.see(null);
+  next.see(2, 5);
+  await clock.pass(22_000);
+  old.see(2, 5);
+  expect(await merged(old, next)).toMatchObject([
+    { facts: { state: 'stopped' }, nodes: [1, 2] },
+    { facts: { state: 'resumed', stoppedMs: LEASE_MS + 600 }, nodes: [1, 2] },
+  ]);
+});
+
 it('does not take a node that is cut off for the whole cluster', async () => {
   const node = startNode(3);
   node.see(1);
