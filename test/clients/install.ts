@@ -9,7 +9,8 @@ import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 const INSTALL_MS_MAX = 240_000;
 /** WordPress calls its own site and others while it installs. wordpress.php stops that, and so does this. */
 const NO_NETWORK = ['-d', 'allow_url_fopen=0', '-d', 'disable_functions=fsockopen,stream_socket_client,curl_init,mail'];
-const PHP = ['php', '-d', 'display_errors=stderr', '-d', 'log_errors=0'];
+/** A driver's standard input is a socket, on which PHP would wait for only a minute. */
+const PHP = ['php', '-d', 'display_errors=stderr', '-d', 'log_errors=0', '-d', 'default_socket_timeout=-1'];
 
 export type Client = Readonly<{
   name: string;
