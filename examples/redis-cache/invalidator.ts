@@ -69,6 +69,8 @@ async function* allIds(pool: Pool, position: string): AsyncGenerator<number> {
 /** Returns when the state in Redis has to be read or built again. */
 async function follow(store: CacheStore, source: ConnectionOptions, from: string, signal: AbortSignal): Promise<void> {
   const zongji = new ZongJi(source);
+  // The loop gets only the first error. Without this listener, that of zongji's other connection would end the process.
+  zongji.on('error', () => {});
   const seen = GtidSet.parse(from);
   let saved = from;
   let ids: number[] = [];
@@ -85,7 +87,7 @@ async function follow(store: CacheStore, source: ConnectionOptions, from: string
       ids = [];
     }
   } finally {
-    zongji.on('error', () => {}).stop();
+    zongji.stop();
   }
 }
 
