@@ -16,6 +16,7 @@ class Scene {
   readonly world: World;
   readonly agent: ScriptedAgent;
   readonly host: ScriptedCloneHost;
+  runMsMax = 20_000;
   #life: Recloner;
 
   private constructor(world: World) {
@@ -66,7 +67,7 @@ class Scene {
         () => 'copied',
         (error: Error) => error.message,
       ),
-      30_000,
+      this.runMsMax,
     );
   }
 
@@ -473,6 +474,7 @@ test.each([
 ])('a donor that serves another clone %s', async (_, refusals, outcome) => {
   const scene = await Scene.begin();
   scene.host.offer(2, LOGGED);
+  scene.runMsMax = 30_000; // The wait alone takes 20 s.
   let asked = 0;
   scene.host.copies.set(102, async () => {
     if (asked++ >= refusals) return LOGGED;
