@@ -1,6 +1,6 @@
 // A transaction of the log crashes the replicas' mysqlds after every start. Here a damaged page is the cause.
 
-import { open } from 'node:fs/promises';
+import { glob, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
@@ -16,7 +16,10 @@ async function damagePage(cluster: TestCluster, id: number): Promise<void> {
   const session = await cluster.admin(id);
   await session.query('FLUSH TABLES shop.t FOR EXPORT').finally(() => session.destroy());
   await cluster.cli(['node', 'stop', String(id)]);
-  await using file = await open(join(cluster.nodeDir(id), 'mysql', 'shop', 't.ibd'), 'r+');
+  const datadir = join(cluster.nodeDir(id), 'mysql');
+  // Crash recovery would restore the page from the doublewrite buffer, if the table's redo had reached the disk.
+  for await (const name of glob('*.dblwr', { cwd: datadir })) await rm(join(datadir, name));
+  await using file = await open(join(datadir, 'shop', 't.ibd'), 'r+');
   // InnoDB does not log a page of zeros as corrupt, so the crashes are the only evidence.
   await file.write(Buffer.alloc(PAGE_BYTES), 0, PAGE_BYTES, LEAF_PAGE * PAGE_BYTES);
   await cluster.cli(['node', 'start', String(id)]);
