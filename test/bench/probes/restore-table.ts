@@ -56,6 +56,7 @@ const bytesUnder = (dir: string): number =>
   globSync(join(dir, '**')).reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
 
 const mb = positive('mb', parseArgs({ options: { mb: { type: 'string', default: '5000' } } }).values.mb);
+console.error(`Loading ${mb} MB.`);
 using work = mkdtempDisposableSync(join(tmpdir(), 'phx-bench-table-'));
 const [copy, scratch] = [join(work.path, 'copy'), join(work.path, 'scratch')];
 const target = new CountingTarget(join(work.path, 'target'));

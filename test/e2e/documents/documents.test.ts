@@ -26,8 +26,8 @@ import {
 import { TUTORIAL } from './tutorial-script.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+/** This includes the time in which an interrupted command removes its cluster. */
 const STEP_MS_MAX = 300_000;
-const UNTIL_MS_MAX = 90_000;
 /** The system-wide directories that the systemd unit and npm use on a separate host. */
 const OWN_INSTALL = {
   PHXSQL_CACHE: '/var/cache/phxsql',
@@ -124,14 +124,14 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
       const lines = [exported.get(place) ?? '', command.replace('…', '*')];
       const began = Date.now();
       const options = {
-        timeoutMs: until === undefined ? STEP_MS_MAX : UNTIL_MS_MAX,
+        timeoutMs: STEP_MS_MAX,
         env: host === null ? {} : OWN_INSTALL,
         ...(input === undefined ? {} : { input }),
         ...(until === undefined ? {} : { interruptAfter: until }),
         ...(meanwhile === undefined ? {} : { leaveAfter: meanwhile }),
       };
-      const failed = (error: Error) => ({ code: -1, output: error.message });
-      const { code, output } = await hosts.run(host, folder, lines.join('\n'), options).catch(failed);
+      // A timeout ends the test, because the killed command may leave servers behind that make the next steps fail.
+      const { code, output } = await hosts.run(host, folder, lines.join('\n'), options);
       // The exit code of a command that was interrupted or left running means nothing.
       const awaited = until ?? meanwhile;
       const fine = awaited === undefined ? (codes ?? [0]).includes(code ?? -1) : awaited.test(output);

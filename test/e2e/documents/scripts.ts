@@ -28,6 +28,7 @@ const SHOP = `CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY
   INSERT INTO shop.orders (customer) VALUES (1), (2), (3);`;
 const SHARDS = `database = "shop"\nuser = "shop"\npassword_file = "shop.password"\ntables.orders = "id"
   shards = [{ name = "a", dir = ".phxsql", modulus = 1, remainder = 0 }]`;
+const FIRST_ROUND = /Round 1 of \S+ begins/;
 const UP = /cluster is up/;
 const ROOT_PASSWORD = '-u root -p"$(cat .phxsql/root.password)"';
 
@@ -111,7 +112,7 @@ export const EXAMPLES: readonly Step[] = [
   { command: 'phxsql skip-transaction 3e11fa47-71ca-11e1-9e33-c80aa9429562:23 --discard-its-changes', codes: [1] },
   until(`phxsql events --follow --json | jq --unbuffered -c '{at, kind, what}'`, /kind/),
   until('phxsql watch', /master/),
-  until('phxsql watch --json | jq --unbuffered -c .master', /\d/),
+  until('phxsql watch --json | jq --unbuffered -c .master', /^\d$/m),
   ...plain(`
     phxsql master
     phxsql master --json | jq -r '"\\(.host):\\(.mysql)"'
@@ -387,36 +388,40 @@ export const DEVELOPERS: readonly Step[] = [
     npm run sim -- --seeds 1000
     npm run sim -- --seed 4711 --trace
     npm run sim -- --seed 4711 --shrink`),
-  until('npm run sim -- --canary', /\w+: /),
+  until('npm run sim -- --canary', /^caught /m),
   until('PHXSQL_SCHEMAS=50 PHXSQL_SCHEMA_SEED=1000 npx vitest run test/e2e/cluster/row-apply.test.ts', /RUN/),
   until('npm run chaos -- --minutes 5 --seed 1', /\d+ s: \d+ ok/),
   aside('ln -s chaos-results/machine-1 DIR'),
   // The interrupted run did not record everything that the final checks need.
   { command: 'npm run chaos -- --check DIR/history.jsonl', codes: [0, 1] },
   until('npm run chaos -- --faults kill,switchover', /\d+ s: \d+ ok/),
-  until('npm run bench', /\d/),
-  until('npm run bench -- --curve', /\d/),
+  until('npm run bench', FIRST_ROUND),
+  until('npm run bench -- --curve', FIRST_ROUND),
   until(
     'npm run bench -- --only phxsql,phxsql-session,phxsql-global --split --workloads oltp_point_select,oltp_read_write --threads 1,16',
-    /\d/,
+    FIRST_ROUND,
   ),
   // The run above was stopped before its first pass, so there is nothing to report.
   { command: 'npm run bench -- --report', codes: [2] },
   until('npm run bench -- --soak', /inserts\/s/),
-  until('npm run bench:switchover', /\d/),
-  until('npm run bench:recovery', /run 1/),
-  until('node test/bench/probes/applier-deadlock.ts', /\d/),
-  until('npm run bench:proposals', /\d/),
-  until('npm run bench:store', /\d/),
+  until('npm run bench:switchover', / 1: \d+ ms/),
+  until('npm run bench:recovery', /run 1: \d/),
+  until('node test/bench/probes/applier-deadlock.ts', /The longest standstill was \d+ ms/),
+  until('npm run bench:proposals', /renewals only: \d/),
+  until('npm run bench:store', /times written/),
   until('node test/bench/probes/catch-up.ts', /MB in appends/),
   // It exits with 1 when a target is missed.
-  { command: 'node test/bench/probes/consumers.ts --transactions 30000 --seconds 6', codes: [0, 1] },
+  {
+    command: 'node test/bench/probes/consumers.ts --transactions 30000 --seconds 6',
+    codes: [0, 1],
+    prints: /consumers cost the writers -?\d/,
+  },
   until('node test/bench/probes/backup.ts', /data MiB/),
   until('node test/bench/probes/logical-copy.ts', /data MiB/),
   until('node test/bench/probes/archive-replay.ts', /times as fast/),
   until('node test/bench/probes/check.ts load', /load average/),
   until('node test/bench/probes/distant-verify.ts', /load average/),
-  until('node test/bench/probes/restore-table.ts', /\d/),
+  until('node test/bench/probes/restore-table.ts', /Loading \d+ MB/),
   until('node test/bench/probes/memory.ts', /The run takes/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
