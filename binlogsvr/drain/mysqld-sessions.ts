@@ -50,6 +50,8 @@ const NO_CLIENTS: ReadonlySet<unknown> = new Set([
 ]);
 const STATEMENT_COMMANDS: ReadonlySet<unknown> = new Set(['Query', 'Execute', 'Prepare', 'Fetch']);
 const LOGIN_COMMANDS: ReadonlySet<unknown> = new Set(['Connect', 'Change user']);
+/** mysqld shows a statement in these stages for a moment after it has sent the answer. */
+const LAST_STAGES: ReadonlySet<unknown> = new Set(['freeing items', 'logging slow query', 'cleaning up']);
 
 export class MysqldSessions {
   readonly #query: (sql: string) => Promise<readonly Row[]>;
@@ -100,7 +102,8 @@ function sessionOf(
   const isActive = transaction !== undefined && xaEnd === undefined;
   const isInTransaction = command === 'Sleep' ? isActive || lock !== undefined : autocommit === 'NO';
   const stateOf = (): SessionState => {
-    if (command !== 'Sleep') return loadsFile || LOGIN_COMMANDS.has(command) ? 'unknown' : 'running';
+    const mayAwaitClient = (loadsFile || LOGIN_COMMANDS.has(command)) && !LAST_STAGES.has(stage);
+    if (command !== 'Sleep') return mayAwaitClient ? 'unknown' : 'running';
     // A sleeping session has this stage from the first byte of a request until the last.
     if (stage === 'starting') return 'unknown';
     if (isInTransaction) return 'open';

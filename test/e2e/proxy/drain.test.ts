@@ -2,7 +2,8 @@
 
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
-import { PassThrough } from 'node:stream';
+import { getPriority, setPriority } from 'node:os';
+import { PassThrough, Readable } from 'node:stream';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { MysqldSessions } from '../../../binlogsvr/drain/mysqld-sessions.ts';
@@ -177,6 +178,21 @@ it.each([{}, TLS])('lets a client finish sending a file, with %j', async (option
   await loaded;
   await expectClosed(connection);
   expect(await rows()).toBe(2);
+});
+
+it('expects no more of a file once mysqld has answered its LOAD DATA', async () => {
+  const connection = await dial(TLS, server.port);
+  const [thread] = await server.query(
+    `SELECT THREAD_OS_ID AS id FROM performance_schema.threads WHERE PROCESSLIST_ID = ${connection.threadId}`,
+  );
+  // With a low priority, the thread often loses the processor between its answer and the end of the statement.
+  setPriority(Number(thread?.['id']), Math.min(getPriority() + 10, 19));
+  await server.query('SET GLOBAL thread_cache_size = 0'); // No later session may inherit that thread.
+  const infileStreamFactory = () => Readable.from([Buffer.from('1\n')]);
+  for (let i = 0; i < 100; i += 1) {
+    await connection.query({ sql: "LOAD DATA LOCAL INFILE 'f' INTO TABLE t", infileStreamFactory });
+    expect((await sessions.list()).find(({ id }) => id === connection.threadId)?.state).toBeOneOf(['running', 'idle']);
+  }
 });
 
 it('answers the pipelined commands that have reached mysqld, and runs no later one', async () => {
