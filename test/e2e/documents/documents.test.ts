@@ -212,8 +212,8 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
   test('CONTRIBUTING.md, docs/TESTING.md and docs/PERFORMANCE.md: what developers run', async () => {
     await startHosts('dev');
     const folder = checkout();
-    // The simulator names the commit that it runs.
-    const git = 'git init -q && git add -A && git -c user.name=dev -c user.email=dev@example.com commit -qm all';
+    // The simulator names the commit that it runs, and the benchmarks unpack the release from the history.
+    const git = `git init -q && git fetch -q '${ROOT}' HEAD && git reset -q FETCH_HEAD`;
     await type('dev', folder, [aside(git), ...DEVELOPERS]);
   });
 });
