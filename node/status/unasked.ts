@@ -62,7 +62,10 @@ function troubleIn(errors: readonly string[]): Trouble | null {
   if (kinds.length * 2 <= errors.length) return null;
   const fault = failures.find(({ kind }) => kind === 'certificate')?.words;
   if (fault !== undefined) return { what: fault.replace(/^the node's/, "a node's"), next: certificateAdvice(fault) };
-  const [, trouble] = Object.entries(TROUBLES).find(([kind]) => kinds.includes(kind as CallFailure)) ?? [];
+  // A stopped container loses its name, and a stopped host its route. That does not explain why the others are late.
+  const isMostlyLate = kinds.filter((kind) => LATE.has(kind)).length * 2 > kinds.length;
+  const causes = isMostlyLate ? kinds.filter((kind) => kind !== 'name' && kind !== 'route') : kinds;
+  const [, trouble] = Object.entries(TROUBLES).find(([kind]) => causes.some((cause) => cause === kind)) ?? [];
   return trouble ?? null;
 }
 

@@ -130,6 +130,15 @@ describe('the verdict', () => {
     expect(problemsOf(merge(master(), { error }, up(3))).map(problemText)).toEqual([expect.stringContaining(expected)]);
   });
 
+  it.each([
+    [['ENOTFOUND', 'Deadline exceeded', 'Deadline exceeded'], 'could not be reached in time'],
+    [['EHOSTUNREACH', 'Deadline exceeded', 'Deadline exceeded'], 'could not be reached in time'],
+    [['ENOTFOUND', 'ENOTFOUND', 'Deadline exceeded'], 'host names do not resolve here'],
+  ])('blames what most nodes have in common, if the calls fail with %j', (errors, expected) => {
+    const status = merge(...errors.map((error) => ({ error: `status at h:1: ${error}` })));
+    expect(verdictOf(status).text).toContain(expected);
+  });
+
   it('shows the raw reasons with --verbose', () => {
     setVerbose(true);
     const text = statusText(merge(master(), STOPPED, up(3)));
