@@ -1,27 +1,18 @@
 // A transaction of the log crashes the replicas' mysqlds after every start. Here a damaged page is the cause.
 
-import { glob, open, rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { countLogged } from '../../support/differential/copies.ts';
+import { damageTable } from '../../support/faults/damaged-table.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-const PAGE_BYTES = 16_384;
-/** In a table of several pages, this one holds rows. Opening the table does not read it. */
-const LEAF_PAGE = 7;
-
 async function damagePage(cluster: TestCluster, id: number): Promise<void> {
   const session = await cluster.admin(id);
-  await session.query('FLUSH TABLES shop.t FOR EXPORT').finally(() => session.destroy());
+  await session.query('FLUSH TABLES s.t FOR EXPORT').finally(() => session.destroy());
   await cluster.cli(['node', 'stop', String(id)]);
-  const datadir = join(cluster.nodeDir(id), 'mysql');
-  // Crash recovery would restore the page from the doublewrite buffer, if the table's redo had reached the disk.
-  for await (const name of glob('*.dblwr', { cwd: datadir })) await rm(join(datadir, name));
-  await using file = await open(join(datadir, 'shop', 't.ibd'), 'r+');
   // InnoDB does not log a page of zeros as corrupt, so the crashes are the only evidence.
-  await file.write(Buffer.alloc(PAGE_BYTES), 0, PAGE_BYTES, LEAF_PAGE * PAGE_BYTES);
+  damageTable(cluster, id, 't', 'zeros');
   await cluster.cli(['node', 'start', String(id)]);
 }
 
@@ -32,8 +23,8 @@ test.runIf(FULL)('replicas that crash at the same transaction again and again ar
   const master = await cluster.master();
   await cluster.sql(
     master.rw,
-    `CREATE DATABASE shop; CREATE TABLE shop.t (id INT PRIMARY KEY, n INT, pad VARCHAR(1000)) STATS_AUTO_RECALC = 0;
-     INSERT INTO shop.t WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 300)
+    `CREATE DATABASE s; CREATE TABLE s.t (id INT PRIMARY KEY, n INT, pad VARCHAR(1000)) STATS_AUTO_RECALC = 0;
+     INSERT INTO s.t WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 300)
        SELECT i, 0, REPEAT('p', 1000) FROM s`,
   );
   await cluster.converged();
@@ -41,7 +32,7 @@ test.runIf(FULL)('replicas that crash at the same transaction again and again ar
   for (const id of replicas) await damagePage(cluster, id);
   await cluster.converged();
 
-  await cluster.sql(master.rw, 'UPDATE shop.t SET n = 1');
+  await cluster.sql(master.rw, 'UPDATE s.t SET n = 1');
   await eventually('both replicas are re-cloned', 300_000, async () => {
     return (await countLogged(cluster, 'the re-clone has finished')) === 2;
   });
@@ -50,7 +41,7 @@ test.runIf(FULL)('replicas that crash at the same transaction again and again ar
     /crashed \d+ times in a row at the same place/,
   );
   for (const id of replicas) {
-    expect(await cluster.adminQuery(id, 'SELECT COUNT(*) AS n FROM shop.t WHERE n = 1')).toEqual([{ n: 300 }]);
+    expect(await cluster.adminQuery(id, 'SELECT COUNT(*) AS n FROM s.t WHERE n = 1')).toEqual([{ n: 300 }]);
   }
   expect(await cluster.status()).toMatchObject({ master: master.id, warnings: [] });
 });
