@@ -31,6 +31,8 @@ const SHARED_MEMORY = { PHXSQL_SERVER_MEMORY: '1G' };
 const SAID_MAX = 20_000;
 /** The time allowed for reading a process's last output after it exits. */
 const OUTPUT_MS = 500;
+/** After Ctrl-C a command gets this time beyond its limit, because it may have a cluster to remove. */
+const CLEAN_UP_MS = 120_000;
 
 export type Said = Readonly<{ code: number | null; output: string }>;
 export type RunOptions = Readonly<{
@@ -115,11 +117,13 @@ export class Hosts implements Disposable {
     stdout.on('data', take);
     stderr.on('data', take);
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
+      const giveUp = (afterMs: number): void => {
         signal('SIGKILL');
-        reject(
-          new Error(`${host ?? 'here'}: ${command}: not done within ${options.timeoutMs} ms: ${output.slice(-2000)}`),
-        );
+        reject(new Error(`${host ?? 'here'}: ${command}: not done within ${afterMs} ms: ${output.slice(-2000)}`));
+      };
+      let timer = setTimeout(() => {
+        if (interrupted) timer = setTimeout(giveUp, CLEAN_UP_MS, options.timeoutMs + CLEAN_UP_MS);
+        else giveUp(options.timeoutMs);
       }, options.timeoutMs);
       child.on('error', reject);
       // A background process may keep the output open, and then 'close' never fires. After Ctrl-C we do wait for
