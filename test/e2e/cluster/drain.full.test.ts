@@ -26,7 +26,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.destroy());
 beforeEach(async () => {
   const { nodes } = await cluster.converged(120_000);
-  // The test before may have killed proxy workers, or frozen them for so long that their supervisor has.
+  // Proxy workers that the previous test killed or froze may still be restarting.
   await eventually('every proxy', 60_000, () => Promise.all(nodes.map(({ rw }) => cluster.sql(rw, 'SELECT 1'))));
   master = await cluster.master();
   [successor, third] = (await cluster.replicas()) as [NodeStatus, NodeStatus];
