@@ -8,13 +8,15 @@ import { defineConfig } from 'vitest/config';
  *   quick   `npm test`: the tests of single parts except SLOW_PARTS and NEED_TOOLS, and the end-to-end files in BASICS
  *   ci      `npm run test:ci`: all others, except those named *.full.test.ts
  *   (none)  both of these, so that `npx vitest run FILE` finds any such file
- *   full    everything, with full counts
+ *   full    every file and every case
  *
- * So a new end-to-end file runs in CI and not in `npm test`, unless it is added to BASICS.
+ * So a new end-to-end file runs in CI and not in `npm test`, unless it is added to BASICS. PHXSQL_COUNTS=large
+ * chooses the large counts, and gives each end-to-end file the machine to itself.
  */
 
 const tier = process.env['PHXSQL_TIER'];
 const full = tier === 'full';
+const large = process.env['PHXSQL_COUNTS'] === 'large';
 
 /** The end-to-end and integration tests of `npm test`. They need no program but mysqld. */
 const BASICS = [
@@ -57,6 +59,8 @@ const SIDE_BY_SIDE = [
   'test/e2e/{backup/partial-restore,backup/point-in-time,failures/power-cut,standby/promotion}.test.ts',
 ];
 
+const ONLY_IN_FULL = ['test/{e2e,integration}/**/*.full.test.ts'];
+
 const PARTS = ['test/*.test.ts', 'test/{unit,script,sim}/**/*.test.ts'];
 
 /**
@@ -90,21 +94,21 @@ function include(patterns: readonly string[], except: readonly string[] = []): s
 const unit = {
   maxWorkers: availableParallelism(),
   sequence: { groupOrder: 0 },
-  testTimeout: full ? 1_800_000 : 60_000,
+  testTimeout: full || large ? 1_800_000 : 60_000,
   hookTimeout: 60_000,
 };
 
 const e2e = {
   globalSetup: 'test/support/build.ts',
   setupFiles: ['test/support/on-failure.ts'],
-  testTimeout: full ? 3_600_000 : 300_000,
+  testTimeout: full || large ? 3_600_000 : 300_000,
   hookTimeout: 300_000,
 };
 
 /**
  * Three groups run one after the other. Tests of single parts run in parallel. Tests with real mysqlds and clusters run
- * two files at a time. Tests that measure times run one file at a time, because all tests share two cores. In the full
- * tier, each end-to-end file has the machine to itself.
+ * two files at a time. Tests that measure times run one file at a time, because all tests share two cores. The files
+ * that only the full tier has belong to that last group.
  */
 export default defineConfig({
   test: {
@@ -116,8 +120,8 @@ export default defineConfig({
           ...e2e,
           name: 'e2e',
           sequence: { groupOrder: 1 },
-          include: include(SIDE_BY_SIDE),
-          ...(full
+          include: include(SIDE_BY_SIDE, ONLY_IN_FULL),
+          ...(large
             ? { fileParallelism: false }
             : { maxWorkers: 2, setupFiles: ['test/support/port-range.ts', ...e2e.setupFiles] }),
         },
@@ -127,7 +131,10 @@ export default defineConfig({
           ...e2e,
           name: 'e2e-timed',
           sequence: { groupOrder: 2 },
-          include: include(['test/e2e/**/*.test.ts'], SIDE_BY_SIDE),
+          include: [
+            ...include(['test/e2e/**/*.test.ts'], [...SIDE_BY_SIDE, ...ONLY_IN_FULL]),
+            ...include(ONLY_IN_FULL),
+          ],
           fileParallelism: false,
         },
       },

@@ -4,13 +4,14 @@ import { findProgram } from '../../node/process/launcher.ts';
 
 const TIER = process.env['PHXSQL_TIER'];
 
-/** True under `npm run test:full`, which runs the full number of repetitions. The other tiers run fewer. */
+/** True in the full tier, which runs every file and every case. */
 export const FULL = TIER === 'full';
 /** True under `npm run test:ci`. */
 export const CI = TIER === 'ci';
 
-export function count(full: number, quick: number): number {
-  return FULL ? full : quick;
+/** Chooses a size or a number of repetitions. PHXSQL_COUNTS=large asks for the large ones, in any tier. */
+export function count<T = number>(large: T, small: T): T {
+  return process.env['PHXSQL_COUNTS'] === 'large' ? large : small;
 }
 
 /**

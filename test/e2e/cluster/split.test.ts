@@ -7,7 +7,7 @@ import { withMysql2 } from '../../../examples/mysql2.ts';
 import { type Ports, withSequelize } from '../../../examples/sequelize.ts';
 import { withTypeOrm } from '../../../examples/typeorm.ts';
 import { type HostPort, runToEnd, TestCluster } from '../../support/cluster.ts';
-import { FULL } from '../../support/tier.ts';
+import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
 const run = promisify(execFile);
@@ -52,7 +52,7 @@ describe('the statement-aware port of a cluster', () => {
       const connection = await connect(node);
       try {
         let atReplicas = 0;
-        for (let i = 1; i <= (FULL ? 500 : 60); i += 1) {
+        for (let i = 1; i <= count(500, 60); i += 1) {
           await connection.query('REPLACE INTO t VALUES (?, ?)', [100 + node, i]);
           const [rows] = await connection.query<RowDataPacket[]>('SELECT v, ? AS n FROM t WHERE id = ?', [
             i,

@@ -14,7 +14,7 @@ import { Bank } from '../../support/workloads/bank.ts';
 
 const CUTS_OF_ONE = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 0));
 const CUTS_OF_ALL = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 2));
-const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? (FULL ? Date.now() % 1_000_000 : 1));
+const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? count(Date.now() % 1_000_000, 1));
 const SERVED_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 120_000;
 /** Native AIO would bypass the system calls that the simulated disk records. */

@@ -21,13 +21,13 @@ import { contentsOf, differenceOf, type Query } from '../../support/differential
 import { runSetup, runTransactions, scenarioOf } from '../../support/differential/scenario.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
-import { FULL } from '../../support/tier.ts';
+import { count } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { ALL_TYPES, allValuesOf } from '../../support/workloads/all-types.ts';
 import { GTIDS, MOVER_PASSWORD, StockSource, secretFile } from '../standby/site.ts';
 import { LATER_WORK, oddSchema, SERVER_OBJECTS, withExpressions, ZONE } from './awkward.ts';
 
-const [FIRST = 1, LAST = FIRST] = (process.env['PHXSQL_COPY_SEEDS'] ?? (FULL ? '1-30' : '1-4')).split('-').map(Number);
+const [FIRST = 1, LAST = FIRST] = (process.env['PHXSQL_COPY_SEEDS'] ?? count('1-30', '1-4')).split('-').map(Number);
 const SEEDS = Array.from({ length: LAST - FIRST + 1 }, (_, i) => FIRST + i);
 
 const SETTINGS = {

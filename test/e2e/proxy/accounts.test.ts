@@ -17,7 +17,7 @@ import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
 import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
-import { FULL } from '../../support/tier.ts';
+import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { account, dial, TwoServers, who } from './two-servers.ts';
@@ -319,7 +319,7 @@ describe('kinds of login', () => {
     const user = await createUser('WITH MAX_USER_CONNECTIONS 1');
     await using proxy = await startProxy();
     const connection = await dial(proxy, user);
-    for (let i = 0; i < (FULL ? 200 : 5); i += 1) {
+    for (let i = 0; i < count(200, 5); i += 1) {
       await connection.changeUser({ ...user, database: 'd' });
       expect(await who(connection)).toBe('slave');
     }

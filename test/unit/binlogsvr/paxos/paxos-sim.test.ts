@@ -1,13 +1,13 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { type Rule, switchOff } from '../../../../base/rules.ts';
+import { count } from '../../../support/tier.ts';
 import { PaxosWorld } from './paxos-world.ts';
 
-const full = process.env.PHXSQL_TIER === 'full';
 /** PHXSQL_SEED=n replays one seed. */
 const onlySeed = process.env.PHXSQL_SEED;
-const SEEDS = full ? 5000 : 100;
+const SEEDS = count(5000, 100);
 /** The number of seeds for each world whose voters change. */
-const CHANGE_SEEDS = full ? 5000 : 50;
+const CHANGE_SEEDS = count(5000, 50);
 /** The number of steps per node. */
 const STEPS = 3500;
 

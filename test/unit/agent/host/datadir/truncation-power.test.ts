@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { BinlogFileScanner } from '../../../../../mysql/binlog/binlog-file.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
-import { FULL, requireInCi } from '../../../../support/tier.ts';
+import { count, requireInCi } from '../../../../support/tier.ts';
 
 const TESTDATA = fileURLToPath(new URL('../../../../../mysql/testdata', import.meta.url));
 const LIFE = join(import.meta.dirname, 'truncation-life.ts');
@@ -17,7 +17,7 @@ const FILES = readdirSync(TESTDATA)
 const [FIRST_UUID, SECOND_UUID] = ['aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeee1', 'aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeee2'];
 /** More than a cut makes. */
 const SYNCS_MAX = 40;
-const STEP = FULL ? 1 : 4;
+const STEP = count(1, 4);
 
 function gtidsOf(folder: string, files: readonly string[]): string[] {
   return files.flatMap((name) => {

@@ -10,7 +10,7 @@ import { switchOff } from '../../../../../base/rules.ts';
 import { readBinlogIndex } from '../../../../../mysqld/host/binlog-files.ts';
 import { nodePaths } from '../../../../../mysqld/host/node-paths.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
-import { FULL, requireInCi } from '../../../../support/tier.ts';
+import { count, FULL, requireInCi } from '../../../../support/tier.ts';
 
 const LIFE = join(import.meta.dirname, 'unsynced-life.ts');
 const OLD_UUID = '11111111-1111-1111-1111-111111111111';
@@ -52,7 +52,7 @@ describe.runIf(requireInCi(powerCutUnavailable))('discarding a binlog on a disk 
 
   test('the next recovery finishes it, whichever sync was the last', async () => {
     let sync = 1;
-    for (; sync < SYNCS_MAX; sync += FULL ? 1 : 3) {
+    for (; sync < SYNCS_MAX; sync += count(1, 3)) {
       if (FULL) await loseAt(sync, 'some');
       if (await loseAt(sync, 'none')) break;
     }
