@@ -1,34 +1,24 @@
 // Replaces this node's data with a clone of another node's.
 
-import { delay, withDeadline } from '../../base/async.ts';
 import type { MonoMs } from '../../base/brands.ts';
 import { ownSuspicion } from '../../base/check/trust.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import {
-  barredDonors,
-  chooseDonor,
-  type Donor,
-  type DonorChoice,
-  type DonorTerms,
-} from '../../mysqld/clone/clone-donor.ts';
+import { barredDonors, chooseDonor, type DonorChoice, type DonorTerms } from '../../mysqld/clone/clone-donor.ts';
 import type { CloneHost, RecloneOptions } from '../../mysqld/clone/clone-host.ts';
 import {
-  type CloneProgress,
-  describeProgress,
   dispose,
   pauseAfter,
-  progressKey,
   type RecloneFacts,
   type RecloneJournal,
   type RecloneKind,
   type ReclonePolicy,
-  stallMs,
 } from '../../mysqld/clone/reclone-plan.ts';
 import type { RecloneReport, RepairOrder, View } from '../../proto/binlogsvr-types.ts';
 import { type AgentContext, isPaused } from '../shared/context.ts';
 import { NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { cloneWhenFree } from './clone-run.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
@@ -41,15 +31,6 @@ const REFUSED_MS = 2_000;
 /** How long to wait for another node's clone. A terabyte takes three hours. */
 const TURN_MS_MAX = 6 * 3_600_000;
 const SLOW_POLL_MS = 1_000;
-const POLL_MS = 250;
-/** A donor that is silent for this long is given up. */
-const DONOR_SILENT_MS_MAX = 5_000;
-/** A donor serves one clone at a time. Waiting this long for it costs about as much as preparing a new attempt. */
-const DONOR_BUSY_MS_MAX = 20_000;
-/** The recipient quotes the donor's ER_TOO_MANY_CONCURRENT_CLONES. */
-const DONOR_IS_BUSY = /Clone Donor Error: 3634\b/;
-/** mysqld exits by itself after a complete copy, which takes a while with a large buffer pool. */
-const END_MS_MAX = 60_000;
 /** Data is replaced after mysqld has failed to start with it this many times in a row. */
 const STARTS_MAX = 3;
 /**
@@ -452,7 +433,7 @@ export class Recloner {
     log.event('reprovision', 'cloning', { donor: donor.node, attempt: attempts, base: donor.gtidExecuted });
     const began = clock.now();
     try {
-      await this.#cloneWhenFree(context, donor, mysqld.pid);
+      await cloneWhenFree(context, { host: this.#host, policy: this.#policy }, donor, mysqld.pid);
     } catch (error) {
       throw error instanceof RetryLaterError
         ? error
@@ -475,65 +456,6 @@ export class Recloner {
 
   #noteClone({ clock }: AgentContext, donor: number): void {
     this.#lastClone = { cloneId: Math.floor(clock.wall()), donor };
-  }
-
-  async #cloneWhenFree(context: AgentContext, donor: Donor, pid: number): Promise<void> {
-    const until = context.clock.now() + DONOR_BUSY_MS_MAX;
-    for (;;) {
-      try {
-        return await this.#clone(context, donor, pid);
-      } catch (error) {
-        if (!DONOR_IS_BUSY.test(reasonOf(error)) || context.clock.now() >= until) throw error;
-      }
-      context.say(`waiting for node ${donor.node} to finish another clone`);
-      await delay(context.clock, SLOW_POLL_MS);
-    }
-  }
-
-  /** Runs until the copy is complete and mysqld has exited. It throws if the copy stalls. */
-  async #clone(context: AgentContext, donor: Donor, pid: number): Promise<void> {
-    const { clock, server } = context;
-    let end: 'copied' | { error: unknown } | null = null;
-    this.#host.clone({ host: donor.host, port: donor.port, maxMiBPerS: this.#policy.cloneMaxMiBPerS }).then(
-      () => {
-        end = 'copied';
-      },
-      (error: unknown) => {
-        end = { error };
-      },
-    );
-    const outcome = (): typeof end => end;
-    const began = clock.now();
-    let progress: CloneProgress = { stage: '', doneBytes: 0, estimateBytes: 0 };
-    let movedAt = began;
-    let copyingSince = began;
-    const donorCheck = new DonorCheck(this.#host, donor, began);
-    while (outcome() === null) {
-      await delay(clock, POLL_MS);
-      if (context.stopping()) throw new RetryLaterError('the node is being stopped');
-      if (outcome() !== null) break;
-      const seen = await withDeadline(clock, SLOW_POLL_MS, 'clone progress', this.#host.progress()).catch(() => null);
-      const now = clock.now();
-      if (seen !== null && progressKey(seen) !== progressKey(progress)) {
-        if (progress.doneBytes === 0) copyingSince = movedAt;
-        progress = seen;
-        movedAt = now;
-      }
-      context.say(describeProgress(donor, progress, now - copyingSince));
-      if (now - movedAt > stallMs(donor, progress)) {
-        throw new PhxError(
-          'TIMEOUT',
-          `the clone made no progress for ${Math.round((now - movedAt) / 1000)} s (${progress.stage || 'not begun'})`,
-        );
-      }
-      const lost = await donorCheck.poll(now);
-      if (lost !== '' && outcome() === null) throw new PhxError('UNAVAILABLE', lost);
-    }
-    const ended = outcome();
-    if (ended !== null && ended !== 'copied') throw ended.error;
-    context.say(`cloned from node ${donor.node}; waiting for mysqld to shut down`);
-    const until = clock.now() + END_MS_MAX;
-    while (server.processes.current()?.pid === pid && clock.now() < until) await delay(clock, POLL_MS);
   }
 
   /** The local data may be replaced only while another node has it. @throws RetryLaterError */
@@ -621,34 +543,6 @@ class CopyFailed extends Error {
   constructor(donor: number, reason: string) {
     super(reason);
     this.donor = donor;
-  }
-}
-
-/** Notices a lost donor quickly. MySQL itself would try to reach it for five minutes. */
-class DonorCheck {
-  readonly #host: CloneHost;
-  readonly #donor: Donor;
-  #polledAt: number;
-  #heardAt: number;
-
-  constructor(host: CloneHost, donor: Donor, now: number) {
-    this.#host = host;
-    this.#donor = donor;
-    this.#polledAt = now;
-    this.#heardAt = now;
-  }
-
-  /** Returns why the copy cannot complete, or ''. */
-  async poll(now: number): Promise<string> {
-    if (now - this.#polledAt < SLOW_POLL_MS) return '';
-    this.#polledAt = now;
-    const peer = (await this.#host.poll()).find(({ node }) => node === this.#donor.node);
-    const agent = peer?.answer?.agent ?? null;
-    if (agent === null) {
-      return now - this.#heardAt > DONOR_SILENT_MS_MAX ? 'its donor is gone' : '';
-    }
-    this.#heardAt = now;
-    return agent.mysqldPid === this.#donor.mysqldPid ? '' : 'the mysqld of its donor ended';
   }
 }
 
