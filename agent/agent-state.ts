@@ -5,12 +5,12 @@ import type { AgentRole } from '../proto/binlogsvr-types.ts';
 import { sameExposure } from './report.ts';
 import { move } from './roles/roles.ts';
 import type { Exposure } from './shared/context.ts';
-import type { Remedy } from './shared/errors.ts';
+import type { RecloneCause } from './shared/reclone-cause.ts';
 
 export class AgentState {
-  /** Why the role is 'failed'. `remedy` says what can end that. */
+  /** Why the role is 'failed'. `recloneCause` is set if a clone can end that. */
   failure = '';
-  remedy: Remedy = 'person';
+  recloneCause: RecloneCause | null = null;
   /** Why mysqld did not start last time. The status keeps showing it during the next attempt. */
   startFailure = '';
   /** What SET PERSIST left behind in the datadir. */

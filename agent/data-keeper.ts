@@ -74,8 +74,9 @@ export class DataKeeper {
     if (!this.crashes.attaching(watch.pid, watch.probe.gtidExecuted, views.view.gtidSet)) return false;
     const { reason, blockedAt } = this.crashes;
     if (reason === '' || this.recloner === null) return false;
-    const refusal = await this.recloner.replaceCrashing(this.#context, reason, blockedAt);
-    this.crashes.noteRefusal(refusal);
-    return refusal === '';
+    const need = { cause: { kind: 'applierCrashes' }, reason } as const;
+    const setback = await this.recloner.replaceCrashing(this.#context, need, blockedAt);
+    this.crashes.noteRefusal(setback === null ? '' : `${reason}; ${setback.text}`);
+    return setback === null;
   }
 }

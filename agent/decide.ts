@@ -8,14 +8,14 @@ import { unreachable } from '../base/invariant.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
-import type { RecloneFacts, RecloneKind } from '../mysqld/clone/reclone-plan.ts';
+import type { RecloneFacts } from '../mysqld/clone/reclone-plan.ts';
 import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
 import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
 import { HEALTH_AGE_MS_MAX, SERVING_SILENT_MS_MAX } from './health/health.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import { SOURCE_CHANNEL } from './mysqld/source-channel.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './mysqld/xa.ts';
-import { NEW_DATA_WANTED, type Remedy } from './shared/errors.ts';
+import type { RecloneCause, RecloneNeed } from './shared/reclone-cause.ts';
 import { syncAttached } from './shared/view-keeper.ts';
 import { unloggedAsMaster } from './standby/candidate.ts';
 
@@ -66,9 +66,9 @@ export type Observation = Readonly<{
   unanswered?: Readonly<{ reason: string; sinceMs: number }> | null;
   /** The machine was suspended since the last observation, so any lease from before is over. */
   suspended: boolean;
-  /** Why the role is 'failed'. `remedy` says what can end that. */
+  /** Why the role is 'failed'. `recloneCause` is set if a clone can end that. */
   failure: string;
-  remedy?: Remedy;
+  recloneCause?: RecloneCause | null;
   /** The GTID at which the applier has stopped for good; '' or absent: there is none. */
   blockedAt?: string;
   /** The applier's error may be one that applier/replica-repair.ts can get past. */
@@ -146,11 +146,11 @@ export type Action =
   | Readonly<{ do: 'repairRows'; reason: string }>
   | Readonly<{ do: 'restartApplier' }>
   | Readonly<{ do: 'replaceDamaged' }>
-  | Readonly<{ do: 'fail'; reason: string; remedy: Remedy }>
+  | Readonly<{ do: 'fail'; cause: RecloneCause; reason: string }>
   /** Begin a repair, which replaces this node's data. */
   | Readonly<{ do: 'takeOrder'; order: RepairOrder }>
   /** Clone the data from another node, or continue a clone. */
-  | Readonly<{ do: 'reclone'; kind: RecloneKind; reason: string }>;
+  | Readonly<{ do: 'reclone'; cause: RecloneCause; reason: string }>;
 
 const wait = (reason: string): Action => ({ do: 'wait', reason });
 const kill = (reason: string, suspects = false): Action => ({ do: 'recover', reason, suspects });
@@ -167,7 +167,7 @@ export function decide(o: Observation): Action {
   }
   if (o.repair && (o.role === 'failed' || o.role === 'recovering')) return { do: 'takeOrder', order: o.repair };
   // The data directory holds neither the old data nor a complete copy.
-  if (o.reclone?.underWay) return replaceData(o, 'behind', 'a re-clone is in progress');
+  if (o.reclone?.underWay) return replaceData(o, { kind: 'begun' }, 'a re-clone is in progress');
   switch (o.role) {
     case 'stopped':
       return decideAdoption(o);
@@ -241,7 +241,7 @@ function decideSettle(o: Observation, mysqld: Running): Action {
   const { difference, sure } = mysqld.xa ?? NO_DIFFERENCE;
   if (difference !== null && ruleHolds('xa-prepared-as-logged')) {
     if (!sure) return wait(`checking again: ${difference.words}`);
-    return { do: 'fail', reason: difference.words, remedy: 'reclone' };
+    return { do: 'fail', cause: { kind: 'xaDiffers' }, reason: difference.words };
   }
   return { do: 'becomeReplica', reason: "comparing mysqld's transactions with the log" };
 }
@@ -320,8 +320,10 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
   }
   if (!asked && o.repair) return { do: 'takeOrder', order: o.repair };
   if (!asked && o.replacesDamaged) return { do: 'replaceDamaged' };
-  const { cloneIsFaster = '', retryInMs } = o.reclone ?? {};
-  if (!asked && cloneIsFaster !== '' && retryInMs === 0) return { do: 'reclone', kind: 'empty', reason: cloneIsFaster };
+  const { cloneIsFaster = null, retryInMs } = o.reclone ?? {};
+  if (!asked && cloneIsFaster !== null && retryInMs === 0) {
+    return { do: 'reclone', cause: { kind: 'slowReplay' }, reason: cloneIsFaster };
+  }
   if (probe.offlineMode && o.trustedMs > 0) {
     return wait('its mysqld stays offline for a few seconds, until no proxy can take it for the master');
   }
@@ -362,8 +364,9 @@ export function troubleOfReplica(o: Observation): Action | null {
   if (ofXa?.kind === 'more') return kill(ofXa.words);
   if (o.newSkips) return { do: 'becomeReplica', reason: SKIPPED };
   if (o.mayRepairRows && o.view !== null) return { do: 'repairRows', reason: mysqld.channel?.error ?? '' };
-  const diverged = divergence(mysqld) ?? ofXa?.words ?? null;
-  if (diverged !== null) return { do: 'fail', reason: diverged, remedy: 'reclone' };
+  const diverged = divergence(mysqld);
+  if (diverged !== null) return { do: 'fail', ...diverged };
+  if (ofXa !== null) return { do: 'fail', cause: { kind: 'xaDiffers' }, reason: ofXa.words };
   if (mysqld.relation === 'extra' && mysqld.judged) {
     // The local store may just be behind, as after damage. So becomeReplica asks a majority before it judges.
     return {
@@ -382,7 +385,7 @@ export function troubleOfReplica(o: Observation): Action | null {
     o.view !== null
   ) {
     // Attaching again is useless, because the local log has purged what mysqld needs.
-    if (o.view.needsClone !== '') return replaceData(o, 'behind', o.view.needsClone);
+    if (o.view.needsClone !== '') return replaceData(o, { kind: 'behind' }, o.view.needsClone);
     const why = channel.error === '' ? '' : `: ${channel.error}`;
     return { do: 'becomeReplica', reason: `replication stopped${why}; restarting replication` };
   }
@@ -396,14 +399,18 @@ function failedInBatches(channel: Channel | null): boolean {
 }
 
 /** Returns the evidence that the data differs from the log although all its GTIDs are in the log, or null. */
-function divergence({ lost, channel, refusals = 0 }: Running): string | null {
-  if (lost) return `these transactions have disappeared from gtid_executed: ${lost}`;
-  if (failedInBatches(channel)) return null;
-  if (channel?.conflict && !channel.applier)
-    return `the log cannot be applied to this node's data: ${channel.conflict}`;
+function divergence({ lost, channel, refusals = 0 }: Running): RecloneNeed | null {
+  if (lost) {
+    return { cause: { kind: 'lostGtids' }, reason: `these transactions have disappeared from gtid_executed: ${lost}` };
+  }
+  if (!channel || channel.applier || failedInBatches(channel)) return null;
+  const { errno = 0, table = '' } = channel.applierError ?? {};
+  const cause: RecloneCause = { kind: 'applierError', errno, table };
+  if (channel.conflict) return { cause, reason: `the log cannot be applied to this node's data: ${channel.conflict}` };
   // A node that has executed the transaction has its result, so a clone gets past it.
-  if (channel?.refusal && !channel.applier && refusals >= REFUSALS_MAX)
-    return `the log cannot be applied on this node, tried ${refusals + 1} times: ${channel.refusal}`;
+  if (channel.refusal && refusals >= REFUSALS_MAX) {
+    return { cause, reason: `the log cannot be applied on this node, tried ${refusals + 1} times: ${channel.refusal}` };
+  }
   return null;
 }
 
@@ -456,7 +463,7 @@ function decideMaster(o: Observation): Action {
     return kill(`mysqld has executed transactions that are not in the log: ${mysqld.extra}`);
   }
   const diverged = divergence(mysqld);
-  if (diverged !== null) return { do: 'fail', reason: diverged, remedy: 'reclone' };
+  if (diverged !== null) return { do: 'fail', ...diverged };
   // What a master replicates reaches neither its binlog nor the log (docs/SCHEDULES.md 9.17).
   const inbound = mysqld.channel;
   const isSource = mysqld.standby === true && inbound?.foreign === SOURCE_CHANNEL;
@@ -498,25 +505,25 @@ function decideFailed(o: Observation): Action {
     const answers = o.mysqld.state === 'running' && !o.mysqld.condemned && o.mysqld.silentMs <= SILENT_MS_MAX;
     return answers ? { do: 'becomeReplica', reason: SKIPPED } : kill(SKIPPED);
   }
-  if (o.remedy !== 'reclone') return wait(o.failure);
-  const action = replaceData(o, 'diverged', o.failure);
+  if (!o.recloneCause) return wait(o.failure);
+  const action = replaceData(o, o.recloneCause, o.failure);
   // The operator has to see the rows in order to decide. They all come from the log, and no proxy sends readers here.
   const isBehind = o.mysqld.state === 'running' && o.mysqld.relation === 'behind';
   return o.reclone?.keepsData && o.blockedAt && isBehind ? decideReaders(o, action) : action;
 }
 
 /** The node's own data is of no use to the cluster. */
-function replaceData({ reclone, paused, repair }: Observation, kind: RecloneKind, reason: string): Action {
+function replaceData({ reclone, paused, repair }: Observation, cause: RecloneCause, reason: string): Action {
   if (repair) return { do: 'takeOrder', order: repair };
   if (reclone === undefined) return wait(`${reason}; it has to be cloned from another node`);
   const { mode, underWay, retryInMs, said } = reclone;
   if (mode === 'off' && !underWay)
     return wait(`${reason}; it has to be cloned from another node, and recovery.reprovision is off`);
-  if (paused && !underWay && reason !== NEW_DATA_WANTED) {
+  if (paused && !underWay && cause.kind !== 'operator') {
     return wait(`${reason}; it has to be cloned from another node, and automatic failover is paused`);
   }
   if (retryInMs > 0) return wait(`${said}; again in ${Math.ceil(retryInMs / 1000)} s`);
-  return { do: 'reclone', kind, reason };
+  return { do: 'reclone', cause, reason };
 }
 
 function whoIsMaster({ master, open }: View): string {

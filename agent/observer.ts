@@ -63,7 +63,7 @@ export class Observer {
       unanswered: mastership.lease.unanswered,
       suspended: suspend.update(),
       failure: state.failure,
-      remedy: state.remedy,
+      recloneCause: state.recloneCause,
       blockedAt: data.applierStop.blockedAt,
       mayRepairRows: data.repair.mayHelp(watch.channel),
       applierNeedsRestart: tasks.housekeeping.applier.needsRestart,

@@ -97,12 +97,7 @@ export async function perform(
     case 'reclone':
       stepDown(parts);
       state.startFailure = '';
-      return await data.recloner?.run(
-        context,
-        action.kind,
-        action.reason,
-        data.applierStop.blockedAt || data.crashes.blockedAt,
-      );
+      return await data.recloner?.run(context, action, data.applierStop.blockedAt || data.crashes.blockedAt);
     case 'replaceDamaged':
       return await data.damagedData.replace();
     case 'restartApplier':
@@ -112,7 +107,7 @@ export async function perform(
       return;
     case 'fail':
       data.applierStop.setPermanent(true);
-      throw new NeedsRepairError(action.reason, action.remedy);
+      throw new NeedsRepairError(action.reason, action.cause);
     default:
       return unreachable(action);
   }
@@ -136,7 +131,7 @@ export async function handleFailure(parts: AgentParts, action: Action, error: un
     await context.expose({ servingWrites: false, attachEpoch: 0 });
   } else if (error instanceof NeedsRepairError) {
     state.failure = reason;
-    state.remedy = error.remedy;
+    state.recloneCause = error.recloneCause;
     stepDown(parts);
     context.become('failed', reason);
     void context.expose({ servingWrites: false, attachEpoch: 0 });

@@ -44,7 +44,7 @@ export class RepairOrders {
       this.#last = { orderId: order.id, refusal: reasonOf(error) };
       return this.#context.log.info('the repair was refused', { reason: reasonOf(error) });
     }
-    await this.recloner.run(this.#context, 'diverged', reason);
+    await this.recloner.run(this.#context, { cause: { kind: 'begun' }, reason });
   }
 
   async #requireAllowed({ automatic }: RepairOrder): Promise<void> {

@@ -80,7 +80,7 @@ async function clone(
       );
     }
     const lost = await donorCheck.poll(now);
-    if (lost !== '' && outcome() === null) throw new PhxError('UNAVAILABLE', lost);
+    if (lost !== null && outcome() === null) throw new PhxError('UNAVAILABLE', lost);
   }
   const ended = outcome();
   if (ended !== null && ended !== 'copied') throw ended.error;
@@ -103,16 +103,16 @@ class DonorCheck {
     this.#heardAt = now;
   }
 
-  /** Returns why the copy cannot complete, or ''. */
-  async poll(now: number): Promise<string> {
-    if (now - this.#polledAt < SLOW_POLL_MS) return '';
+  /** Returns why the copy cannot complete, or null. */
+  async poll(now: number): Promise<string | null> {
+    if (now - this.#polledAt < SLOW_POLL_MS) return null;
     this.#polledAt = now;
     const peer = (await this.#host.poll()).find(({ node }) => node === this.#donor.node);
     const agent = peer?.answer?.agent ?? null;
     if (agent === null) {
-      return now - this.#heardAt > DONOR_SILENT_MS_MAX ? 'its donor is gone' : '';
+      return now - this.#heardAt > DONOR_SILENT_MS_MAX ? 'its donor is gone' : null;
     }
     this.#heardAt = now;
-    return agent.mysqldPid === this.#donor.mysqldPid ? '' : 'the mysqld of its donor ended';
+    return agent.mysqldPid === this.#donor.mysqldPid ? null : 'the mysqld of its donor ended';
   }
 }

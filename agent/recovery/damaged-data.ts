@@ -31,11 +31,13 @@ export class DamagedData {
 
   async replace(): Promise<void> {
     const reason = this.#reason;
-    const refusal = this.#replacedFor.has(reason)
-      ? CAME_BACK
-      : ((await this.#recloner?.replaceCrashing(this.#context, reason, '')) ?? 'this node does not clone');
-    if (refusal === '') this.#replacedFor.add(reason);
-    this.#refusal = refusal.replace(`${reason}; `, '');
+    if (this.#replacedFor.has(reason)) this.#refusal = CAME_BACK;
+    else if (this.#recloner === null) this.#refusal = 'this node does not clone';
+    else {
+      const setback = await this.#recloner.replaceCrashing(this.#context, { cause: { kind: 'damaged' }, reason }, '');
+      if (setback === null) this.#replacedFor.add(reason);
+      this.#refusal = setback?.text ?? '';
+    }
     this.#due = this.#context.clock.now() + AGAIN_MS;
   }
 

@@ -26,7 +26,7 @@ export async function recoverDeletedBinlog(context: AgentContext): Promise<void>
     return;
   }
   const objection = await binlog.deletions.objectionToStart();
-  if (objection !== null) throw new NeedsRepairError(objection, 'reclone');
+  if (objection !== null) throw new NeedsRepairError(objection, { kind: 'unusableBinlog' });
   // An unsynced master's binlog holds only its own transactions, and its last commit has been noted already.
   if (!(await binlog.isUnsynced())) await server.lastCommit?.note(await uuidsInLog(context));
   const serverUuid = binlog.freshUuid();

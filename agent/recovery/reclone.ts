@@ -3,6 +3,7 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { ownSuspicion } from '../../base/check/trust.ts';
 import { reasonOf } from '../../base/errors.ts';
+import { unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { barredDonors, chooseDonor, type DonorChoice, type DonorTerms } from '../../mysqld/clone/clone-donor.ts';
@@ -17,32 +18,29 @@ import {
 } from '../../mysqld/clone/reclone-plan.ts';
 import type { RecloneReport, RepairOrder, View } from '../../proto/binlogsvr-types.ts';
 import { type AgentContext, isPaused } from '../shared/context.ts';
-import { NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { isSameFailure, type RecloneCause, type RecloneNeed } from '../shared/reclone-cause.ts';
 import { cloneWhenFree } from './clone-run.ts';
 import { killAndReap } from './kill-and-reap.ts';
+import { judgeStart, type NextStep, nextStep, type RecloneState, type Setback, stateOf } from './reclone-state.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
-import { concernsRunFiles, refusesSetting, signatureOf } from './start-failure.ts';
+import type { StartFailure } from './start-failure.ts';
 
-const PAUSED = 'it has to be cloned, and automatic failover is paused';
 const BARRIER_MS_MAX = 3_000;
 /** The pause after a refusal that changed nothing. */
 const REFUSED_MS = 2_000;
 /** How long to wait for another node's clone. A terabyte takes three hours. */
 const TURN_MS_MAX = 6 * 3_600_000;
 const SLOW_POLL_MS = 1_000;
-/** Data is replaced after mysqld has failed to start with it this many times in a row. */
-const STARTS_MAX = 3;
-/**
- * Cloning stops after this many copies were unfit for the same reason. By then the master was the donor, if it can be.
- */
-const UNFIT_COPIES_MAX = 4;
 /** A node whose applier keeps stopping with the same error is cloned at most this often in SAME_ERROR_MS. */
 const SAME_ERROR_COPIES_MAX = 2;
 const SAME_ERROR_MS = 3_600_000;
 
-const NO_MORE_COPIES =
-  'a fresh copy fails in the same way, so the node has stopped cloning: remove the cause and restart the node';
+const GAVE_UP: Setback = {
+  kind: 'gaveUp',
+  text: 'a fresh copy fails in the same way, so the node has stopped cloning: remove the cause and restart the node',
+};
 
 const STATEMENT_MS_MAX = 5_000;
 const USER_SCHEMAS = `SELECT COUNT(*) AS \`schemas\` FROM information_schema.schemata
@@ -54,31 +52,26 @@ export class Recloner {
   readonly #policy: ReclonePolicy;
   /** Since when this node has been waiting for another node's clone to finish. */
   #waitsSince: MonoMs | null = null;
-  #journal: RecloneJournal | null = null;
+  #state: RecloneState = { kind: 'idle' };
   readonly #failures = new Map<number, number>();
+  /** How the last attempt has ended, for the status. */
   #said = '';
   #notBefore = 0;
   /** The number of failed starts since the node was last a replica. */
   #starts = 0;
-  /** Why the data is kept although mysqld does not start; '' if that has not been decided. */
-  #kept = '';
+  /** Why the data is kept although mysqld does not start. */
+  #kept: Setback | null = null;
   /** The transactions that the applier cannot get past; '' if that is not the reason for the copy. */
   #blockedAt = '';
-  /** The signatures of the failures since the node was last a replica. A restart of the node allows new attempts. */
-  #seen: string[] = [];
-  #copiedFromMaster = false;
-  /**
-   * Why mysqld did not start with the current copy; '' if it did. When InnoDB fails at the first start after a CLONE,
-   * MySQL rolls the clone back. The next start then succeeds, with the empty data directory from before.
-   */
-  #copyFailure = '';
+  /** The failures since the node was last a replica. A restart of the node allows new attempts. */
+  #seen: RecloneCause[] = [];
   /** The recent copies that an applier error made necessary. */
-  #afterErrors: readonly Readonly<{ signature: string; at: number }>[] = [];
+  #afterErrors: readonly Readonly<{ cause: RecloneCause; at: number }>[] = [];
   /** Not null while a node that began without data replays the log. */
   #replay: ReplayOrClone | null = null;
   #replayPollDue = 0;
   #hasReplayed = false;
-  #cloneIsFaster = '';
+  #cloneIsFaster: string | null = null;
   #lastClone = { cloneId: 0, donor: 0 };
   #waitsFor: '' | 'operator' | 'donor' = '';
 
@@ -89,13 +82,13 @@ export class Recloner {
 
   /** Reads the journal that the previous agent left. @throws PhxError STORE_CORRUPT */
   async load(): Promise<void> {
-    this.#journal = await this.#host.readJournal();
+    this.#state = stateOf(await this.#host.readJournal());
   }
 
   facts(now: number): RecloneFacts {
     return {
       mode: this.#policy.mode,
-      underWay: this.#journal !== null && this.#journal.step !== 'settle',
+      underWay: this.#state.kind === 'clearing' || this.#state.kind === 'copying',
       retryInMs: Math.max(0, this.#notBefore - now),
       said: this.#said,
       keepsData: this.#waitsFor === 'operator',
@@ -113,7 +106,7 @@ export class Recloner {
 
   /** The GTIDs that the current copy began with, until the node is a replica again; '' if there is no copy. */
   get base(): string {
-    return this.#journal?.base ?? '';
+    return this.#state.kind === 'idle' ? '' : this.#state.journal.base;
   }
 
   /**
@@ -123,90 +116,94 @@ export class Recloner {
   async take(context: AgentContext, order: RepairOrder, reason: string): Promise<void> {
     this.#blockedAt = '';
     const terms = { from: order.from, mayDiffer: true };
-    const journal = this.#journal;
+    const state = this.#state;
     const { donor, refusal } = await this.#findDonor(context, terms, true);
     if (donor === null) throw new RetryLaterError(`it has no donor: ${refusal}`);
-    if (journal === null) {
-      await this.#begin(context, 'diverged', reason, terms, order.automatic ? 'set-aside' : this.#policy.divergedData);
-    } else await this.#write({ ...journal, ...terms, reason, step: journal.step === 'aside' ? 'aside' : 'clone' });
+    if (state.kind === 'idle') {
+      const need: RecloneNeed = { cause: { kind: 'repair' }, reason };
+      await this.#begin(context, need, terms, order.automatic ? 'set-aside' : this.#policy.divergedData);
+    } else
+      await this.#write({ ...state.journal, ...terms, reason, step: state.kind === 'clearing' ? 'aside' : 'clone' });
     this.#notBefore = 0;
     this.#waitsFor = '';
   }
 
   /** Begins or continues a re-clone. If it throws RetryLaterError, `facts` says when to try again. */
-  async run(context: AgentContext, kind: RecloneKind, reason: string, blockedAt = ''): Promise<void> {
-    const { clock, log } = context;
+  async run(context: AgentContext, need: RecloneNeed, blockedAt = ''): Promise<void> {
     this.#blockedAt = blockedAt;
-    this.#cloneIsFaster = '';
+    this.#cloneIsFaster = null;
     try {
-      if (this.#journal === null) await this.#begin(context, kind, reason, { mayDiffer: reason === NEW_DATA_WANTED });
-      else if (this.#journal.step === 'settle') {
-        const rolledBack = this.#copyFailure !== '' && reason.endsWith(this.#copyFailure);
-        const failure = rolledBack ? this.#copyFailure : reason;
-        const times = this.#timesSeen(failure);
-        if (times > 0 && (rolledBack || this.#copiedFromMaster || times + 1 >= UNFIT_COPIES_MAX)) {
-          throw new RetryLaterError(`${reason}; ${NO_MORE_COPIES}`);
-        }
-        this.#seen.push(signatureOf(failure));
-        // Another copy from that donor may be no better, because no copy includes the GTIDs that its mysqld has only in
-        // memory (agent/recovery/prefix-holes.ts).
-        this.#failed(this.#journal.donor);
-        await this.#again(`the copy from node ${this.#journal.donor}: ${reason}`);
-      }
-      if (this.#journal?.step === 'aside') await this.#clear(context, this.#journal);
-      await this.#copy(context, this.#journal as RecloneJournal);
+      do await this.#perform(context, nextStep(this.#state, need.cause, this.#seen), need);
+      while (this.#state.kind !== 'settling');
       this.#said = '';
     } catch (error) {
-      const text = reasonOf(error);
-      const failed = error instanceof CopyFailed ? this.#failed(error.donor) : 0;
-      const pauseMs = failed > 0 ? pauseAfter(failed) : REFUSED_MS;
-      this.#notBefore = clock.now() + pauseMs;
-      if (this.#journal !== null) this.#waitsFor = 'donor';
-      const before = this.#said;
-      this.#said = failed > 0 ? `copy ${failed} failed: ${text}` : text;
-      const gaveUp = text.endsWith(NO_MORE_COPIES);
-      if (this.#said !== before && gaveUp) {
-        log.event('reprovision', NO_MORE_COPIES, { reason });
-      } else if (this.#said !== before && this.#waitsFor === 'operator') {
-        log.event('reprovision', 'the node keeps its data, because that differs from the master', { reason: text });
-      } else if (this.#said !== before) {
-        log.event('reprovision', 'the re-clone has not finished and will be retried', {
-          reason: text,
-          failed,
-          pauseMs,
-        });
-      }
-      throw error instanceof RetryLaterError || error instanceof CopyFailed ? new RetryLaterError(text) : error;
+      this.#noteSetback(context, setbackOf(error), reasonOf(error));
+      throw error;
     }
+  }
+
+  async #perform(context: AgentContext, step: NextStep, need: RecloneNeed): Promise<void> {
+    switch (step.do) {
+      case 'begin':
+        return await this.#begin(context, need, { mayDiffer: need.cause.kind === 'operator' });
+      case 'clear':
+        return await this.#clear(context, step.journal);
+      case 'copy':
+        return await this.#copy(context, step.journal);
+      case 'discardCopy':
+        return await this.#discardCopy(step.journal, need);
+      case 'giveUp':
+        throw new SetbackError(GAVE_UP, need.reason);
+      default:
+        return unreachable(step);
+    }
+  }
+
+  #noteSetback({ clock, log }: AgentContext, setback: Setback, reason: string): void {
+    const failed = setback.kind === 'copyFailed' ? this.#failed(setback.donor) : 0;
+    const pauseMs = failed > 0 ? pauseAfter(failed) : REFUSED_MS;
+    this.#notBefore = clock.now() + pauseMs;
+    if (this.#state.kind !== 'idle') this.#waitsFor = 'donor';
+    const before = this.#said;
+    this.#said = failed > 0 ? `copy ${failed} failed: ${reason}` : reason;
+    if (this.#said === before) return;
+    if (setback.kind === 'gaveUp') log.event('reprovision', setback.text, { reason });
+    else if (setback.kind === 'keepsData') {
+      log.event('reprovision', 'the node keeps its data, because that differs from the master', { reason });
+    } else log.event('reprovision', 'the re-clone has not finished and will be retried', { reason, failed, pauseMs });
   }
 
   /** Called when the node is a replica again. It checks the copy and removes the journal. */
   async settled(context: AgentContext): Promise<void> {
     this.#starts = 0;
-    this.#kept = '';
+    this.#kept = null;
     this.#waitsFor = '';
-    const journal = this.#journal;
-    if (journal === null) this.#seen = [];
-    if (journal === null && this.#policy.mode === 'auto' && context.watch.beganEmpty && !this.#hasReplayed) {
+    const state = this.#state;
+    if (state.kind === 'idle') this.#seen = [];
+    if (state.kind === 'idle' && this.#policy.mode === 'auto' && context.watch.beganEmpty && !this.#hasReplayed) {
       this.#hasReplayed = true;
       this.#replay = new ReplayOrClone(this.#policy.cloneMaxMiBPerS);
     }
-    if (journal?.step !== 'settle') return;
+    if (state.kind !== 'settling') return;
+    const { journal, startFailure } = state;
     const executed = GtidSet.parse(context.watch.probe?.gtidExecuted ?? '');
     // At its start mysqld rolled back the donor's prepared XA transactions and their GTIDs. The log sends them again
     // (agent/mysqld/xa.ts).
     const prepared = GtidSet.of(...(context.views.view?.xa?.prepared ?? []).map(({ gtid }) => gtid));
     if (!GtidSet.parse(journal.base).subtract(prepared).isSubsetOf(executed)) {
-      const fault =
-        this.#copyFailure === ''
-          ? 'lacks transactions that the donor had executed'
-          : `was rolled back, because ${this.#copyFailure}`;
-      throw new NeedsRepairError(`the copy from node ${journal.donor} ${fault}`, 'reclone');
+      const copy = `the copy from node ${journal.donor}`;
+      if (startFailure === null) {
+        throw new NeedsRepairError(`${copy} lacks transactions that the donor had executed`, {
+          kind: 'incompleteCopy',
+        });
+      }
+      const { message, signature } = startFailure;
+      throw new NeedsRepairError(`${copy} was rolled back, because ${message}`, { kind: 'rolledBack', signature });
     }
     // The agent that made the copy may have ended before the master's check heard of it.
     if (this.#lastClone.cloneId === 0) this.#noteClone(context, journal.donor);
     await this.#host.removeJournal();
-    this.#journal = null;
+    this.#state = { kind: 'idle' };
     this.#failures.clear();
     this.#seen = [];
     context.log.event('reprovision', 'the re-clone has finished', {
@@ -221,7 +218,7 @@ export class Recloner {
     if (role() === 'master') {
       // A cluster's first master also began empty, but its data is no longer a replay that may be thrown away.
       this.#replay = null;
-      this.#cloneIsFaster = '';
+      this.#cloneIsFaster = null;
     }
     const replay = this.#replay;
     if (replay === null || role() !== 'replica' || clock.now() < this.#replayPollDue) return;
@@ -235,7 +232,7 @@ export class Recloner {
         const question = { polled, mysqlVersion: this.mysqlVersion, holdsData: true, failures: this.#failures };
         const { purged = '', trust } = views.view ?? {};
         const { donor } = chooseDonor({ ...question, purged, trust, terms: { mayDiffer: true } });
-        this.#cloneIsFaster = typeof verdict === 'string' || donor === null ? '' : verdict.clone;
+        this.#cloneIsFaster = typeof verdict === 'string' || donor === null ? null : verdict.clone;
       })
       .catch((error: unknown) => log.debug('cannot compare replaying with cloning', { reason: reasonOf(error) }))
       .finally(() => {
@@ -247,78 +244,75 @@ export class Recloner {
    * Called when mysqld did not start. It begins a re-clone if the data is the cause, and returns the error to report.
    */
   async startFailed(context: AgentContext, error: EndedAtStart): Promise<Error> {
-    const journal = this.#journal;
-    if (context.stopping() || (journal === null && !error.byItself)) return error;
-    if (journal?.step === 'settle' && error.byItself) this.#copyFailure = error.message;
-    if (refusesSetting(error.complaint) && ruleHolds('refused-setting-is-not-damage')) {
-      return new RetryLaterError(`${error.message}; mysqld refuses a setting, so the data is kept: correct [mysqld]`);
+    const verdict = judgeStart(this.#state, error, this.#starts);
+    if (context.stopping() || verdict === 'ignore') return error;
+    if (this.#state.kind === 'settling' && error.byItself) this.#state = { ...this.#state, startFailure: error };
+    if (verdict === 'setting') {
+      return refused(error.message, 'mysqld refuses a setting, so the data is kept: correct [mysqld]');
     }
-    if (concernsRunFiles(error.complaint)) {
-      return new RetryLaterError(`${error.message}; this is no fault of the data, so the data is kept`);
-    }
+    if (verdict === 'runFiles') return refused(error.message, 'this is no fault of the data, so the data is kept');
     this.#starts += 1;
-    if (this.#starts % STARTS_MAX === 0) {
-      if (journal === null) this.#kept = await this.#replaceUnstartable(context, error.message);
-      else if (this.#timesSeen(error.message) > 0) {
-        if (this.#kept !== NO_MORE_COPIES) context.log.event('reprovision', NO_MORE_COPIES, { reason: error.message });
-        this.#kept = NO_MORE_COPIES;
-      } else {
-        this.#failed(journal.donor);
-        await this.#again(`mysqld does not start with the copy from node ${journal.donor}`);
-      }
-      if (this.#kept === '') this.#seen.push(signatureOf(error.message));
-    }
-    return this.#kept === '' ? error : new RetryLaterError(`${error.message}; ${this.#kept}`);
+    if (verdict === 'unfit') this.#kept = await this.#replaceUnstartable(context, error).catch(setbackOf);
+    return this.#kept === null ? error : new SetbackError(this.#kept, error.message);
   }
 
   /**
-   * Begins a re-clone of data with which mysqld keeps crashing at one of the transactions `blockedAt`. Returns '' if it
-   * has begun, or why the data is kept. mysqld is then attached again, because the cause may pass.
+   * Begins a re-clone of data that is damaged, or with which mysqld keeps crashing at one of the transactions
+   * `blockedAt`. Returns null if it has begun, or why the data is kept. mysqld then runs on, because the cause may pass.
    */
-  async replaceCrashing(context: AgentContext, reason: string, blockedAt: string): Promise<string> {
-    if (this.#policy.mode === 'off') return `${reason}; it has to be cloned, and recovery.reprovision is off`;
-    if (isPaused(context)) return `${reason}; ${PAUSED}`;
-    if (this.#journal !== null) return reason;
+  async replaceCrashing(context: AgentContext, need: RecloneNeed, blockedAt: string): Promise<Setback | null> {
+    const objection = this.#objectionToCloning(context);
+    if (objection !== null) return objection;
+    if (this.#state.kind !== 'idle') return { kind: 'refused', text: 'the last re-clone has not finished' };
     this.#blockedAt = blockedAt;
-    return await this.#begin(context, 'diverged', reason).then(() => '', reasonOf);
+    return await this.#begin(context, need).then(() => null, setbackOf);
   }
 
   /**
-   * Begins a re-clone, as for diverged data, but only if mysqld starts with an empty data directory. A setting, a port
-   * in use or too little memory can also keep it from starting. Returns '' if it has begun, or why the data is kept.
+   * Begins a re-clone only if mysqld starts with an empty data directory. A setting, a port in use or too little memory
+   * can also keep it from starting. Returns null if the data is being replaced, or why it is kept.
    */
-  async #replaceUnstartable(context: AgentContext, ended: string): Promise<string> {
-    const { server } = context;
+  async #replaceUnstartable(context: AgentContext, { message, signature }: StartFailure): Promise<Setback | null> {
     const reason = `mysqld does not start with this data directory, ${this.#starts} times in a row`;
-    if (this.#policy.mode === 'off') return `${reason}: it has to be cloned, and recovery.reprovision is off`;
-    if (isPaused(context)) return `${reason}: ${PAUSED}`;
-    context.say(`${ended}; testing whether it starts with an empty data directory`);
-    try {
-      await server.tryEmpty();
-      await this.#begin(context, 'diverged', reason);
-      return '';
-    } catch (error) {
-      return reasonOf(error);
+    const need: RecloneNeed = { cause: { kind: 'noStart', signature }, reason };
+    const step = nextStep(this.#state, need.cause, this.#seen);
+    if (step.do === 'giveUp') {
+      if (this.#kept?.kind !== 'gaveUp') context.log.event('reprovision', GAVE_UP.text, { reason: message });
+      return GAVE_UP;
     }
+    if (step.do === 'discardCopy') await this.#discardCopy(step.journal, need);
+    if (step.do !== 'begin') return null;
+    const objection = this.#objectionToCloning(context);
+    if (objection !== null) return objection;
+    context.say(`${message}; testing whether it starts with an empty data directory`);
+    await context.server.tryEmpty();
+    await this.#begin(context, need);
+    this.#seen.push(need.cause);
+    return null;
+  }
+
+  #objectionToCloning(context: AgentContext): Setback | null {
+    const because = (why: string): Setback => ({ kind: 'refused', text: `it has to be cloned, and ${why}` });
+    if (this.#policy.mode === 'off') return because('recovery.reprovision is off');
+    return isPaused(context) ? because('automatic failover is paused') : null;
   }
 
   async #begin(
     context: AgentContext,
-    suspected: RecloneKind,
-    reason: string,
+    { cause, reason }: RecloneNeed,
     given: DonorTerms = {},
     divergedData = this.#policy.divergedData,
   ): Promise<void> {
     const { log, clock, views } = context;
-    const kind = await kindOf(context, suspected);
+    const kind = await kindOf(context, cause);
     const terms = kind === 'empty' ? { mayDiffer: true } : given;
     const { donor, soleWith } = await this.#findAnother(context, reason, terms, kind !== 'empty');
     if (kind !== 'empty') this.#takeTurns(clock.now(), reason, soleWith);
     // While only the master can be the donor, the cluster has no replica and needs this one, whatever it costs.
-    if (donor?.master === false) this.#refuseEndlessCopies(clock.now(), reason);
+    if (donor?.master === false) this.#refuseEndlessCopies(clock.now(), { cause, reason });
     const facts = await this.#host.measure();
     const disposal = dispose(kind, divergedData, facts);
-    if (disposal.do === 'refuse') throw new RetryLaterError(`${reason}; ${disposal.reason}`);
+    if (disposal.do === 'refuse') throw refused(reason, disposal.reason);
     const aside = disposal.do === 'set-aside' ? `set-aside-${stamp(clock.wall())}` : null;
     // The base in the report tells other nodes that this data is being replaced. If two nodes begin at once, at least
     // one sees the other and withdraws.
@@ -357,18 +351,17 @@ export class Recloner {
       asideBytes,
     });
     this.#replay = null;
-    if (this.#blockedAt !== '')
-      this.#afterErrors = [...this.#afterErrors, { signature: signatureOf(reason), at: clock.now() }];
+    if (this.#blockedAt !== '') this.#afterErrors = [...this.#afterErrors, { cause, at: clock.now() }];
   }
 
   /**
    * If fresh copies stop at the same error while another replica runs, the cause is on this node. @throws
    * RetryLaterError
    */
-  #refuseEndlessCopies(now: MonoMs, reason: string): void {
+  #refuseEndlessCopies(now: MonoMs, { cause, reason }: RecloneNeed): void {
     this.#afterErrors = this.#afterErrors.filter(({ at }) => now - at < SAME_ERROR_MS);
-    const same = this.#afterErrors.filter(({ signature }) => signature === signatureOf(reason));
-    if (same.length >= SAME_ERROR_COPIES_MAX) throw new RetryLaterError(`${reason}; ${NO_MORE_COPIES}`);
+    const same = this.#afterErrors.filter((each) => isSameFailure(each.cause, cause));
+    if (same.length >= SAME_ERROR_COPIES_MAX) throw new SetbackError(GAVE_UP, reason);
   }
 
   /** If two nodes were cloned at once, the cluster would have one copy and no candidate. @throws RetryLaterError */
@@ -377,8 +370,9 @@ export class Recloner {
     this.#waitsSince ??= now;
     // The other node may never finish, for example because its disk is too small.
     if (now - this.#waitsSince > TURN_MS_MAX) return;
-    throw new RetryLaterError(
-      `${reason}; its data is kept until node ${other} has finished cloning, because only one node has all the data`,
+    throw refused(
+      reason,
+      `its data is kept until node ${other} has finished cloning, because only one node has all the data`,
     );
   }
 
@@ -407,7 +401,7 @@ export class Recloner {
   /** Cancels a re-clone that has changed nothing yet. */
   async #withdraw(): Promise<void> {
     await this.#host.removeJournal();
-    this.#journal = null;
+    this.#state = { kind: 'idle' };
   }
 
   async #copy(context: AgentContext, begun: RecloneJournal): Promise<void> {
@@ -435,21 +429,22 @@ export class Recloner {
     try {
       await cloneWhenFree(context, { host: this.#host, policy: this.#policy }, donor, mysqld.pid);
     } catch (error) {
-      throw error instanceof RetryLaterError
-        ? error
-        : new CopyFailed(donor.node, `clone from node ${donor.node}: ${reasonOf(error)}`);
+      if (error instanceof RetryLaterError) throw error;
+      const text = `clone from node ${donor.node}: ${reasonOf(error)}`;
+      throw new SetbackError({ kind: 'copyFailed', donor: donor.node, text });
     } finally {
       this.#host.hangUp();
       await killAndReap({ processes: server.processes, clock, log });
       server.admin.reset();
     }
     this.#starts = 0;
-    this.#copyFailure = '';
     // The copy holds all these GTIDs, but its mysqld will not list the XA PREPAREs that the donor had only in memory.
     await server.note(donor.gtidExecuted);
     await server.skipped.save(donor.skipped);
-    this.#copiedFromMaster = donor.master;
-    await this.#write({ ...begun, step: 'settle', donor: donor.node, base: donor.gtidExecuted, attempts });
+    await this.#write(
+      { ...begun, step: 'settle', donor: donor.node, base: donor.gtidExecuted, attempts },
+      donor.master,
+    );
     this.#noteClone(context, donor.node);
     log.event('reprovision', 'cloned', { donor: donor.node, tookMs: Math.round(clock.now() - began) });
   }
@@ -469,11 +464,14 @@ export class Recloner {
     const { trust, master = 0 } = context.views.lastView ?? {};
     const differs = choice.donor === null && barredDonors({ terms, trust }).includes(master);
     this.#waitsFor = differs ? 'operator' : '';
-    if (differs)
-      throw new RetryLaterError(`${reason}; it keeps its data, which may be the only right copy: ${choice.refusal}`);
+    if (differs) {
+      const text = `it keeps its data, which may be the only right copy: ${choice.refusal}`;
+      throw new SetbackError({ kind: 'keepsData', text }, reason);
+    }
     if (choice.donor !== null || !ruleHolds('never-the-last-copy')) return choice;
-    throw new RetryLaterError(
-      `${reason}; its data stays as it is, because nobody else is known to have it: ${choice.refusal}; bring one of those nodes back, or restore a backup`,
+    throw refused(
+      reason,
+      `its data stays as it is, because nobody else is known to have it: ${choice.refusal}; bring one of those nodes back, or restore a backup`,
     );
   }
 
@@ -501,13 +499,12 @@ export class Recloner {
     });
   }
 
-  async #again(reason: string): Promise<void> {
-    const journal = this.#journal as RecloneJournal;
-    await this.#write({ ...journal, step: 'clone', reason });
-  }
-
-  #timesSeen(reason: string): number {
-    return this.#seen.filter((signature) => signature === signatureOf(reason)).length;
+  async #discardCopy(journal: RecloneJournal, { cause, reason }: RecloneNeed): Promise<void> {
+    this.#seen.push(cause);
+    // Another copy from that donor may be no better, because no copy includes the GTIDs that its mysqld has only in
+    // memory (agent/recovery/prefix-holes.ts).
+    this.#failed(journal.donor);
+    await this.#write({ ...journal, step: 'clone', reason: `the copy from node ${journal.donor}: ${reason}` });
   }
 
   /** Counts a failed copy, and returns the total for all donors. */
@@ -516,15 +513,15 @@ export class Recloner {
     return [...this.#failures.values()].reduce((sum, each) => sum + each, 0);
   }
 
-  async #write(journal: RecloneJournal): Promise<void> {
+  async #write(journal: RecloneJournal, isFromMaster = false): Promise<void> {
     await this.#host.writeJournal(journal);
-    this.#journal = journal;
+    this.#state = stateOf(journal, isFromMaster);
   }
 }
 
 /** Data that is only behind may be erased. Suspect data may be the only right copy, so it counts as diverged. */
-async function kindOf(context: AgentContext, suspected: RecloneKind): Promise<RecloneKind> {
-  if (suspected !== 'behind') return suspected;
+async function kindOf(context: AgentContext, cause: RecloneCause): Promise<RecloneKind> {
+  if (cause.kind !== 'behind') return cause.kind === 'slowReplay' ? 'empty' : 'diverged';
   if (await isEmpty(context)) return 'empty';
   const { lastView } = context.views;
   return lastView !== null && ownSuspicion(lastView) !== '' ? 'diverged' : 'behind';
@@ -537,14 +534,20 @@ async function isEmpty({ admin, watch }: AgentContext): Promise<boolean> {
   return Number(rows?.[0]?.['schemas']) === 0;
 }
 
-class CopyFailed extends Error {
-  override readonly name = 'CopyFailed';
-  readonly donor: number;
-  constructor(donor: number, reason: string) {
-    super(reason);
-    this.donor = donor;
+class SetbackError extends RetryLaterError {
+  readonly setback: Setback;
+
+  /** `reason` says why the data was to be replaced. */
+  constructor(setback: Setback, reason?: string) {
+    super(reason === undefined ? setback.text : `${reason}; ${setback.text}`);
+    this.setback = setback;
   }
 }
+
+const refused = (reason: string, text: string): SetbackError => new SetbackError({ kind: 'refused', text }, reason);
+
+const setbackOf = (error: unknown): Setback =>
+  error instanceof SetbackError ? error.setback : { kind: 'refused', text: reasonOf(error) };
 
 /** `20261121T180000Z` */
 const stamp = (wallMs: number): string => new Date(wallMs).toISOString().replaceAll(/[:-]|\.\d+/g, '');

@@ -14,29 +14,30 @@ import { attachStatements } from '../mysqld/replica-channel.ts';
 import { xaDifference } from '../mysqld/xa.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { storeSetOf } from '../shared/context.ts';
-import { MysqldUnsafeError, NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
 import { recoverDeletedBinlog } from './deleted-binlog.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import { startOptions } from './logging-replica.ts';
 import { closePrefixHoles } from './prefix-holes.ts';
 import { followSkips } from './skips.ts';
 import { withOrigins } from './source-tail.ts';
+import { blameOf, type StartFailure, signatureOf } from './start-failure.ts';
 import { findTail } from './tail-scan.ts';
 import { checkLastCommit, noteLastCommit } from './unlisted-commits.ts';
 import { discardUnsyncedBinlog, resumeSyncing } from './unsynced-master.ts';
 
 /** mysqld exited while it was starting. */
-export class EndedAtStart extends RetryLaterError {
-  /** Nobody stopped or killed it. */
+export class EndedAtStart extends RetryLaterError implements StartFailure {
   readonly byItself: boolean;
-  /** mysqld's own reason; '' if it gave none. */
-  readonly complaint: string;
+  readonly blames: StartFailure['blames'];
+  readonly signature: string;
 
   /** `complaint` is the first error in mysqld's own log. */
   constructor(errorLog: string, exit: MysqldExit | undefined, complaint = '') {
     const how = exit === undefined ? '' : ` (${describeExit(exit)})`;
     super(`mysqld ended while it started${how}${complaint === '' ? '' : `: ${complaint}`}; see ${errorLog}`);
-    this.complaint = complaint;
+    this.blames = blameOf(complaint);
+    this.signature = `${exit?.signal ?? ''} ${signatureOf(complaint)}`;
     this.byItself = exit !== undefined && isCrash(exit);
   }
 }
@@ -164,7 +165,7 @@ async function truncateTail(context: AgentContext): Promise<void> {
     } catch (error) {
       if (error instanceof PhxError && error.code === 'MYSQL_UNSUITABLE') throw new NeedsRepairError(error.message);
       if (error instanceof PhxError && (error.code === 'BINLOG_ENCRYPTED' || error.code === 'BINLOG_CORRUPT')) {
-        throw new NeedsRepairError(`cannot judge the local binlog: ${error.message}`, 'reclone');
+        throw new NeedsRepairError(`cannot judge the local binlog: ${error.message}`, { kind: 'unusableBinlog' });
       }
       if (error instanceof PhxError && error.retryable)
         throw new RetryLaterError(`comparing the local binlog with the log: ${error.message}`);
@@ -246,7 +247,9 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
       admin.reset();
       server.startup.loginFailed(error, isStandby(context));
       if (error instanceof PhxError && error.code === 'MYSQL_AUTH') {
-        throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reclone');
+        throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, {
+          kind: 'foreignData',
+        });
       }
     }
     const waitedMs = clock.now() - began;
@@ -267,7 +270,7 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
   if (probe === null) throw new RetryLaterError('mysqld does not answer');
   if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait for an ack');
   if (await context.server.unwanted()) {
-    throw new NeedsRepairError(NEW_DATA_WANTED, 'reclone');
+    throw new NeedsRepairError('an operator asked for new data (node restart --new-data)', { kind: 'operator' });
   }
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);
@@ -288,7 +291,10 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
     ({ relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view)));
   }
   if (relation === 'extra') {
-    throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, 'reclone');
+    throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, {
+      kind: 'errant',
+      gtids: extra,
+    });
   }
   const ofXa = xaDifference(probe, view.xa);
   if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new RetryLaterError(`checking again: ${ofXa.words}`);
@@ -315,7 +321,7 @@ async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): 
   if (kept.count() > 0 && ruleHolds('truncation-is-rolled-back')) {
     throw new NeedsRepairError(
       `mysqld has executed ${kept} with different content than in the log, and still has it after it was truncated from the binlog`,
-      'reclone',
+      { kind: 'errant', gtids: kept.toString() },
     );
   }
   await server.binlog.forgetRemoved();

@@ -28,7 +28,7 @@ export async function followSkips({ server, admin, watch, log }: AgentContext, s
   const executed = fresh.intersect(GtidSet.parse(probe.gtidExecuted));
   if (!executed.isEmpty && ruleHolds('skipped-changes-are-removed')) {
     const reason = `this node's data has the changes of ${executed}, which the cluster has skipped`;
-    throw new NeedsRepairError(reason, 'reclone');
+    throw new NeedsRepairError(reason, { kind: 'holdsSkipped' });
   }
   await server.skipped.save(known.union(fresh).toString());
   log.event('applier', "skipping transactions at an operator's request", { gtids: fresh.toString() });

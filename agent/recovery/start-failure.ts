@@ -27,10 +27,23 @@ export const refusesSetting = (complaint: string): boolean => ABOUT_A_SETTING.te
  * A message about the PID file or the socket. The trial with an empty data directory uses its own, so it would succeed
  * and make the data look guilty.
  */
-export const concernsRunFiles = (complaint: string): boolean =>
+const concernsRunFiles = (complaint: string): boolean =>
   /\bPID file|mysqld\.pid|unix socket|mysqld\.sock/i.test(complaint);
 
 /**
  * Two failures with the same signature are the same failure. Page numbers, positions and GTIDs differ between copies.
  */
-export const signatureOf = (reason: string): string => reason.replace(/[0-9a-f-]{36}|\d+/g, '#');
+export const signatureOf = (complaint: string): string => complaint.replace(/[0-9a-f-]{36}|\d+/g, '#');
+
+export type StartFailure = Readonly<{
+  /** Nobody stopped or killed mysqld. */
+  byItself: boolean;
+  blames: 'setting' | 'runFiles' | 'data';
+  signature: string;
+  message: string;
+}>;
+
+export function blameOf(complaint: string): StartFailure['blames'] {
+  if (refusesSetting(complaint)) return 'setting';
+  return concernsRunFiles(complaint) ? 'runFiles' : 'data';
+}

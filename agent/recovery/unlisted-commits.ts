@@ -44,7 +44,7 @@ export async function checkLastCommit(context: AgentContext, probe: Probe, view:
     const what = `mysqld crashed while it rotated its binlog or shut down, and lost the GTIDs of its last commits, up to ${gtid}`;
     const withMysql = (view.members ?? []).filter(({ kind }) => kind !== 'witness');
     const isAlone = withMysql.length === 1 && withMysql[0]?.node === options.self.id;
-    if (!isAlone) throw new NeedsRepairError(what, 'reclone');
+    if (!isAlone) throw new NeedsRepairError(what, { kind: 'lostGtids' });
     const warning =
       `${what}. There is no other node to clone from. The redo log shows these transactions as committed, so they ` +
       'were not applied again. Check the rows that were written just before the crash';

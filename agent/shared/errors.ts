@@ -1,5 +1,7 @@
 // The errors with which a step tells the agent's loop what to do next.
 
+import type { RecloneCause } from './reclone-cause.ts';
+
 /** A step cannot be done yet. The agent tries again in a moment. */
 export class RetryLaterError extends Error {
   override readonly name = 'RetryLaterError';
@@ -14,19 +16,15 @@ export class MysqldUnsafeError extends Error {
 }
 
 /**
- * What makes a failed node fit again: a clone, or an operator. A node clones only while another is known to have the
- * data, which a node with the wrong secret never learns.
+ * This node cannot serve until it is cloned or repaired. A node clones only while another is known to have the data,
+ * which a node with the wrong secret never learns.
  */
-export type Remedy = 'reclone' | 'person';
-
-/** This node cannot serve until it is cloned or repaired. */
 export class NeedsRepairError extends Error {
   override readonly name = 'NeedsRepairError';
-  readonly remedy: Remedy;
-  constructor(reason: string, remedy: Remedy = 'person') {
+  /** It is null if a clone would not help, so that an operator has to act. */
+  readonly recloneCause: RecloneCause | null;
+  constructor(reason: string, recloneCause: RecloneCause | null = null) {
     super(reason);
-    this.remedy = remedy;
+    this.recloneCause = recloneCause;
   }
 }
-
-export const NEW_DATA_WANTED = 'an operator asked for new data (node restart --new-data)';

@@ -66,8 +66,8 @@ export type RecloneFacts = Readonly<{
   said: string;
   /** The node keeps its data until an operator decides, because that is known to differ from the master's. */
   keepsData?: boolean;
-  /** Why a new node should stop replaying the log and clone; '' or absent: it should not. */
-  cloneIsFaster?: string;
+  /** Why a new node should stop replaying the log and clone, if it should. */
+  cloneIsFaster?: string | null;
 }>;
 
 export type DataFacts = Readonly<{

@@ -25,7 +25,7 @@ async function replace(world: World, agent: ScriptedAgent, donor: boolean) {
   const policy = { ...DEFAULT_RECLONE_POLICY, divergedData: 'erase' } as const;
   const recloner = new Recloner({ host, policy });
   const ended = await world.done(
-    recloner.run(context, 'diverged', 'T9 is not in the log').then(
+    recloner.run(context, { cause: { kind: 'errant', gtids: T(9).gtid }, reason: 'T9 is not in the log' }).then(
       () => 'copied',
       (error: Error) => error.name,
     ),

@@ -97,18 +97,18 @@ async function clientWrites() {
   const { world, context, mysqld, next } = await loggingReplica();
   mysqld.committed.add(`${mysqld.uuid}:${mysqld.uuid === LOGGED_UUID ? SECOND_NUMBER : 1}`);
   const skipsT2 = mysqld.committed.has(T(2).gtid);
-  if ((await next()).do !== 'becomeReplica') return { skipsT2, remedy: 'none' };
-  const remedy = becomeReplica(context, 'it has executed something else').catch(
-    (error: { remedy: string }) => error.remedy,
+  if ((await next()).do !== 'becomeReplica') return { skipsT2, reclonesFor: 'none' };
+  const reclonesFor = becomeReplica(context, 'it has executed something else').catch(
+    (error) => error.recloneCause.kind,
   );
-  return { skipsT2, remedy: await world.done(remedy) };
+  return { skipsT2, reclonesFor: await world.done(reclonesFor) };
 }
 
 test("1f: a logging replica on which a client's statement has committed is re-cloned", async () => {
-  expect(await clientWrites()).toEqual({ skipsT2: false, remedy: 'reclone' });
+  expect(await clientWrites()).toEqual({ skipsT2: false, reclonesFor: 'errant' });
 });
 
 test('1f: without logging-replica-has-new-uuid it skips a transaction of the log', async () => {
   without('logging-replica-has-new-uuid');
-  expect(await clientWrites()).toEqual({ skipsT2: true, remedy: 'none' });
+  expect(await clientWrites()).toEqual({ skipsT2: true, reclonesFor: 'none' });
 });

@@ -135,16 +135,16 @@ async function resolvedOnReplica() {
   await world.run(XA_DOUBT_MS + 100);
   await look(world, agent);
   const later = decide(agent.observe({}));
-  return { atOnce, later: later.do, remedy: later.do === 'fail' ? later.remedy : '' };
+  return { atOnce, later: later.do, reclonesFor: later.do === 'fail' ? later.cause.kind : '' };
 }
 
 test('1b: a replica on which an XA transaction was resolved gets new data, once that has been seen for a while', async () => {
-  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'fail', remedy: 'reclone' });
+  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'fail', reclonesFor: 'xaDiffers' });
 });
 
 test('1b: without xa-prepared-as-logged it goes on serving rows nobody else has', async () => {
   without('xa-prepared-as-logged');
-  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'openForReads', remedy: '' });
+  expect(await resolvedOnReplica()).toEqual({ atOnce: 'openForReads', later: 'openForReads', reclonesFor: '' });
 });
 
 /*

@@ -57,9 +57,9 @@ it('follows the log through half a line and a rotation, and keeps the notes for 
 
 it('tries a refused re-clone again, but does not clone twice for the same table', async () => {
   const context = { clock: new HandClock(), views: { view: { replaceDamaged: 'it cannot read s.t' } } };
-  const answers = ['it cannot read s.t; there is no donor', '', ''];
+  const answers = [{ kind: 'refused', text: 'there is no donor' } as const, null, null];
   const data = new DamagedData(context as unknown as AgentContext, {
-    replaceCrashing: async () => answers.shift() ?? '',
+    replaceCrashing: async () => answers.shift() ?? null,
   });
   await data.replace();
   expect([data.refusal, data.isDue]).toEqual(['there is no donor', false]);

@@ -1,6 +1,5 @@
 // Tests the agent's decisions on an overloaded host and in a paused cluster.
 
-import { NEW_DATA_WANTED } from '../../../agent/shared/errors.ts';
 import { asMaster, closed, ME, observe, running, table, view, writable } from './decide-cases.ts';
 
 const silentMaster = { mysqld: writable({ silentMs: 11_000 }) };
@@ -8,7 +7,7 @@ const silentReplica = { mysqld: running({ silentMs: 30_000 }) };
 const late = { reason: 'it is late', sinceMs: 7_000 };
 const overdue = { view: view({ takeoverDue: true }) };
 const reclone = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as const;
-const failed = { role: 'failed', failure: 'it has diverged', remedy: 'reclone', reclone } as const;
+const failed = { role: 'failed', failure: 'it has diverged', recloneCause: { kind: 'lostGtids' }, reclone } as const;
 
 table('an overloaded host', [
   ['A silent master is killed in the end.', asMaster(silentMaster), 'recover', /11.0 s/],
@@ -59,7 +58,7 @@ table('a paused cluster', [
   ['A diverged node is not cloned.', observe({ ...failed, paused: true }), 'wait', /paused/],
   [
     'A node is cloned if an operator asks for it.',
-    observe({ ...failed, failure: NEW_DATA_WANTED, paused: true }),
+    observe({ ...failed, recloneCause: { kind: 'operator' }, paused: true }),
     'reclone',
     null,
   ],

@@ -19,7 +19,7 @@ const observe = (more: Partial<Observation>): Observation =>
     view: null,
     mysqld: { state: 'none' },
     failure: 'mysqld has executed x:1',
-    remedy: 'reclone',
+    recloneCause: { kind: 'errant', gtids: 'x:1' },
     reclone: REPLACES,
     ...more,
   }) as Observation;
@@ -72,7 +72,7 @@ const master = (change: object): Partial<Observation> => ({
 
 test.each<[string, Partial<Observation>, Action['do'], RegExp]>([
   ['diverged', {}, 'reclone', /x:1/],
-  ['unfit, and a person has to act', { remedy: 'person' }, 'wait', /x:1/],
+  ['unfit, and a person has to act', { recloneCause: null }, 'wait', /x:1/],
   ['switched off', { reclone: { ...REPLACES, mode: 'off' } }, 'wait', /x:1; .*recovery.reprovision is off/],
   [
     'refused a moment ago',

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { RepairOrders } from '../../../agent/repair-orders.ts';
-import { NEW_DATA_WANTED } from '../../../agent/shared/errors.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../../mysqld/clone/reclone-plan.ts';
 import { agentOf } from '../../script/scripted-agent.ts';
 import { ScriptedCloneHost } from '../../script/scripted-clone.ts';
@@ -20,8 +19,12 @@ async function scene(groups: number[][]) {
   host.offer(2, [T(1)]);
   const repairs = new RepairOrders(context, { host, policy: { ...DEFAULT_RECLONE_POLICY, divergedData: 'erase' } });
   const order = (from: number, automatic: boolean) => world.done(repairs.carryOut({ id: 5, from, automatic }));
-  const reclone = (reason = 'a reason', { recloner } = repairs) =>
-    world.done(recloner.run(context, 'diverged', reason).then(() => `cloned node ${recloner.report.donor}`, String));
+  const reclone = (kind: 'lostGtids' | 'operator' | 'begun' = 'lostGtids', { recloner } = repairs) =>
+    world.done(
+      recloner
+        .run(context, { cause: { kind }, reason: 'a reason' })
+        .then(() => `cloned node ${recloner.report.donor}`, String),
+    );
   return { world, context, host, repairs, order, reclone };
 }
 
@@ -45,9 +48,9 @@ test.each([[[[1, 2], [3]]], [[[1], [3]]]])(
 );
 
 test('new data comes from a trusted node, and without donor-is-trusted from the suspect', async () => {
-  expect(await (await scene([[1], [2, 3]])).reclone(NEW_DATA_WANTED)).toBe('cloned node 1');
+  expect(await (await scene([[1], [2, 3]])).reclone('operator')).toBe('cloned node 1');
   without('donor-is-trusted');
-  expect(await (await scene([[1], [2, 3]])).reclone(NEW_DATA_WANTED)).toBe('cloned node 2');
+  expect(await (await scene([[1], [2, 3]])).reclone('operator')).toBe('cloned node 2');
 });
 
 test('a repair whose donor goes away waits for it, even after a restart, until an order names another', async () => {
@@ -60,7 +63,7 @@ test('a repair whose donor goes away waits for it, even after a restart, until a
   expect(repairs.report.waitsFor).toBe('donor');
   const restarted = new RepairOrders(context, { host, policy: DEFAULT_RECLONE_POLICY });
   await restarted.recloner.load();
-  expect(await reclone('in progress', restarted)).toContain('no node to clone from: node 2 cannot be asked');
+  expect(await reclone('begun', restarted)).toContain('no node to clone from: node 2 cannot be asked');
   expect(restarted.report.waitsFor).toBe('donor');
   await world.done(restarted.carryOut({ id: 6, from: 1, automatic: false }));
   expect([restarted.report.donor, host.aside.size]).toEqual([1, 0]);

@@ -1,8 +1,9 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Recloner } from '../../../../agent/recovery/reclone.ts';
 import { becomeReplica, EndedAtStart, recover } from '../../../../agent/recovery/recovery.ts';
+import type { RecloneCause } from '../../../../agent/shared/reclone-cause.ts';
 import { switchOff } from '../../../../base/rules.ts';
-import { DEFAULT_RECLONE_POLICY, type RecloneKind } from '../../../../mysqld/clone/reclone-plan.ts';
+import { DEFAULT_RECLONE_POLICY } from '../../../../mysqld/clone/reclone-plan.ts';
 import { agentOf, type ScriptedAgent } from '../../../script/scripted-agent.ts';
 import { ScriptedCloneHost } from '../../../script/scripted-clone.ts';
 import { logged, T } from '../../../script/scripted-mysqld.ts';
@@ -10,6 +11,8 @@ import { mastered } from '../../../script/steps.ts';
 import type { World } from '../../binlogsvr/log-world.ts';
 
 const LOGGED = [1, 2].map(T);
+const ERRANT: RecloneCause = { kind: 'errant', gtids: T(9).gtid };
+const STOPPED: RecloneCause = { kind: 'applierError', errno: 1032, table: 's.t' };
 
 /** Three nodes whose log holds T1 and T2; the MySQL of node 3 holds T1 and T9. */
 class Scene {
@@ -61,9 +64,9 @@ class Scene {
     return this.#life.base;
   }
 
-  run(kind: RecloneKind = 'diverged', blockedAt = '', reason = 'T9 is in no log'): Promise<string> {
+  run(cause = ERRANT, blockedAt = '', reason = 'T9 is in no log'): Promise<string> {
     return this.world.done(
-      this.#life.run(this.agent.context, kind, reason, blockedAt).then(
+      this.#life.run(this.agent.context, { cause, reason }, blockedAt).then(
         () => 'copied',
         (error: Error) => error.message,
       ),
@@ -121,7 +124,10 @@ describe('a node that diverged', () => {
     Object.assign(context.server, { unwanted: async () => unwanted });
     const attached = (): Promise<unknown> =>
       scene.world.done(becomeReplica(context, 'compares').catch((error: unknown) => error));
-    expect(await attached()).toMatchObject({ remedy: 'reclone', message: expect.stringMatching(/--new-data/) });
+    expect(await attached()).toMatchObject({
+      recloneCause: { kind: 'operator' },
+      message: expect.stringMatching(/--new-data/),
+    });
     // With the data goes what was asked of it.
     scene.host.offer(2, LOGGED);
     expect(await scene.run()).toBe('copied');
@@ -169,7 +175,7 @@ describe('a node that diverged', () => {
       underWay: true,
       retryInMs: 1000,
       said: 'copy 1 failed: clone from node 2: its donor is gone',
-      cloneIsFaster: '',
+      cloneIsFaster: null,
     });
     expect(await scene.run()).toBe('copied');
     await scene.comeBack();
@@ -264,7 +270,7 @@ describe('a node that diverged', () => {
       await write(journal);
       scene.host.lose(2);
     };
-    expect(await scene.run('behind')).toMatch(/its data stays as it is/);
+    expect(await scene.run({ kind: 'behind' })).toMatch(/its data stays as it is/);
     expect(scene.host.done).toEqual(['journal aside', 'journal gone']);
   });
 
@@ -275,7 +281,7 @@ describe('a node that diverged', () => {
     scene.host.erase = async () => {
       throw new Error('power cut');
     };
-    expect(await scene.run('behind')).toBe('power cut');
+    expect(await scene.run({ kind: 'behind' })).toBe('power cut');
     await scene.reborn();
     scene.host.lose(2);
     expect(await scene.run()).toMatch(/^has no data yet/);
@@ -429,9 +435,9 @@ describe('a node that a re-clone does not help', () => {
     await failsToStart(scene, 'Cannot read page 17');
     expect(await scene.run()).toBe('copied');
     await failsToStart(scene, 'Cannot read page 4', 1);
-    const reason = await scene.comeBack().then(String, (error: Error) => error.message);
+    const { message: reason, recloneCause } = await scene.comeBack().catch((error) => error);
     expect(reason).toMatch(/^the copy from node 2 was rolled back, because .*Cannot read page 4/);
-    expect(await scene.run('diverged', '', reason)).toMatch(/Cannot read page 4.*has stopped cloning/);
+    expect(await scene.run(recloneCause, '', reason)).toMatch(/Cannot read page 4.*has stopped cloning/);
     expect(scene.host.done.filter((step) => step === 'clone')).toHaveLength(1);
   });
 
@@ -443,22 +449,29 @@ describe('a node that a re-clone does not help', () => {
     expect(scene.host.done.filter((step) => step === 'clone')).toHaveLength(2);
   });
 
+  test('tells failures apart by their causes, however they are worded', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(1, LOGGED, { role: 'master', servingWrites: true });
+    for (const cause of [ERRANT, STOPPED, { ...STOPPED, errno: 1062 }]) expect(await scene.run(cause)).toBe('copied');
+    expect(await scene.run(STOPPED, '', 'other words')).toMatch(/^other words; .*has stopped cloning/);
+  });
+
   test('stops cloning when its applier fails alike after two copies, unless the cluster has no other replica', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, LOGGED);
     for (let n = 0; n < 2; n += 1) {
-      expect(await scene.run('diverged', T(2).gtid)).toBe('copied');
+      expect(await scene.run(STOPPED, T(2).gtid)).toBe('copied');
       await scene.comeBack();
     }
-    expect(await scene.run('diverged', T(2).gtid)).toMatch(/has stopped cloning/);
+    expect(await scene.run(STOPPED, T(2).gtid)).toMatch(/has stopped cloning/);
     scene.host.offer(2, LOGGED, { role: 'master', servingWrites: true });
-    expect(await scene.run('diverged', T(2).gtid)).toBe('copied');
+    expect(await scene.run(STOPPED, T(2).gtid)).toBe('copied');
   });
 
   test('is not copied from a replica that has yet to apply the transaction that it stopped at', async () => {
     const scene = await Scene.begin();
     scene.host.offer(2, [T(1)]);
-    expect(await scene.run('diverged', T(2).gtid)).toContain(`node 2 has not applied ${T(2).gtid} either`);
+    expect(await scene.run(STOPPED, T(2).gtid)).toContain(`node 2 has not applied ${T(2).gtid} either`);
     expect(scene.host.done).toEqual([]);
   });
 });
