@@ -20,7 +20,7 @@ import {
   type Signal,
 } from '../chaos/run/target.ts';
 import { ENTRY } from '../node/entry.ts';
-import { allPids } from '../node/process/pids-file.ts';
+import { allPids, NO_PIDS, readLivePids } from '../node/process/pids-file.ts';
 import { identify, isAlive, type ProcessId } from '../node/process/processes.ts';
 import { alarmOf } from '../node/status/check-status.ts';
 import { requestSwitchover } from '../node/status/request-switchover.ts';
@@ -140,6 +140,12 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     return nodes.find(({ id }) => id === node)?.pids;
   }
 
+  /** The ids that a node reports may be those of another machine or a container, so only these get signals. */
+  protected localPids(node: number): NodePids {
+    const dir = this.#source.nodeDirs.get(node as NodeId);
+    return dir === undefined ? NO_PIDS : readLivePids(dir);
+  }
+
   async heal(): Promise<void> {
     await Promise.all(this.#starving.splice(0).map((end) => end()));
     for (const what of [...this.#stopped.keys()]) this.#continue(what);
@@ -172,11 +178,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
       this.#continue(what);
       return true;
     }
-    // The process ids of another machine mean other processes here.
-    if (!this.#source.nodeDirs.has(node as NodeId)) return false;
-    const pids = await this.pids(node);
-    if (pids === undefined) return false;
-    const victims = pidsOf(pids, kind);
+    const victims = pidsOf(this.localPids(node), kind);
     if (signal === 'SIGSTOP') {
       const stopped = victims.map(identify).filter((each) => each !== null);
       this.#stopped.set(what, [...(this.#stopped.get(what) ?? []), ...stopped]);
@@ -186,9 +188,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   async #starve(ids: readonly number[]): Promise<() => Promise<void>> {
-    const { nodes } = await this.#collector.collect(STATUS_MS);
-    const local = nodes.filter(({ id }) => ids.includes(id) && this.#source.nodeDirs.has(id as NodeId));
-    const victims = local.flatMap(({ pids }) => allPids(pids).map(identify)).filter((each) => each !== null);
+    const victims = ids.flatMap((id) => allPids(this.localPids(id)).map(identify)).filter((each) => each !== null);
     if (victims.length === 0) throw new NotNow('none of the nodes runs here now');
     const end = starve((signal) => {
       const stopped = new Set([...this.#stopped.values()].flat().map(({ pid }) => pid));

@@ -63,7 +63,7 @@ export async function prepareCluster(
   try {
     refuseOwnNodes(dir, cluster);
     // We hold the lock, so any process left here has lost its manager.
-    await endAllOf(dir, systemClock);
+    await endAllOf(dir, 'cluster', systemClock);
     const used = cluster.nodes.filter(({ id }) => existsSync(join(dir, `node-${id}`, 'run'))).length;
     await checkDisk(dir, cluster.nodes.length - used, used);
     await checkPorts(portsOf(cluster.nodes), progress);

@@ -53,7 +53,7 @@ export async function killCluster(dir: string, clock: Clock): Promise<void> {
     signalProcess(manager, 'SIGKILL');
     await waitGone([manager], 1000, clock);
   }
-  await endAllOf(dir, clock);
+  await endAllOf(dir, 'cluster', clock);
 }
 
 /** Removes the cluster with all its data. The caller must have stopped it. */

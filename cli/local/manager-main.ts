@@ -10,7 +10,7 @@ import { Manager, managerOf } from './manager.ts';
 /** The background process of `cluster start --detach`. The command has already checked what it starts. */
 export async function runManager(dir: string): Promise<void> {
   const log = createLogger('manager', 0);
-  await using lock = await DirLock.take(dir, () => managerOf(dir)?.pid ?? null);
+  await using _lock = await DirLock.take(dir, () => managerOf(dir)?.pid ?? null);
   const manager = new Manager({ dir, cluster: existingCluster(dir), clock: systemClock, log });
   const stopped = Promise.withResolvers<void>();
   onStopSignals(
@@ -20,6 +20,5 @@ export async function runManager(dir: string): Promise<void> {
   manager.start();
   rotateLogs(join(dir, 'log'), systemClock, log);
   await stopped.promise;
-  await lock.release();
   process.exit(0);
 }

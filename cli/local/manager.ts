@@ -12,7 +12,14 @@ import { programArgs } from '../../node/entry.ts';
 import { Child } from '../../node/process/child.ts';
 import { Launcher } from '../../node/process/launcher.ts';
 import { knownProcesses } from '../../node/process/pids-file.ts';
-import { describeProcess, identify, isAlive, killAllOf, type ProcessId } from '../../node/process/processes.ts';
+import {
+  type DirKind,
+  describeProcess,
+  identify,
+  killAllOf,
+  type ProcessId,
+  runsDirectory,
+} from '../../node/process/processes.ts';
 import { type Cluster, configFileOf, nodeDirOf, nodeDirsIn, readCluster } from './cluster-dir.ts';
 
 export type ManagerOptions = Readonly<{
@@ -68,7 +75,7 @@ export class Manager {
   async killAll(): Promise<void> {
     this.#cancelFollow();
     await Promise.all([...this.#nodes.values()].map((node) => node.kill()));
-    await endAllOf(this.#options.dir, this.#options.clock);
+    await endAllOf(this.#options.dir, 'cluster', this.#options.clock);
   }
 
   #child(id: NodeId): Child {
@@ -145,16 +152,16 @@ export class Manager {
         progress(`${node.name} stopped`);
       }),
     );
-    await endAllOf(this.#options.dir, this.#options.clock);
+    await endAllOf(this.#options.dir, 'cluster', this.#options.clock);
   }
 }
 
 /**
  * Kills every process of `dir`, a cluster's or a node's directory. @throws PhxError TIMEOUT naming those that survive
  */
-export async function endAllOf(dir: string, clock: Clock): Promise<void> {
-  const known = [dir, ...nodeDirsIn(dir)].flatMap(knownProcesses);
-  const left = await killAllOf(dir, KILL_MS, clock, known);
+export async function endAllOf(dir: string, kind: DirKind, clock: Clock): Promise<void> {
+  const known = [dir, ...(kind === 'cluster' ? nodeDirsIn(dir) : [])].flatMap(knownProcesses);
+  const left = await killAllOf(dir, KILL_MS, clock, kind, known);
   if (left.length === 0) return;
   throw new PhxError(
     'TIMEOUT',
@@ -192,7 +199,7 @@ export function managedNodes(dir: string): readonly number[] {
 function readManagerFile(dir: string): ManagerFile | null {
   try {
     const file = JSON.parse(readFileSync(managerFileOf(dir), 'utf8')) as ManagerFile;
-    return typeof file.pid === 'number' && isAlive(file) ? file : null;
+    return typeof file.pid === 'number' && runsDirectory(file, dir) ? file : null;
   } catch {
     return null; // No manager has run here.
   }

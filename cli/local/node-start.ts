@@ -7,7 +7,7 @@ import type { NodeConfig } from '../../node/config/config.ts';
 import { programArgs } from '../../node/entry.ts';
 import { openLog } from '../../node/files.ts';
 import { readLivePids } from '../../node/process/pids-file.ts';
-import { identify, processesOf, signalProcess } from '../../node/process/processes.ts';
+import { identify, processesWithConfig, signalProcess } from '../../node/process/processes.ts';
 
 /** A node in the background, as `phxsql node --config FILE &` would run it. */
 export type StartedNode = Readonly<{
@@ -19,7 +19,7 @@ export type StartedNode = Readonly<{
 
 export function startNode(config: NodeConfig): StartedNode {
   // A node that systemd has just started has no lock or pid file yet. A second one would keep it from getting them.
-  const beginning = processesOf(config.file).length > 0;
+  const beginning = processesWithConfig(config.file).length > 0;
   if (beginning || readLivePids(config.dataDir).supervisor !== null) return { started: false, check: () => {} };
   const logDir = join(config.dataDir, 'log');
   mkdirSync(logDir, { recursive: true, mode: 0o700 });

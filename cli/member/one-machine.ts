@@ -76,7 +76,7 @@ export async function dropNode(dir: string, id: number, deleteData: boolean, clo
   writeCluster(dir, withoutNode(existingCluster(dir), id));
   const end = clock.now() + NODE_STOP_MS;
   while (managedNodes(dir).includes(id) && clock.now() < end) await delay(clock, POLL_MS);
-  if (existsSync(nodeDir)) await endAllOf(nodeDir, clock);
+  if (existsSync(nodeDir)) await endAllOf(nodeDir, 'node', clock);
   if (deleteData) rmSync(nodeDir, { recursive: true, force: true });
 }
 

@@ -1,16 +1,17 @@
 import { readFileSync } from 'node:fs';
-import { readdir, readFile, readlink, stat } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { inParallel } from '../../base/parallel.ts';
 import { isMissing } from '../../base/system/durable-file.ts';
+import { isSameFile, openFilesOf, sharesPath } from '../../base/system/process-files.ts';
 
 /** A failover waits for the search for mysqlds, so this many command lines are read at a time. */
 const READS_AT_ONCE = 16;
 
 /**
  * Returns the pids of every mysqld that was started with our option file: the supervisor's child, or an orphan of an
- * earlier run (docs/SCHEDULES.md 12). An unpacked mysqld runs through a loader, so any argument may hold its name.
+ * earlier run (docs/SCHEDULES.md 12).
  */
 export async function findMysqlds(defaultsFile: string): Promise<readonly number[]> {
   const found: number[] = [];
@@ -35,11 +36,19 @@ function mayBeProgram(pid: number): boolean {
 
 /** `pid` is a mysqld that was started with our option file. */
 export async function runsWith(pid: number, defaultsFile: string): Promise<boolean> {
-  return isOurMysqld(await commandLine(pid), defaultsFile);
+  // The file itself is replaced at each start, so its directory is compared.
+  return optionFileOfMysqld(await commandLine(pid)) === defaultsFile && sharesPath(pid, dirname(defaultsFile));
 }
 
-function isOurMysqld(args: readonly string[], defaultsFile: string): boolean {
-  return args.includes(`--defaults-file=${defaultsFile}`) && args.some((arg) => basename(arg).startsWith('mysqld'));
+/** Returns the --defaults-file of a mysqld's command line, or null if it has none or runs another program. */
+export function optionFileOfMysqld(command: readonly string[]): string | null {
+  const flag = '--defaults-file=';
+  const option = command.find((word) => word.startsWith(flag));
+  if (option === undefined) return null;
+  // An unpacked mysqld runs through a loader, so its name need not be the first word.
+  const names = command.slice(0, command.indexOf(option)).map((word) => basename(word));
+  const isServer = names.some((name) => name.startsWith('mysqld') && !name.startsWith('mysqldump'));
+  return isServer ? option.slice(flag.length) : null;
 }
 
 /** Empty for a process that is gone or a zombie. */
@@ -76,7 +85,7 @@ export async function lockHolders(path: string): Promise<readonly number[]> {
   const holders = new Set<number>();
   for (const { pid, device, inode } of parseLocks(await readFile('/proc/locks', 'utf8'))) {
     if (inode !== stats.ino) continue;
-    if ((device.major === major && device.minor === minor) || (await hasOpen(pid, path))) holders.add(pid);
+    if ((device.major === major && device.minor === minor) || hasOpen(pid, path)) holders.add(pid);
   }
   return [...holders];
 }
@@ -94,12 +103,8 @@ export function parseLocks(text: string): readonly Lock[] {
   });
 }
 
-async function hasOpen(pid: number, path: string): Promise<boolean> {
-  const names = await readdir(`/proc/${pid}/fd`).catch(() => []);
-  for (const name of names) {
-    if ((await readlink(`/proc/${pid}/fd/${name}`).catch(() => '')) === path) return true;
-  }
-  return false;
+function hasOpen(pid: number, path: string): boolean {
+  return (openFilesOf(pid) ?? []).some((file) => basename(file.path) === basename(path) && isSameFile(file.link, path));
 }
 
 /** Nothing happens if it is gone already. */

@@ -100,7 +100,8 @@ export function watchSupervisor(questions: Questions, clock: Clock, log: Logger,
     before = now;
     if (silence.answered && isFrozen(silence, SUPERVISOR_PATIENCE)) {
       log.error('killing the frozen supervisor, and this node with it', { supervisor: ppid });
-      process.kill(ppid, 'SIGKILL');
+      // If the supervisor has died meanwhile, its pid may belong to another process.
+      if (process.ppid === ppid) process.kill(ppid, 'SIGKILL');
       return;
     }
     atNextBeat(clock, askEveryMs, poll);

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { NodePids } from '../../base/messages/ipc.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
-import { isAlive, type ProcessId, startTicksOf } from './processes.ts';
+import { belongsTo, isAlive, isExiting, type ProcessId, runsDirectory, startTicksOf } from './processes.ts';
 
 /** The file with a node's process ids. It has their start times too, so a reused pid is not mistaken for ours. */
 export type PidsFile = Readonly<{ pids: NodePids; startTicks: Readonly<Record<string, number>> }>;
@@ -47,12 +47,14 @@ export function knownProcesses(nodeDir: string): readonly ProcessId[] {
 /** The live processes of the last run, by component. */
 export function readLivePids(nodeDir: string): NodePids {
   const file = read(nodeDir);
-  const live = (pid: number | null): number | null => {
-    const startTicks = pid === null ? undefined : file.startTicks[pid];
-    return pid !== null && startTicks !== undefined && isAlive({ pid, startTicks }) ? pid : null;
-  };
+  const idOf = (pid: number): ProcessId => ({ pid, startTicks: file.startTicks[pid] ?? -1 });
+  const { supervisor } = file.pids;
+  const isCurrent = supervisor !== null && runsDirectory(idOf(supervisor), nodeDir);
+  // Without its supervisor the file may be stale or a copy, so each process must show whose it is.
+  const isOurs = (pid: number): boolean => isCurrent || belongsTo(pid, nodeDir, 'node') || isExiting(pid);
+  const live = (pid: number | null): number | null => (pid !== null && isAlive(idOf(pid)) && isOurs(pid) ? pid : null);
   return {
-    supervisor: live(file.pids.supervisor),
+    supervisor: isCurrent ? supervisor : null,
     mysqld: live(file.pids.mysqld),
     binlogsvr: live(file.pids.binlogsvr),
     agent: live(file.pids.agent),

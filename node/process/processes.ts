@@ -1,12 +1,15 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { basename } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
+import { isSameFile, openFilesOf, sharesPath } from '../../base/system/process-files.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { optionFileOfMysqld } from '../../mysqld/host/mysqld-process.ts';
 
 /**
  * Finds the processes of a node or cluster in /proc. Pids are reused, so a process is identified by its pid and start
- * time. It counts as ours only by the mark in its environment or by its command line.
+ * time. It counts as ours only by the mark in its environment or by its command line, and only if the path there
+ * names the same directory for it as for us.
  */
 export type ProcessId = Readonly<{ pid: number; startTicks: number }>;
 
@@ -57,10 +60,36 @@ export function commandLineOf(pid: number): readonly string[] {
   return text === null || text === '' ? [] : text.replace(/\0$/, '').split('\0');
 }
 
-/** Does this process belong to `dir` or something below it? */
-export function belongsTo(pid: number, dir: string): boolean {
-  const mark = markOf(pid);
-  return mark === null ? commandBelongsTo(commandLineOf(pid), dir) : isInside(mark, dir);
+/** A cluster on one machine also owns the processes of its `node-N` directories. Other directories below are foreign. */
+export type DirKind = 'node' | 'cluster';
+
+const isNodeDir = (dir: string): boolean => /^node-\d+$/.test(basename(dir));
+
+/** Returns true if the process runs for the node or cluster in `dir`. */
+export function belongsTo(pid: number, dir: string, kind: DirKind = 'cluster'): boolean {
+  const owner = markOf(pid) ?? ownerByCommand(commandLineOf(pid));
+  if (owner === null) return false;
+  const isNamed = owner === dir || (kind === 'cluster' && dirname(owner) === dir && isNodeDir(owner));
+  return isNamed && sharesPath(pid, owner);
+}
+
+/** An exiting process has no command line, environment or open files left to recognise it by. */
+export const isExiting = (pid: number): boolean => statOf(pid)?.exiting === true;
+
+/**
+ * Checks a supervisor or manager that a pid file in `dir` names: it must be alive and have that directory's lock open.
+ * The pid and start time alone can recur after a reboot, and a copy of a directory names the original's processes.
+ */
+export function runsDirectory(id: ProcessId, dir: string): boolean {
+  if (!isAlive(id)) return false;
+  const files = openFilesOf(id.pid);
+  // The files of another user's process are hidden, so the pid file is all that we have.
+  if (files === null || isExiting(id.pid)) return true;
+  return files.some(({ path, link }) => {
+    if (path.endsWith('/lock/LOCK')) return isSameFile(link, join(dir, 'lock', 'LOCK'));
+    const locked = dirname(dirname(path));
+    return path.endsWith('/lock/LOCK (deleted)') && isSameFile(locked, dir) && sharesPath(id.pid, locked);
+  });
 }
 
 /** The directory in the process's mark, or null if we did not start it. */
@@ -86,34 +115,57 @@ export function environmentOf(pid: number): Readonly<Record<string, string>> | n
 }
 
 /**
- * Whether it is phxsql or mysqld with a path in `dir` as an argument. An editor with such a file open does not count.
+ * Returns the directory of the node that a command line runs for, or null. A node that was started by hand has no
+ * mark, and the mark of another user's process cannot be read.
  */
-export function commandBelongsTo(command: readonly string[], dir: string): boolean {
+export function ownerByCommand(command: readonly string[]): string | null {
+  const optionFile = optionFileOfMysqld(command);
+  if (optionFile?.endsWith('/run/my.cnf')) return dirname(dirname(optionFile));
+  const config = configOfNode(command);
+  // Only in a cluster on one machine does the place of the configuration tell the place of the data.
+  return config?.endsWith('/node.toml') && isNodeDir(dirname(config)) ? dirname(config) : null;
+}
+
+/** Returns the configuration file if the command runs a node or one of its components, and otherwise null. */
+function configOfNode(command: readonly string[]): string | null {
   // Node's own flags come first.
   const [script = '', ...rest] = command.slice(1 + command.slice(1).findIndex((word) => !word.startsWith('--')));
-  const paths = command.slice(1).map((word) => word.slice(word.startsWith('--') ? word.indexOf('=') + 1 : 0));
-  if (!paths.some((path) => isInside(path, dir))) return false;
-  // If mysqld runs through its own dynamic loader, its name is a later argument.
-  if (command.some((word) => /^mysqld(-debug)?$/.test(basename(word)))) return true;
-  // `phxsql node --config …` is the node, but `phxsql node stop` is an operator's command.
-  const runs = rest[0] === 'internal' || (rest[0] === 'node' && rest[1]?.startsWith('--') === true);
-  return runs && /\/(cli\/main\.[jt]s|phxsql(\.js)?)$/.test(script);
+  if (!/\/(cli\/main\.[jt]s|phxsql(\.js)?)$/.test(script)) return null;
+  const words = rest.flatMap((word) => (word.startsWith('--config=') ? word.split(/=(.*)/s, 2) : [word]));
+  const at = words.lastIndexOf('--config');
+  // `phxsql node --config FILE` is the node, but `phxsql node stop` is an operator's command.
+  const isNode =
+    words[0] === 'node' && words.slice(1).every((word, i) => word.startsWith('-') || words[i] === '--config');
+  return at >= 0 && (isNode || words[0] === 'internal') ? (words[at + 1] ?? null) : null;
+}
+
+/** The processes that run the node of this configuration file, even if they have no lock or pid file yet. */
+export function processesWithConfig(file: string): readonly ProcessId[] {
+  return otherProcesses((pid) => configOfNode(commandLineOf(pid)) === file && sharesPath(pid, file));
 }
 
 /**
  * Every process of `dir` except this one and its ancestors (bin/phxsql.js under an older Node). `known` comes from a
  * pid file, which is the only way to tell whose an exiting process is.
  */
-export function processesOf(dir: string, known: readonly ProcessId[] = []): readonly ProcessId[] {
+export function processesOf(
+  dir: string,
+  kind: DirKind = 'cluster',
+  known: readonly ProcessId[] = [],
+): readonly ProcessId[] {
+  return otherProcesses(
+    (pid) => belongsTo(pid, dir, kind) || known.some((id) => id.pid === pid && isAlive(id) && isExiting(pid)),
+  );
+}
+
+function otherProcesses(matches: (pid: number) => boolean): readonly ProcessId[] {
   const line = lineage();
+  // Each is identified before it is examined, so a pid that is reused in between gets no signal.
   return allPids()
     .filter((pid) => !line.has(pid))
-    .filter(
-      (pid) =>
-        belongsTo(pid, dir) || (statOf(pid)?.exiting === true && known.some((id) => id.pid === pid && isAlive(id))),
-    )
     .map(identify)
-    .filter((id) => id !== null);
+    .filter((id) => id !== null)
+    .filter(({ pid }) => matches(pid));
 }
 
 function allPids(): readonly number[] {
@@ -151,21 +203,20 @@ export async function killAllOf(
   dir: string,
   timeoutMs: number,
   clock: Clock = systemClock,
+  kind: DirKind = 'cluster',
   known: readonly ProcessId[] = [],
 ): Promise<readonly ProcessId[]> {
   const deadline = clock.now() + timeoutMs;
   for (;;) {
     // Look again each time, because a supervisor may start a child just before it dies.
-    const found = processesOf(dir, known);
+    const found = processesOf(dir, kind, known);
     if (found.length === 0) break;
     for (const id of found) signalProcess(id, 'SIGKILL');
     const left = await waitGone(found, Math.max(0, deadline - clock.now()), clock);
     if (left.length > 0 && clock.now() >= deadline) return left;
   }
   // The owner of the other exiting processes cannot be told any more. They are gone in a moment.
-  const exiting = allPids()
-    .filter((pid) => statOf(pid)?.exiting === true)
-    .map(identify);
+  const exiting = allPids().filter(isExiting).map(identify);
   await waitGone(
     exiting.filter((id) => id !== null),
     EXIT_MS,
@@ -183,10 +234,6 @@ function lineage(): ReadonlySet<number> {
   const line = new Set<number>();
   for (let pid = process.pid; pid > 1 && !line.has(pid); pid = statOf(pid)?.parent ?? 0) line.add(pid);
   return line;
-}
-
-function isInside(path: string, dir: string): boolean {
-  return path === dir || path.startsWith(`${dir}/`);
 }
 
 function readProc(pid: number, file: 'stat' | 'status' | 'cmdline' | 'environ'): string | null {

@@ -36,9 +36,10 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
 
   refuseAsRoot(config);
   mkdirSync(join(config.dataDir, 'run'), { recursive: true, mode: 0o700 });
-  await using lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
+  // Commands recognise the supervisor by this lock, so it is held until the process exits.
+  await using _lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
   // We hold the lock, so any process left here has lost its supervisor. A second mysqld must not start beside it.
-  await endAllOf(config.dataDir, systemClock);
+  await endAllOf(config.dataDir, 'node', systemClock);
   const setup = await checkSetup(config, log);
   await checkSeries(setup, log);
   pollCertificatesOnBeats(systemClock);
@@ -47,8 +48,7 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   const signal = await stopRequest.promise;
   log.event('node', 'asked to stop', { signal });
   await node.stop();
-  await endAllOf(config.dataDir, systemClock);
-  await lock.release();
+  await endAllOf(config.dataDir, 'node', systemClock);
   await afterStop();
   process.exit(0);
 }

@@ -106,7 +106,7 @@ export class RunningNode {
   async #restartAll(next: NodeSetup): Promise<void> {
     this.#log.event('node', 'asked to stop', { signal: APPLY_SIGNAL });
     await this.#supervisor.stop();
-    await endAllOf(next.config.dataDir, systemClock);
+    await endAllOf(next.config.dataDir, 'node', systemClock);
     await checkSeries(next, this.#log);
     if (this.#stopping) return;
     for (const shared of this.#proxies[0]?.inherits ?? []) closeSync(shared);

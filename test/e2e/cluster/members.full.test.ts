@@ -1,4 +1,4 @@
-import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -8,7 +8,7 @@ import { existingCluster, nodeAt } from '../../../cli/local/cluster-dir.ts';
 import type { MemberList } from '../../../cli/member/list.ts';
 import { renderNodeConfig } from '../../../node/config/config-render.ts';
 import { HOST_TLS } from '../../../node/pki/paths.ts';
-import { processesOf } from '../../../node/process/processes.ts';
+import { processesWithConfig } from '../../../node/process/processes.ts';
 import type { MemberKind } from '../../../proto/binlogsvr-types.ts';
 import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
@@ -39,7 +39,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     await writers?.stop();
     await cluster?.destroy();
     // Kill the nodes of the extra hosts, in case a test failed before it removed them.
-    for (const { pid } of processesOf(hosts)) kill(pid);
+    for (const { pid } of globSync(join(hosts, '*', 'node.toml')).flatMap(processesWithConfig)) kill(pid);
     rmSync(hosts, { recursive: true, force: true });
   });
 

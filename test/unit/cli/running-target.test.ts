@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { afterEach, it } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import type { NodeId } from '../../../base/brands.ts';
 import type { NodePids } from '../../../base/messages/ipc.ts';
 import { RunningTarget } from '../../../cli/running-target.ts';
@@ -29,8 +29,8 @@ class TwoNodes extends RunningTarget {
     super('fake', source as never, { user: '', password: '' }, null);
   }
 
-  override async pids(node: number): Promise<NodePids | undefined> {
-    return this.#nodes[node - 1];
+  protected override localPids(node: number): NodePids {
+    return this.#nodes[node - 1] ?? NO_PIDS;
   }
 
   /** Of mysqld and agent of both nodes, whether it stands still. */
@@ -59,4 +59,13 @@ it('a process that two faults have frozen resumes only when both have ended', as
   await target.still([false, false, true, false]);
   await target.heal();
   await target.still([false, false, false, false]);
+});
+
+it('the pids that a node on another machine reports get no signal here', async () => {
+  const stranger = spawn('sleep', ['600'], { stdio: 'ignore' });
+  processes.push(stranger);
+  const source = { cluster: '', nodes: [], security: { secret: '' }, nodeDirs: new Map([[1, '/nonexistent']]) };
+  await using target = new RunningTarget('remote', source as never, { user: '', password: '' }, null);
+  target.pids = async () => ({ ...NO_PIDS, mysqld: stranger.pid! });
+  expect(await target.means.signal?.(1, 'mysqld', 'SIGKILL')).toBe(false);
 });

@@ -8,7 +8,7 @@ import { startNode } from '../../../../cli/local/node-start.ts';
 import { type NodeConfig, readNodeConfig } from '../../../../node/config/config.ts';
 import { ENTRY } from '../../../../node/entry.ts';
 import { DirLock } from '../../../../node/process/dir-lock.ts';
-import { processesOf } from '../../../../node/process/processes.ts';
+import { processesWithConfig } from '../../../../node/process/processes.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 import { freePort } from '../../../support/mysqld.ts';
 import { Arena, exitOf, until } from '../../node/process/fake/events.ts';
@@ -19,7 +19,7 @@ it('a node that somebody has just started is not started again, though it has no
   writeFileSync(script, 'setTimeout(() => {}, 60_000);');
   const beginning = spawn(process.execPath, [script, 'node', '--config', file], { stdio: 'ignore' });
   try {
-    await until(() => processesOf(file).length === 1);
+    await until(() => processesWithConfig(file).length === 1);
     const config = { file, node: 1, dataDir: join(arena.dir, 'data') } as NodeConfig;
     expect(startNode(config).started).toBe(false);
   } finally {
@@ -44,7 +44,7 @@ it('a node that takes its lock just then is waited for, though a second one was 
   expect(started).toBe(true);
   const log = join(config.dataDir, 'log', 'supervisor.log');
   await until(() => readFileSync(log, 'utf8').includes('in use'));
-  await until(() => processesOf(config.file).length === 0);
+  await until(() => processesWithConfig(config.file).length === 0);
   expect(check).not.toThrow();
 });
 

@@ -7,10 +7,10 @@ import { DirLock } from '../../../../node/process/dir-lock.ts';
 import { Launcher } from '../../../../node/process/launcher.ts';
 import {
   belongsTo,
-  commandBelongsTo,
   identify,
   isAlive,
   killAllOf,
+  ownerByCommand,
   processesOf,
   signalProcess,
   startTicksOf,
@@ -68,19 +68,45 @@ describe('processes', () => {
 
   it.each([
     [true, ['/usr/sbin/mysqld', '--defaults-file=/d/node-1/run/my.cnf']],
-    [true, ['/c/ld-linux-x86-64.so.2', '--library-path', '/c/lib', '/c/usr/sbin/mysqld', '--defaults-file=/d/my.cnf']],
+    [
+      true,
+      [
+        '/c/ld-linux-x86-64.so.2',
+        '--library-path',
+        '/c/lib',
+        '/c/usr/sbin/mysqld',
+        '--defaults-file=/d/node-1/run/my.cnf',
+      ],
+    ],
     [true, ['/n/node', '/app/cli/main.ts', 'node', '--config', '/d/node-1/node.toml']],
     [true, ['/n/node', '/app/dist/cli/main.js', 'internal', 'agent', '--config', '/d/node-1/node.toml']],
-    [true, ['/n/node', '--max-semi-space-size=4', '/app/cli/main.ts', 'internal', 'agent', '--config', '/d/node.toml']],
+    [
+      true,
+      [
+        '/n/node',
+        '--max-semi-space-size=4',
+        '/app/cli/main.ts',
+        'internal',
+        'agent',
+        '--config',
+        '/d/node-1/node.toml',
+      ],
+    ],
     [true, ['/n/node', '/usr/bin/phxsql', 'node', '--config=/d/node-1/node.toml']],
     [false, ['/usr/sbin/mysqld', '--defaults-file=/dd/my.cnf']],
+    [false, ['/usr/sbin/mysqld', '--datadir=/d/node-1/old']],
+    [false, ['grep', 'mysqld', '/d/node-1/log/agent.log']],
+    [false, ['mysqldump', '--defaults-file=/d/node-1/run/my.cnf']],
+    [false, ['my_print_defaults', '--defaults-file=/d/node-1/run/my.cnf', 'mysqld']],
+    [false, ['/n/node', '/usr/bin/phxsql', 'node', '--config', '/d/node-1/other.toml']],
+    [false, ['/n/node', '/usr/bin/phxsql', 'node', '--config', '/d/node-1/node.toml', 'restart']],
     [false, ['vi', '/d/node-1/node.toml']],
     [false, ['/n/node', '/app/cli/main.ts', 'status', '--dir', '/d']],
     [false, ['/n/node', '/app/cli/main.ts', 'cluster', 'stop', '--dir', '/d']],
     [false, ['/n/node', '--flag']],
     [false, []],
-  ])('belong to /d by their command line: %s %j', (expected, command) => {
-    expect(commandBelongsTo(command, '/d')).toBe(expected);
+  ])('belong to /d/node-1 by their command line: %s %j', (expected, command) => {
+    expect(ownerByCommand(command)).toBe(expected ? '/d/node-1' : null);
   });
 });
 
