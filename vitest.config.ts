@@ -1,6 +1,7 @@
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { SlowestFiles } from './test/support/slowest-files.ts';
 
 /*
  * This file divides the tests into tiers and projects, and sets their time limits. PHXSQL_TIER chooses the files:
@@ -55,8 +56,8 @@ const NEED_TOOLS = [
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
-  'test/e2e/cluster/{reprovision,row-apply,split,upgrade,xa-failover}.test.ts',
-  'test/e2e/{backup/partial-restore,backup/point-in-time,failures/power-cut,standby/promotion}.test.ts',
+  'test/e2e/cluster/{reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
+  'test/e2e/{backup/partial-restore,backup/point-in-time,check/kept-data,failures/power-cut,standby/promotion}.test.ts',
 ];
 
 const ONLY_IN_FULL = ['test/{e2e,integration}/**/*.full.test.ts'];
@@ -112,6 +113,7 @@ const e2e = {
  */
 export default defineConfig({
   test: {
+    reporters: tier === 'ci' || full ? ['default', new SlowestFiles()] : ['default'],
     projects: [
       { test: { ...unit, name: 'unit', include: include(ISOLATED) } },
       { test: { ...unit, name: 'unit-shared', include: include(PARTS, ISOLATED), isolate: false } },

@@ -2,10 +2,9 @@ import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
-import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-describe.runIf(FULL)('right data is never replaced with wrong data', { timeout: 600_000 }, () => {
+describe('right data is never replaced with wrong data', { timeout: 600_000 }, () => {
   let cluster: TestCluster;
   let [first, wrong, right] = [0, 0, 0];
   beforeAll(async () => {

@@ -9,7 +9,7 @@ import { eventually } from '../../support/wait.ts';
 const FILLED_IN = 'closed holes in gtid_executed';
 const APP = { user: 'app', password: 'app password' };
 
-describe.runIf(FULL)('XA transactions that are prepared when the master changes', () => {
+describe('XA transactions that are prepared when the master changes', () => {
   let cluster: TestCluster;
   let ids = 0;
   beforeEach(async () => {
@@ -113,99 +113,117 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     ["the master's mysqld", 'ROLLBACK', true],
     ["every process of the master's node", 'ROLLBACK', false],
   ] as const;
-  test.each(failovers)('kill -9 of %s, then XA %s (compressed: %s)', async (what, how, compressed) => {
-    const { xid, id } = await prepare({ compressed });
-    const before = await cluster.status();
-    const master = before.master as number;
-    expect(await preparedOn(master)).toBe(1);
-    const said = [1, 2, 3].map((node) => log(node).length);
-    await (what === "the master's mysqld" ? cluster.killMysqld(master) : cluster.killNode(master));
-    const next = await newMaster(before.epoch);
-    expect(log(next).slice(said[next - 1])).toMatch(
-      /XA transactions are prepared .*log_replica_updates=ON before it campaigns/,
-    );
-    // A node that restarted mysqld for the election and was not elected restarts it once more.
-    await eventually('it is prepared on every node', 120_000, async () => {
+  test.each(FULL ? failovers : [failovers[1]])(
+    'kill -9 of %s, then XA %s (compressed: %s)',
+    async (what, how, compressed) => {
+      const { xid, id } = await prepare({ compressed });
+      const before = await cluster.status();
+      const master = before.master as number;
+      expect(await preparedOn(master)).toBe(1);
+      const said = [1, 2, 3].map((node) => log(node).length);
+      await (what === "the master's mysqld" ? cluster.killMysqld(master) : cluster.killNode(master));
+      const next = await newMaster(before.epoch);
+      expect(log(next).slice(said[next - 1])).toMatch(
+        /XA transactions are prepared .*log_replica_updates=ON before it campaigns/,
+      );
+      // A node that restarted mysqld for the election and was not elected restarts it once more.
+      await eventually('it is prepared on every node', 120_000, async () => {
+        await cluster.converged(120_000);
+        for (const { id: node } of before.nodes) expect(await preparedOn(node), `prepared on node ${node}`).toBe(1);
+        return true;
+      });
+      await resolve(how, xid);
+      await expectOnAll(id, how === 'COMMIT');
+      expect(setAside()).toEqual([]);
+    },
+  );
+
+  test.runIf(FULL)(
+    'at a switchover the successor restarts its mysqld before the master closes its sessions',
+    async () => {
+      const { xid, id } = await prepare();
+      const [replica] = await cluster.replicas();
+      const to = (replica as { id: number }).id;
+      await cluster.cli(['switchover', String(to), '--timeout', '60']);
+      expect((await cluster.master()).id).toBe(to);
+      expect(log(to)).toMatch(/log_replica_updates=ON before it takes over/);
+      await resolve('COMMIT', xid);
+      await expectOnAll(id, true);
+      expect(setAside()).toEqual([]);
+    },
+  );
+
+  test.runIf(FULL)(
+    'without a prepared transaction, no mysqld restarts and the next master keeps its settings',
+    async () => {
+      const before = await cluster.converged();
+      const master = before.master as number;
+      await cluster.killMysqld(master);
+      const next = await newMaster(before.epoch);
+      const was = before.nodes.find(({ id }) => id === next);
+      expect((await cluster.node(next)).pids.mysqld === was?.pids.mysqld || next === master).toBe(true);
+      await cluster.converged();
+    },
+  );
+
+  test.runIf(FULL)(
+    'status names an abandoned XA transaction and the statements that end it, until one of them is run',
+    async () => {
+      const { id } = await prepare();
+      const named =
+        /XA transaction (X'.*',7) has been prepared for 1 min \(.*:\d+\); end it .* with XA COMMIT (.*) or XA ROLLBACK (.*)$/;
+      const found = await eventually('it is named', 120_000, async () => {
+        const { warnings } = await cluster.status();
+        return warnings.map((warning) => named.exec(warning)).find((match) => match !== null);
+      });
+      expect(found.slice(2)).toEqual([found[1], found[1]]);
+      expect(await cluster.cli(['status'])).toContain(`warning: XA transaction ${found[1]}`);
+      const { rw } = await cluster.master();
+      await cluster.sql(rw, `XA ROLLBACK ${found[3]}`);
+      await expectOnAll(id, false);
+      expect((await cluster.status()).warnings.filter((warning) => /XA|prepared/.test(warning))).toEqual([]);
+    },
+  );
+
+  test.runIf(FULL)(
+    'an XA PREPARE whose format id no replica can apply fails, and the cluster keeps serving',
+    async () => {
+      const before = await cluster.converged();
+      const client = await cluster.connect((await cluster.master()).rw);
+      client.on('error', () => {});
+      const xid = `'${'g'.repeat(64)}','${'b'.repeat(64)}',10000000000`;
+      await client.query(`XA START ${xid}`);
+      await client.query("INSERT INTO xa.t VALUES (5000, 'nobody can follow')");
+      await client.query(`XA END ${xid}`);
+      await expect(client.query(`XA PREPARE ${xid}`)).rejects.toThrow();
+      client.destroy();
+      await eventually('another epoch', 60_000, async () => (await cluster.status()).epoch > before.epoch);
+      await cluster.sql((await cluster.master(60_000)).rw, "INSERT INTO xa.t VALUES (5001, 'goes on')");
       await cluster.converged(120_000);
-      for (const { id: node } of before.nodes) expect(await preparedOn(node), `prepared on node ${node}`).toBe(1);
-      return true;
-    });
-    await resolve(how, xid);
-    await expectOnAll(id, how === 'COMMIT');
-    expect(setAside()).toEqual([]);
-  });
+      expect(new Set(await cluster.checksums('xa')).size).toBe(1);
+      expect(await cluster.adminQuery(1, 'SELECT id FROM xa.t WHERE id >= 5000')).toEqual([{ id: 5001 }]);
+    },
+  );
 
-  test('at a switchover the successor restarts its mysqld before the master closes its sessions', async () => {
-    const { xid, id } = await prepare();
-    const [replica] = await cluster.replicas();
-    const to = (replica as { id: number }).id;
-    await cluster.cli(['switchover', String(to), '--timeout', '60']);
-    expect((await cluster.master()).id).toBe(to);
-    expect(log(to)).toMatch(/log_replica_updates=ON before it takes over/);
-    await resolve('COMMIT', xid);
-    await expectOnAll(id, true);
-    expect(setAside()).toEqual([]);
-  });
-
-  test('without a prepared transaction, no mysqld restarts and the next master keeps its settings', async () => {
-    const before = await cluster.converged();
-    const master = before.master as number;
-    await cluster.killMysqld(master);
-    const next = await newMaster(before.epoch);
-    const was = before.nodes.find(({ id }) => id === next);
-    expect((await cluster.node(next)).pids.mysqld === was?.pids.mysqld || next === master).toBe(true);
-    await cluster.converged();
-  });
-
-  test('status names an abandoned XA transaction and the statements that end it, until one of them is run', async () => {
-    const { id } = await prepare();
-    const named =
-      /XA transaction (X'.*',7) has been prepared for 1 min \(.*:\d+\); end it .* with XA COMMIT (.*) or XA ROLLBACK (.*)$/;
-    const found = await eventually('it is named', 120_000, async () => {
-      const { warnings } = await cluster.status();
-      return warnings.map((warning) => named.exec(warning)).find((match) => match !== null);
-    });
-    expect(found.slice(2)).toEqual([found[1], found[1]]);
-    expect(await cluster.cli(['status'])).toContain(`warning: XA transaction ${found[1]}`);
-    const { rw } = await cluster.master();
-    await cluster.sql(rw, `XA ROLLBACK ${found[3]}`);
-    await expectOnAll(id, false);
-    expect((await cluster.status()).warnings.filter((warning) => /XA|prepared/.test(warning))).toEqual([]);
-  });
-
-  test('an XA PREPARE whose format id no replica can apply fails, and the cluster keeps serving', async () => {
-    const before = await cluster.converged();
-    const client = await cluster.connect((await cluster.master()).rw);
-    client.on('error', () => {});
-    const xid = `'${'g'.repeat(64)}','${'b'.repeat(64)}',10000000000`;
-    await client.query(`XA START ${xid}`);
-    await client.query("INSERT INTO xa.t VALUES (5000, 'nobody can follow')");
-    await client.query(`XA END ${xid}`);
-    await expect(client.query(`XA PREPARE ${xid}`)).rejects.toThrow();
-    client.destroy();
-    await eventually('another epoch', 60_000, async () => (await cluster.status()).epoch > before.epoch);
-    await cluster.sql((await cluster.master(60_000)).rw, "INSERT INTO xa.t VALUES (5001, 'goes on')");
-    await cluster.converged(120_000);
-    expect(new Set(await cluster.checksums('xa')).size).toBe(1);
-    expect(await cluster.adminQuery(1, 'SELECT id FROM xa.t WHERE id >= 5000')).toEqual([{ id: 5001 }]);
-  });
-
-  test('an XA transaction that is prepared on a replica without writes is not logged, and a restart rolls it back', async () => {
-    const [replica] = await cluster.replicas();
-    const { ro, id, pids } = replica as NodeStatus;
-    const app = await cluster.connect(ro, undefined, APP);
-    for (const statement of ["XA START 'read'", 'SELECT COUNT(*) FROM xa.t', "XA END 'read'", "XA PREPARE 'read'"]) {
-      await app.query(statement);
-    }
-    app.destroy();
-    await eventually('another mysqld', 60_000, async () => {
-      const now = (await cluster.node(id)).pids.mysqld;
-      return now !== null && now !== pids.mysqld;
-    });
-    await cluster.healthy();
-    expect(await preparedOn(id)).toBe(0);
-    expect(setAside()).toEqual([]);
-  });
+  test.runIf(FULL)(
+    'an XA transaction that is prepared on a replica without writes is not logged, and a restart rolls it back',
+    async () => {
+      const [replica] = await cluster.replicas();
+      const { ro, id, pids } = replica as NodeStatus;
+      const app = await cluster.connect(ro, undefined, APP);
+      for (const statement of ["XA START 'read'", 'SELECT COUNT(*) FROM xa.t', "XA END 'read'", "XA PREPARE 'read'"]) {
+        await app.query(statement);
+      }
+      app.destroy();
+      await eventually('another mysqld', 60_000, async () => {
+        const now = (await cluster.node(id)).pids.mysqld;
+        return now !== null && now !== pids.mysqld;
+      });
+      await cluster.healthy();
+      expect(await preparedOn(id)).toBe(0);
+      expect(setAside()).toEqual([]);
+    },
+  );
 
   test('a replica on which a user runs XA COMMIT sets its data aside and is re-cloned', async () => {
     await useXa(20);
@@ -240,7 +258,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
    * A mysqld that does not log what it replicates keeps the GTIDs of XA PREPAREs only in memory. After a kill it lacks
    * those of all XA transactions since its last start (agent/recovery/prefix-holes.ts).
    */
-  describe('once XA transactions were used', () => {
+  describe.runIf(FULL)('once XA transactions were used', () => {
     /** Of XA transactions in the log half are committed, the other half rolled back; the last two stay prepared. */
     async function used(): Promise<Readonly<{ before: Status; master: number; replicas: readonly number[] }>> {
       await useXa(60);

@@ -29,7 +29,7 @@ import { eventually } from '../../support/wait.ts';
 const NOBODY_TAKES_OVER_MS = 6000;
 
 /** The findings of docs/SCHEDULES.md that no other test runs against real servers. */
-describe.runIf(FULL)('the schedules of docs/SCHEDULES.md on real servers', () => {
+describe('the schedules of docs/SCHEDULES.md on real servers', () => {
   let cluster: TestCluster;
   let row = 0;
   beforeAll(async () => {
@@ -84,7 +84,7 @@ describe.runIf(FULL)('the schedules of docs/SCHEDULES.md on real servers', () =>
       throw new Error(`${state}: ${reason}`);
     });
 
-  test('20: a replica attaches again soon after its binlogsvr died', async () => {
+  test.runIf(FULL)('20: a replica attaches again soon after its binlogsvr died', async () => {
     const [, slave] = await masterAndReplica();
     kill(slave.pids.binlogsvr);
     const id = await write();
@@ -110,7 +110,7 @@ describe.runIf(FULL)('the schedules of docs/SCHEDULES.md on real servers', () =>
     expect((await cluster.status()).epoch).toBe(before.epoch);
   });
 
-  test('27: FLUSH TABLES WITH READ LOCK on the master holds writes up, and nobody takes over', async () => {
+  test.runIf(FULL)('27: FLUSH TABLES WITH READ LOCK on the master holds writes up, and nobody takes over', async () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     const backup = await cluster.admin(master.id);
@@ -213,7 +213,7 @@ describe.runIf(FULL)('the schedules of docs/SCHEDULES.md on real servers', () =>
     expect(await cluster.adminQuery(old.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test('when another process holds a port, status says so and the data stays as it is', async () => {
+  test.runIf(FULL)('when another process holds a port, status says so and the data stays as it is', async () => {
     const [, slave] = await masterAndReplica();
     const agentLog = join(cluster.nodeDir(slave.id), 'log', 'agent.log');
     const before = readFileSync(agentLog, 'utf8').length;
@@ -260,20 +260,23 @@ describe.runIf(FULL)('the schedules of docs/SCHEDULES.md on real servers', () =>
     expect(await cluster.adminQuery(master.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test('RESET BINARY LOGS AND GTIDS on a replica that dies before its agent notices is found at the next start', async () => {
-    const [, slave] = await masterAndReplica();
-    kill(slave.pids.agent, 'SIGSTOP');
-    try {
-      await cluster.adminQuery(slave.id, 'STOP REPLICA; RESET BINARY LOGS AND GTIDS');
-      kill(slave.pids.mysqld);
-      await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
-    } finally {
-      kill(slave.pids.agent, 'SIGCONT');
-    }
-    await reprovisioned(slave.id, /cannot be applied to this node's data/);
-    await write();
-    await equal();
-  });
+  test.runIf(FULL)(
+    'RESET BINARY LOGS AND GTIDS on a replica that dies before its agent notices is found at the next start',
+    async () => {
+      const [, slave] = await masterAndReplica();
+      kill(slave.pids.agent, 'SIGSTOP');
+      try {
+        await cluster.adminQuery(slave.id, 'STOP REPLICA; RESET BINARY LOGS AND GTIDS');
+        kill(slave.pids.mysqld);
+        await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
+      } finally {
+        kill(slave.pids.agent, 'SIGCONT');
+      }
+      await reprovisioned(slave.id, /cannot be applied to this node's data/);
+      await write();
+      await equal();
+    },
+  );
 
   const openings: readonly [string, string, RegExp][] = [
     [
@@ -394,48 +397,54 @@ describe.runIf(FULL)('the schedules of docs/SCHEDULES.md on real servers', () =>
     }
   });
 
-  test('a data directory that was replaced by a foreign one is set aside, and the node is re-cloned', async () => {
-    const home = mkdtempSync(join(tmpdir(), 'phx-e2e-foreign-'));
-    const foreign = await PlainServer.make(home);
-    onTestFinished(async () => {
-      await foreign.kill();
-      rmSync(home, { recursive: true, force: true });
-    });
-    await foreign.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
-    await foreign.query('CREATE DATABASE theirs', 'CREATE TABLE theirs.t (id INT PRIMARY KEY)');
-    await foreign.stop();
-    const [, slave] = await masterAndReplica();
-    const manager = JSON.parse(readFileSync(join(cluster.dir, 'run', 'manager.json'), 'utf8')) as { pid: number };
-    const data = join(cluster.nodeDir(slave.id), 'mysql');
-    kill(manager.pid, 'SIGSTOP');
-    try {
-      await cluster.killNode(slave.id);
-      await eventually('its mysqld is gone', 10_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
-      rmSync(data, { recursive: true });
-      renameSync(foreign.datadir, data);
-    } finally {
-      kill(manager.pid, 'SIGCONT');
-    }
-    await reprovisioned(slave.id, /data directory of another cluster/);
-    await equal();
-    const aside = readdirSync(cluster.nodeDir(slave.id)).filter((name) => name.startsWith('mysql.set-aside-'));
-    expect(aside.some((name) => existsSync(join(cluster.nodeDir(slave.id), name, 'theirs')))).toBe(true);
-  });
+  test.runIf(FULL)(
+    'a data directory that was replaced by a foreign one is set aside, and the node is re-cloned',
+    async () => {
+      const home = mkdtempSync(join(tmpdir(), 'phx-e2e-foreign-'));
+      const foreign = await PlainServer.make(home);
+      onTestFinished(async () => {
+        await foreign.kill();
+        rmSync(home, { recursive: true, force: true });
+      });
+      await foreign.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
+      await foreign.query('CREATE DATABASE theirs', 'CREATE TABLE theirs.t (id INT PRIMARY KEY)');
+      await foreign.stop();
+      const [, slave] = await masterAndReplica();
+      const manager = JSON.parse(readFileSync(join(cluster.dir, 'run', 'manager.json'), 'utf8')) as { pid: number };
+      const data = join(cluster.nodeDir(slave.id), 'mysql');
+      kill(manager.pid, 'SIGSTOP');
+      try {
+        await cluster.killNode(slave.id);
+        await eventually('its mysqld is gone', 10_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
+        rmSync(data, { recursive: true });
+        renameSync(foreign.datadir, data);
+      } finally {
+        kill(manager.pid, 'SIGCONT');
+      }
+      await reprovisioned(slave.id, /data directory of another cluster/);
+      await equal();
+      const aside = readdirSync(cluster.nodeDir(slave.id)).filter((name) => name.startsWith('mysql.set-aside-'));
+      expect(aside.some((name) => existsSync(join(cluster.nodeDir(slave.id), name, 'theirs')))).toBe(true);
+    },
+  );
 
-  test('a data directory with a damaged ibdata1, on which mysqld does not start, is set aside and the node is re-cloned', async () => {
-    const [, slave] = await masterAndReplica();
-    const data = join(cluster.nodeDir(slave.id), 'mysql');
-    await whileDown(slave, async () => {
-      const { size } = statSync(join(data, 'ibdata1'));
-      writeFileSync(join(data, 'ibdata1'), Buffer.alloc(size, 0xa5));
-    });
-    await reprovisioned(slave.id, /does not start with this data directory/);
-    await write();
-    await equal();
-    expect(readdirSync(cluster.nodeDir(slave.id)).filter((name) => name.startsWith('mysql.trial'))).toEqual([]);
-  });
+  test.runIf(FULL)(
+    'a data directory with a damaged ibdata1, on which mysqld does not start, is set aside and the node is re-cloned',
+    async () => {
+      const [, slave] = await masterAndReplica();
+      const data = join(cluster.nodeDir(slave.id), 'mysql');
+      await whileDown(slave, async () => {
+        const { size } = statSync(join(data, 'ibdata1'));
+        writeFileSync(join(data, 'ibdata1'), Buffer.alloc(size, 0xa5));
+      });
+      await reprovisioned(slave.id, /does not start with this data directory/);
+      await write();
+      await equal();
+      expect(readdirSync(cluster.nodeDir(slave.id)).filter((name) => name.startsWith('mysql.trial'))).toEqual([]);
+    },
+  );
 
-  test('21: a node without a majority serves reads but no writes', async () => {
+  test.runIf(FULL)('21: a node without a majority serves reads but no writes', async () => {
     const rows = await write();
     const [, slave] = await masterAndReplica();
     await cluster.cli(['cluster', 'stop']);

@@ -14,7 +14,7 @@ const signal = (pids: readonly (number | null)[], name: NodeJS.Signals): void =>
 /**
  * Checks invariant I5 on a real cluster whose nodes freeze while clients use them. test/e2e/docker covers partitions.
  */
-describe.runIf(FULL).each(['lease', 'quorum'] as const)('fresh_reads = %s', (mode) => {
+describe.each(['lease', 'quorum'] as const)('fresh_reads = %s', (mode) => {
   let cluster: TestCluster;
   let clients: FreshReads;
 
@@ -49,9 +49,12 @@ describe.runIf(FULL).each(['lease', 'quorum'] as const)('fresh_reads = %s', (mod
     });
   }
 
-  test('no stale read is served when the whole node freezes and its mysqld resumes before its proxies', async () => {
-    await freeze(all, [({ mysqld }) => [mysqld], ({ proxy }) => proxy]);
-  });
+  test.runIf(FULL)(
+    'no stale read is served when the whole node freezes and its mysqld resumes before its proxies',
+    async () => {
+      await freeze(all, [({ mysqld }) => [mysqld], ({ proxy }) => proxy]);
+    },
+  );
 
   test('no stale read is served when the whole node freezes and its proxies resume before its mysqld', async () => {
     await freeze(all, [({ proxy }) => proxy, ({ supervisor }) => [supervisor], ({ mysqld }) => [mysqld]]);
