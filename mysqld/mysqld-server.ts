@@ -51,12 +51,15 @@ export interface BinlogDeletions {
   /** Removes deleted files from the index of a dead mysqld, and returns their number. */
   pruneIndex(): Promise<number>;
   /**
-   * Returns the state of the file that a running mysqld writes, which also counts as deleted if the index is gone. An
-   * empty file is put in the place of a deleted one, so that mysqld does not use its number again.
+   * Returns the state of the file that a running mysqld writes, which also counts as deleted if the index or the guard
+   * (mysqld/host/binlog-guard.ts) is gone. An empty file is put in the place of a deleted one, to keep its number.
    */
   guardCurrentFile(pid: number | null): Promise<BinlogFileState>;
-  /** Puts back a missing index with these names, and an empty file for the last of them if that is missing. */
-  restoreNames(names: readonly string[]): Promise<void>;
+  /**
+   * Puts back what is missing: the index with these names, an empty file for the last of them, and the guard.
+   * `awaitRotation` resolves when mysqld has finished any rotation that it had begun.
+   */
+  restoreNames(names: readonly string[], awaitRotation: () => Promise<unknown>): Promise<void>;
 }
 
 /** `serverUuid` replaces the server's present one. */

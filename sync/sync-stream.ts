@@ -42,6 +42,8 @@ export type StreamOptions = Readonly<{
   /** The first stream of an epoch may start before the store has settled. It ends if that gives another state. */
   settled: Promise<StoreState>;
   store: AppendStore;
+  /** Keeps mysqld from using the number of this binlog file again. Nothing in the file is acknowledged before that. */
+  guardFile: (name: string) => Promise<void>;
   flow: FlowOptions | undefined;
   clock: Clock;
   events: StreamEvents;
@@ -77,6 +79,8 @@ export class SyncStream {
   #ready: Promise<unknown> | null = null;
   /** The number of appends that the log has accepted once those in flight are applied. */
   #appendSeq: number;
+  /** The last binlog file that `guardFile` has covered. */
+  #guardedFile = '';
   #isAttached = false;
   #isPaused = false;
   #willAppend = false;
@@ -164,6 +168,7 @@ export class SyncStream {
     const { store, epoch, clock, events } = this.#options;
     if (this.#ready !== null) {
       this.#firstFile.resolve(this.reader.file);
+      this.#guard(this.reader.file); // The first commit after a change of master then need not wait for it.
       await this.#ready;
       this.#ready = null;
       if (!this.#connection.alive) return;
@@ -197,7 +202,19 @@ export class SyncStream {
    * until a poll that it began on the old one has ended, which takes up to 1 s (semisync_source_ack_receiver).
    */
   #sendAck({ file, position }: BinlogPosition): void {
-    if (this.#connection.alive) this.#connection.sendAck(encodeAck(file, position));
+    if (!this.#connection.alive) return;
+    if (file === this.#guardedFile) this.#connection.sendAck(encodeAck(file, position));
+    else this.#guard(file, () => this.#sendAck({ file, position }));
+  }
+
+  #guard(file: string, then?: () => void): void {
+    this.#options
+      .guardFile(file)
+      .then(() => {
+        this.#guardedFile = file;
+        then?.();
+      })
+      .catch((error: unknown) => this.#fail(error));
   }
 
   #becomeAttached(): void {

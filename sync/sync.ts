@@ -29,6 +29,8 @@ export type SyncOptions = Readonly<{
   /** The id of the process that sync runs in, for the status. */
   pid: number;
   store: AppendStore;
+  /** Keeps mysqld from using the number of this binlog file again. Nothing in the file is acknowledged before that. */
+  guardFile: (name: string) => Promise<void>;
   /** Flow control. Without it, acks are never delayed. */
   flow?: FlowOptions;
   clock: Clock;
@@ -151,7 +153,7 @@ export class Sync {
     settled: Promise<StoreState>,
     signal: AbortSignal,
   ): Promise<never> {
-    const { serverId, replicaUuid, store, flow, clock, log } = this.#options;
+    const { serverId, replicaUuid, store, guardFile, flow, clock, log } = this.#options;
     const { epoch, socketPath } = target;
     const events: StreamEvents = {
       attached: (appendSeq) => {
@@ -173,6 +175,7 @@ export class Sync {
       state,
       settled,
       store,
+      guardFile,
       flow,
       clock,
       events,

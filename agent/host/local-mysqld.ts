@@ -23,6 +23,7 @@ import type { NodeAddress, Security } from '../../base/topology.ts';
 import { isUuid } from '../../mysql/gtid/gtid.ts';
 import { freeAdminAddress } from '../../mysqld/host/admin-port.ts';
 import { readBinlogFile, readBinlogIndex } from '../../mysqld/host/binlog-files.ts';
+import { BinlogGuard } from '../../mysqld/host/binlog-guard.ts';
 import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
 import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
@@ -260,7 +261,9 @@ export class LocalMysqld implements MysqldServer {
     if (placeholder !== null) await writeFile(join(datadir, placeholder), '');
     // The cause of the last crash is saved now, in case the node stops before this mysqld answers.
     await this.damage.update();
-    const { file, args } = mysqldCommand(mysqlInstall, myCnf);
+    const guard = new BinlogGuard(this.#paths);
+    await guard.reset();
+    const { file, args } = mysqldCommand(mysqlInstall, myCnf, [guard.option]);
     return host.start({ file, args, cwd: datadir, logFile: outputLog });
   }
 

@@ -5,6 +5,7 @@
 
 import { reasonOf } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
 import type { BinlogFileState } from '../../mysqld/mysqld-server.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
 import type { AgentContext, TaskContext } from '../shared/context.ts';
@@ -46,10 +47,10 @@ async function uuidsInLog({ options }: AgentContext): Promise<readonly string[]>
  * Makes a running mysqld begin a new binlog file if its current one or the index was deleted, because sync cannot attach
  * to a deleted file.
  *
- * This must come before any other rotation. mysqld numbers a new file after the highest one in the directory, so it
- * would begin at 1 again. Semi-sync would then take every commit for acknowledged, because it has an ack for a later
- * position. If that has happened already, mysqld is condemned and this throws MysqldUnsafeError. `known` is the
- * result of guardCurrentFile, if the caller has just asked for it.
+ * This must come before any other rotation, which would end a mysqld that has lost its guard
+ * (mysqld/host/binlog-guard.ts). The guard keeps only the numbers that sync has acknowledged, so a replica can still use
+ * one twice. mysqld is then condemned, and this throws MysqldUnsafeError. `known` is the result of guardCurrentFile, if
+ * the caller has just asked for it.
  */
 export async function replaceDeletedBinlog(
   { server, admin, watch, log }: TaskContext,
@@ -60,15 +61,17 @@ export async function replaceDeletedBinlog(
   const state = known ?? (await deletions.guardCurrentFile(watch.pid));
   if (state === 'present') return;
   if (state === 'renumbered') {
-    const reason = 'the binlog was deleted and mysqld has reused a file number, so commits may not wait for their acks';
+    const reason = 'the binlog was deleted and mysqld has reused a file number';
     log.event('recovery', `restarting mysqld: ${reason}`, {});
     watch.condemn();
     throw new MysqldUnsafeError(reason);
   }
-  // mysqld answers from the index file that it has open, even if that was deleted.
-  const [rows = []] = await admin[connection](['SHOW BINARY LOGS'], STATEMENT_MS_MAX);
+  // mysqld answers from the index file that it has open, even if that was deleted. It does not answer during a rotation.
+  const listFiles = (): Promise<readonly (readonly Row[])[]> =>
+    admin[connection](['SHOW BINARY LOGS'], STATEMENT_MS_MAX);
+  const [rows = []] = await listFiles();
   const names = rows.map((row) => String(row['Log_name']));
-  await deletions.restoreNames(names);
+  await deletions.restoreNames(names, listFiles);
   await admin[connection](FRESH_FILE, STATEMENT_MS_MAX);
   log.event('recovery', 'the binlog was deleted while mysqld ran, so mysqld has begun a new file', {
     after: names.at(-1),

@@ -17,6 +17,7 @@ import type { DumpAccount } from '../../binlogsvr/dump/dump-session.ts';
 import { LogHold } from '../../binlogsvr/log/log-hold.ts';
 import type { NodeServices } from '../../binlogsvr/node-services.ts';
 import { readAdopted } from '../../mysqld/host/adopted-file.ts';
+import { BinlogGuard } from '../../mysqld/host/binlog-guard.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { normaliseSettingName } from '../../mysqld/settings/mysql-settings.ts';
 import { certificateStatus, mysqlCertificateFiles } from '../../proto/tls-files.ts';
@@ -234,12 +235,14 @@ function holdableLog(services: NodeServices): LogHold {
 /** Starts sync, which attaches to mysqld whenever the agent's report asks for that. */
 function startSync({ config, live, log }: Process, services: NodeServices, store: AppendGate): Sync {
   const { cluster, node, security } = config;
+  const guard = new BinlogGuard(nodePaths(config.dataDir));
   const sync = new Sync({
     serverId: syncServerId(node),
     replicaUuid: uuidOf(`${cluster} sync ${node}`),
     connect: mysqldSource(accountOf(security, 'sync')),
     pid: process.pid,
     store,
+    guardFile: (name) => guard.cover(name),
     flow: { policy: live.part(({ flow }) => flow), candidateLagMs: () => services.candidateLagMs },
     clock,
     log,

@@ -50,6 +50,8 @@ export type TestMysqldOptions = Readonly<{
   /** These lines go at the end of my.cnf, so they can override pinned settings too. */
   cnfOverrides?: readonly string[];
   serverId?: number;
+  /** Runs before each start, and returns further options for the command line. */
+  beforeStart?: (server: TestMysqld) => Promise<readonly string[]>;
 }>;
 
 /** Server ids come from a range that nodes do not use. */
@@ -156,7 +158,7 @@ export class TestMysqld implements AsyncDisposable {
       settings: { innodb_buffer_pool_size: '64M', ...REDO_LOG, ...settings },
     });
     writeFileSync(cnf, [text, ...cnfOverrides, ''].join('\n'));
-    const { file, args } = mysqldCommand(install, cnf);
+    const { file, args } = mysqldCommand(install, cnf, await this.#options.beforeStart?.(this));
     const [launcher, ...rest] = dyingWithUs([file, ...args]);
     const output = openSync(join(this.dir, 'output.log'), 'a');
     const child = spawn(launcher as string, rest, {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { exists, isMissing, writeDurably } from '../../../base/system/durable-file.ts';
 import { type BinlogIndex, binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
 import { readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
+import { BinlogGuard } from '../../../mysqld/host/binlog-guard.ts';
 import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
 import type { BinlogDeletions, BinlogFileState } from '../../../mysqld/mysqld-server.ts';
 import { numbersGoBack } from '../../mysqld/binlog-numbers.ts';
@@ -17,12 +18,14 @@ const FILE_MODE = 0o640;
 
 export class LocalBinlogDeletions implements BinlogDeletions {
   readonly #paths: NodePaths;
+  readonly #guard: BinlogGuard;
   readonly #index: () => Promise<BinlogIndex>;
   /** The newest file at the last check, and the mysqld that wrote it. */
   #seen: Readonly<{ pid: number | null; file: string }> | null = null;
 
   constructor(paths: NodePaths) {
     this.#paths = paths;
+    this.#guard = new BinlogGuard(paths);
     this.#index = cachedUntilChanged(paths.binlogIndex, readBinlogIndex);
   }
 
@@ -75,15 +78,16 @@ export class LocalBinlogDeletions implements BinlogDeletions {
     this.#seen = { pid, file };
     const state = await stateOf(index);
     if (state === 'deleted') await createIfMissing(binlogPath(index, file));
-    return state;
+    return state === 'present' && !(await this.#guard.isIntact()) ? 'deleted' : state;
   }
 
-  async restoreNames(names: readonly string[]): Promise<void> {
+  async restoreNames(names: readonly string[], awaitRotation: () => Promise<unknown>): Promise<void> {
     const index = await readBinlogIndex(this.#paths.binlogIndex);
     const newest = names.at(-1);
     if (newest === undefined) return;
     await createIfMissing(binlogPath(index, newest));
     if (index.lines.length === 0) await this.#writeIndex(names.map((name) => `./${name}`));
+    await this.#guard.restore(newest, awaitRotation);
   }
 
   #writeIndex(lines: readonly string[]): Promise<void> {

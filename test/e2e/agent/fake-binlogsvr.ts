@@ -49,6 +49,7 @@ export class FakeBinlogsvr implements BinlogsvrClient {
   constructor(node: number, clusterSecret: string) {
     this.#node = node;
     this.#sync = new Sync({
+      guardFile: async () => {},
       serverId: 900_001,
       replicaUuid: '00000000-0000-0000-0000-0000000000aa',
       connect: mysqldSource({ user: INTERNAL_ACCOUNTS.sync, password: internalPassword(clusterSecret, 'sync') }),

@@ -27,7 +27,7 @@ describe.runIf(FULL).each([
       .map((name) => join(datadir(id), name));
   const remove = (files: readonly string[]): void => {
     expect(files).not.toEqual([]);
-    for (const file of files) rmSync(file);
+    for (const file of files) rmSync(file, { recursive: true });
   };
   const newestOf = (id: number): string =>
     readFileSync(join(datadir(id), 'binlog.index'), 'utf8')
@@ -81,13 +81,28 @@ describe.runIf(FULL).each([
     if (config === '') expect(await mysqlds()).toEqual(pids);
   });
 
-  test('a master that rotates before its agent notices the deletion is restarted', async () => {
+  test('a master that rotates before its agent notices the deletion continues with a higher number', async () => {
+    await write();
     const { id, pids } = await cluster.master();
+    const before = newestOf(id);
     kill(pids.agent, 'SIGSTOP');
     try {
       remove(filesOf(id));
       await cluster.adminQuery(id, 'FLUSH LOCAL BINARY LOGS');
-      expect(newestOf(id)).toBe('./binlog.000001');
+      expect(newestOf(id) > before).toBe(true);
+    } finally {
+      kill(pids.agent, 'SIGCONT');
+    }
+    await expectWhole();
+    expect((await cluster.node(id)).pids.mysqld).toBe(pids.mysqld);
+  });
+
+  test('a master that has lost its guard too ends at that rotation, and is restarted', async () => {
+    const { id, pids } = await cluster.master();
+    kill(pids.agent, 'SIGSTOP');
+    try {
+      remove(filesOf(id, BOTH));
+      await expect(cluster.adminQuery(id, 'FLUSH LOCAL BINARY LOGS')).rejects.toThrow();
     } finally {
       kill(pids.agent, 'SIGCONT');
     }

@@ -82,7 +82,8 @@ describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP bega
   test('is re-cloned if it synced its binlog but that was deleted', async () => {
     await using cluster = await TestCluster.start({ config: `${CONFIG}\n[replication]\nsync_master = true` });
     const { id, rows } = await crashDuringRotation(cluster, (master) => {
-      for (const file of globSync(join(cluster.nodeDir(master), 'mysql', 'binlog.*'))) rmSync(file);
+      for (const file of globSync(join(cluster.nodeDir(master), 'mysql', 'binlog.*')))
+        rmSync(file, { recursive: true });
     });
     await cluster.converged(180_000);
     expect(readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8')).toContain(LOST);

@@ -22,6 +22,7 @@ describe('binlog from a real master through the log to a real replica', () => {
 
   const newSync = (): Sync =>
     new Sync({
+      guardFile: async () => {},
       serverId: 900_001,
       replicaUuid: '00000000-0000-0000-0000-0000000000aa',
       connect: mysqldSource({ user: INTERNAL_ACCOUNTS.sync, password: TEST_SYNC_PASSWORD }),

@@ -1,7 +1,9 @@
+import { spawnSync } from 'node:child_process';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { BinlogGuard } from '../../../mysqld/host/binlog-guard.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { MemoryLog } from '../../support/fakes/memory-log.ts';
@@ -15,8 +17,17 @@ const CASES: [string, string, string[]][] = [
 ];
 
 /** Starts a real mysqld with sync attached. */
-async function startMaster(cnfOverrides: string[] = []) {
-  const mysqld = await startTestMysqld({ cnfOverrides });
+async function startMaster(cnfOverrides: string[] = [], isGuarded = true) {
+  let guard!: BinlogGuard;
+  const mysqld = await startTestMysqld({
+    cnfOverrides,
+    beforeStart: async ({ datadir, dir }) => {
+      guard = new BinlogGuard({ datadir, runDir: dir, binlogIndex: 'binlog.index' });
+      if (!isGuarded) return [];
+      await guard.reset();
+      return [guard.option];
+    },
+  });
   onTestFinished(() => mysqld[Symbol.asyncDispose]());
   const log = MemoryLog.elected();
   const sync = new Sync({
@@ -25,6 +36,7 @@ async function startMaster(cnfOverrides: string[] = []) {
     connect: mysqldSource({ user: INTERNAL_ACCOUNTS.sync, password: TEST_SYNC_PASSWORD }),
     pid: process.pid,
     store: log,
+    guardFile: (name) => guard.cover(name),
     clock: systemClock,
     log: silentLogger,
     onStatus() {},
@@ -45,7 +57,7 @@ async function startMaster(cnfOverrides: string[] = []) {
     await eventually('the insert waits', 5_000, async () => (await status('wait_sessions')) === 1);
     return { outcome };
   };
-  return { mysqld, log, sync, status, waitingInsert };
+  return { mysqld, guard, log, sync, status, waitingInsert };
 }
 
 // A shutdown closes the clients' sockets after 2 s, or after 10 s if a dump thread is running.
@@ -97,4 +109,43 @@ test('a stream that starts early appends nothing from a state that the store doe
   sync.setTarget({ epoch: 1, socketPath: mysqld.socket }, { ...state, appendSeq: 0, file: null });
   await mysqld.query('INSERT INTO d.t VALUES (1)');
   expect(append.mock.calls[0]?.[1]).toBe(state.appendSeq);
+});
+
+/** The master has an ack in its third file, and gets no further one. No agent watches its files. */
+async function masterAfter(deletion: string, isGuarded = true) {
+  const master = await startMaster([], isGuarded);
+  await master.mysqld.query('FLUSH BINARY LOGS; FLUSH BINARY LOGS; INSERT INTO d.t VALUES (7)');
+  master.log.gate = new Promise(() => {});
+  spawnSync('sh', ['-c', deletion], { cwd: master.mysqld.datadir });
+  return master;
+}
+
+test('without the guard, an old ack confirms commits after the binlog was deleted', async () => {
+  const { mysqld } = await masterAfter('rm binlog.0*', false);
+  await mysqld.query('FLUSH BINARY LOGS; INSERT INTO d.t VALUES (1)');
+  expect(await mysqld.query('TABLE d.t')).toEqual([{ id: 1 }, { id: 7 }]);
+});
+
+test.each(['rm binlog.0*', 'rm -f binlog*'])('commits still wait after %s and a rotation', async (deletion) => {
+  const { mysqld, waitingInsert } = await masterAfter(deletion);
+  await mysqld.query('FLUSH BINARY LOGS');
+  await waitingInsert();
+  expect(await mysqld.query('TABLE d.t')).toEqual([{ id: 7 }]);
+});
+
+test('mysqld ends when a commit fills its file after rm -rf binlog*', async () => {
+  const { mysqld, guard } = await startMaster(['max_binlog_size=4096']);
+  await mysqld.query('CREATE TABLE d.big (v TEXT)');
+  spawnSync('sh', ['-c', 'rm -rf binlog*'], { cwd: mysqld.datadir });
+  await guard.cover('binlog.000002');
+  await expect(mysqld.query("INSERT INTO d.big VALUES (REPEAT('x', 5000))")).rejects.toThrow();
+  await eventually('mysqld ends', 30_000, () => mysqld.pid === 0);
+});
+
+test('mysqld rotates again once its guard is restored', async () => {
+  const { mysqld, guard, waitingInsert } = await masterAfter('rm -rf binlog*');
+  await guard.restore('binlog.000003', async () => expect(await guard.isIntact()).toBe(false));
+  await mysqld.query('FLUSH BINARY LOGS');
+  await waitingInsert();
+  expect(await mysqld.query('TABLE d.t')).toEqual([{ id: 7 }]);
 });

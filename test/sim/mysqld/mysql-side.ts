@@ -74,6 +74,7 @@ export class MysqlSide {
   #startSync(process: SimProcess, services: Server['services']): void {
     const { kernel, node } = this.#o;
     const sync = new Sync({
+      guardFile: async () => {},
       serverId: 0x7f00_0000 + node.id,
       replicaUuid: `00000000-0000-0000-0000-00000000000${node.id}`,
       connect: this.mysqld.sourceFor(process),

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { LocalBinlogDeletions } from '../../../../../agent/host/datadir/binlog-deletions.ts';
 import { writeServerUuid } from '../../../../../agent/host/datadir/server-uuid.ts';
+import { BinlogGuard } from '../../../../../mysqld/host/binlog-guard.ts';
 import { type NodePaths, nodePaths } from '../../../../../mysqld/host/node-paths.ts';
 
 let paths: NodePaths;
@@ -14,6 +15,7 @@ beforeEach(async () => {
   paths = nodePaths(dir);
   for (const each of [paths.datadir, paths.runDir]) mkdirSync(each);
   await writeServerUuid(paths.autoCnf, '3e11fa47-71ca-11e1-9e33-c80aa9429562', 1);
+  await new BinlogGuard(paths).reset();
   deletions = new LocalBinlogDeletions(paths);
   return () => rmSync(dir, { recursive: true });
 });
