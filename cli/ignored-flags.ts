@@ -1,7 +1,9 @@
 /** Warns of flags that were given and have no effect. They are not refused, because existing scripts may give them. */
-import type { Command, Option } from 'commander';
+
+import type { Command } from 'commander';
 import { say } from './output.ts';
 import { nameOf } from './program-common.ts';
+import { takesSet } from './set-option.ts';
 
 /** `flags` have no effect with any flag of `with`, or without the flag `without`, or else never. */
 type Rule = Readonly<{ flags: readonly string[]; with?: readonly string[]; without?: string }>;
@@ -86,12 +88,8 @@ export function warnOfIgnoredFlags(command: Command): void {
     } else if (rule.without === undefined) warnIfGiven(rule.flags, `on phxsql ${name}`);
     else if (!counts(rule.without)) warnIfGiven(rule.flags, `without ${rule.without}`);
   }
-  for (const { long = '' } of command.options.filter(takesOneValue)) {
+  for (const { long = '' } of command.options.filter((option) => !takesSet(option))) {
     if ((given.get(long)?.size ?? 0) > 1)
       say(`warning: ${long} was given more than once, and only the last value counts.`);
   }
 }
-
-/** Every flag that collects its values says so in its help. */
-const takesOneValue = ({ variadic, description }: Option): boolean =>
-  !variadic && !description.includes('may be repeated');

@@ -75,7 +75,8 @@ Exit status:
 
 A command without --config and --dir uses the configuration file that PHXSQL_CONFIG names. Without that variable it
 uses the cluster in ./.phxsql, or else the node of /etc/phxsql/node.toml.
-A flag that has no effect gets a warning on stderr, and the command goes on.
+A flag that has no effect gets a warning on stderr, and the command goes on. A flag that takes a set adds up when it is
+repeated. Any other keeps its last value, with a warning.
 Colours are used only on a terminal. NO_COLOR turns them off.
 `,
     );

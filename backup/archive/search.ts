@@ -22,8 +22,8 @@ export type ChangeKind = 'ddl' | 'insert' | 'update' | 'delete';
 export type Criteria = Readonly<{
   sinceMs?: number | undefined;
   untilMs?: number | undefined;
-  /** `schema.table`, `schema.*`, or `table` in any schema. */
-  table?: string | undefined;
+  /** Each is `schema.table`, `schema.*`, or `table` in any schema. */
+  tables?: readonly string[] | undefined;
   kinds?: readonly ChangeKind[] | undefined;
   /** Text that its statement contains, in upper or lower case. */
   match?: string | undefined;
@@ -74,12 +74,12 @@ export async function* searchLog(node: LogOfNode, criteria: Criteria): AsyncGene
 
 class Search {
   readonly #criteria: Criteria;
-  readonly #table: TableName | null;
+  readonly #tables: readonly TableName[] | null;
   #summary = new Summary();
 
   constructor(criteria: Criteria) {
     this.#criteria = criteria;
-    this.#table = criteria.table === undefined ? null : parseTableName(criteria.table);
+    this.#tables = criteria.tables?.map((name) => parseTableName(name)) ?? null;
   }
 
   push(parts: readonly Part[]): Found[] {
@@ -96,14 +96,14 @@ class Search {
 
   #fits({ statement, schema, changes, isOpaque }: Summary): boolean {
     const { kinds, match, minRows } = this.#criteria;
-    const table = this.#table;
+    const tables = this.#tables;
     if (match !== undefined && !statement.toLowerCase().includes(match.toLowerCase())) return false;
     const isWanted = (kind: ChangeKind): boolean => kinds === undefined || kinds.includes(kind);
     if (statement !== '' && isWanted('ddl') && minRows === undefined) {
-      if (table === null || statementConcerns(statement, schema, table)) return true;
+      if (tables === null || tables.some((table) => statementConcerns(statement, schema, table))) return true;
     }
     const fitting = [...changes.values()].filter(
-      (change) => isWanted(change.kind) && (table === null || sameTable(change.name, table)),
+      (change) => isWanted(change.kind) && (tables === null || tables.some((table) => sameTable(change.name, table))),
     );
     const rows = fitting.reduce((sum, change) => sum + (change.rows ?? Number.POSITIVE_INFINITY), 0);
     return isOpaque || (fitting.length > 0 && rows >= (minRows ?? 0));

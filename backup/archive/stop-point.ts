@@ -41,10 +41,14 @@ export function stopText(stop: StopPoint): string {
   return `${stop.kind === 'to-gtid' ? 'after' : 'before'} ${formatGtid(stop.gtid)}`;
 }
 
-/** Reads --skip-gtid. @throws PhxError CONFIG_INVALID */
-export function parseSkipped(text: string | undefined): GtidSet {
+/** Reads the values of --skip-gtid. @throws PhxError CONFIG_INVALID */
+export function parseSkipped(texts: readonly string[] = []): GtidSet {
+  return texts.reduce((all, text) => all.union(gtidsIn(text)), GtidSet.EMPTY);
+}
+
+function gtidsIn(text: string): GtidSet {
   try {
-    return GtidSet.parse(unquoted(text ?? ''));
+    return GtidSet.parse(unquoted(text));
   } catch {
     throw new PhxError('CONFIG_INVALID', `'${text}' is not a set of GTIDs.`, {
       hint: 'A set looks like 3e11fa47-71ca-11e1-9e33-c80aa9429562:23:40-42. The failed restore names the one to give.',

@@ -1,10 +1,9 @@
 /** The main loop of `phxsql verify --source`. */
 import { delay } from '../../base/async.ts';
 import { type Subject, subjectText } from '../../base/check/check-state.ts';
-import { PhxError } from '../../base/errors.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';
-import type { VerifyOptions } from '../../node/check/run.ts';
+import { tablesNamed, type VerifyOptions } from '../../node/check/run.ts';
 import { fullName } from '../../node/check/table.ts';
 import { hasPassed, type Proof, sumOf } from './proof.ts';
 import { onBoth } from './proof-reader.ts';
@@ -17,8 +16,7 @@ export async function proveStandby(
   { only, load, say }: Pick<VerifyOptions, 'only' | 'load' | 'say'>,
 ): Promise<Proof> {
   const listed = (await onBoth((await snapshots.take(null)).readers, (reader) => reader.tables())).flat();
-  const wanted = listed.filter((table) => only === '' || only === table.schema || only === subjectText(table));
-  if (wanted.length === 0 && only !== '') throw new PhxError('CONFIG_INVALID', `verify: there is no table ${only}`);
+  const wanted = tablesNamed(listed, only);
   wanted.sort((a, b) => (subjectText(a) < subjectText(b) ? -1 : 1));
   const proofs: Proof[] = [];
   for (const table of new Map(wanted.map((each) => [fullName(each), each])).values()) {

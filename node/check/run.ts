@@ -25,8 +25,8 @@ const SAVE_EVERY_MS = 500;
 const OTHER_SERIES = 'runs another series of MySQL than the master, so only its rows and columns are compared';
 
 export type VerifyOptions = Readonly<{
-  /** A schema, SCHEMA.TABLE, or '' for all tables and stored objects. */
-  only: string;
+  /** Each is a schema or SCHEMA.TABLE. Without any, all tables and stored objects are compared. */
+  only: readonly string[];
   /** The share of the time that is spent reading, in percent. */
   load: number;
   clock: Clock;
@@ -144,10 +144,9 @@ export class Verification {
   async #remaining({ readers }: Opened): Promise<readonly Subject[]> {
     const { only } = this.#options;
     const listed = (await Promise.all(readers.map((reader) => reader.tables()))).flat();
-    const wanted = listed.filter((table) => ['', table.schema, subjectText(table), nameOf(table)].includes(only));
-    if (wanted.length === 0 && only !== '') throw new PhxError('CONFIG_INVALID', `verify: there is no table ${only}`);
+    const wanted = tablesNamed(listed, only);
     wanted.sort((a, b) => (subjectText(a) < subjectText(b) ? -1 : 1));
-    const objects = only === '' ? OBJECT_KINDS.map((name) => ({ schema: '', name })) : [];
+    const objects = only.length === 0 ? OBJECT_KINDS.map((name) => ({ schema: '', name })) : [];
     const all = [...(this.#current === null ? [] : [this.#current.subject]), ...wanted, ...objects];
     const subjects = new Map(all.map((subject) => [nameOf(subject), subject]));
     for (const name of [...this.#progress.done, ...this.#skipped.keys()]) subjects.delete(name);
@@ -275,3 +274,11 @@ export const warningText = ({ node, table, what }: Difference): string =>
 
 /** Whether every node, table and kind of stored object was compared. */
 export const isComplete = ({ leftOut, skipped }: VerifyResult): boolean => leftOut.size === 0 && skipped.size === 0;
+
+/** Returns the tables that any of `names` selects, or all without names. @throws PhxError if a name selects none */
+export function tablesNamed<T extends Subject>(tables: readonly T[], names: readonly string[]): T[] {
+  const selects = (name: string, table: T): boolean => [table.schema, subjectText(table), nameOf(table)].includes(name);
+  const unknown = names.find((name) => !tables.some((table) => selects(name, table)));
+  if (unknown !== undefined) throw new PhxError('CONFIG_INVALID', `verify: there is no table ${unknown}`);
+  return tables.filter((table) => names.length === 0 || names.some((name) => selects(name, table)));
+}

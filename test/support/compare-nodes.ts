@@ -14,7 +14,7 @@ export async function compareNodes({ dir }: Readonly<{ dir: string }>, only = ''
   await using readers = new Readers(source, collector, systemClock);
   try {
     return await new Verification({
-      only,
+      only: only === '' ? [] : [only],
       load,
       clock: systemClock,
       readers,

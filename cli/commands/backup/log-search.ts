@@ -22,7 +22,7 @@ export type SearchFlags = Where &
   Readonly<{
     since?: string;
     until?: string;
-    table?: string;
+    table?: readonly string[];
     kind?: readonly ChangeKind[];
     match?: string;
     minRows?: number;
@@ -41,14 +41,14 @@ const DONE: Readonly<Record<ChangeKind, string>> = {
 };
 
 export async function searchTransactions(flags: SearchFlags): Promise<void> {
-  const { table, kind: kinds, match, minRows, max } = flags;
+  const { table: tables, kind: kinds, match, minRows, max } = flags;
   const [sinceMs, untilMs] = [flags.since, flags.until].map(momentOf);
   if (sinceMs !== undefined && untilMs !== undefined && sinceMs > untilMs) {
     throw new PhxError('CONFIG_INVALID', '--since is later than --until.');
   }
   let newest: Found[] = [];
   let count = 0;
-  for await (const found of search(flags, { sinceMs, untilMs, table, kinds, match, minRows })) {
+  for await (const found of search(flags, { sinceMs, untilMs, tables, kinds, match, minRows })) {
     count += 1;
     if (newest.push(found) >= 2 * max) newest = newest.slice(-max);
   }

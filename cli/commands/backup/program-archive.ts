@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { ChangeKind } from '../../../backup/archive/search.ts';
 import { atLeastOne, withWhere } from '../../program-flags.ts';
+import { SetOption } from '../../set-option.ts';
 import type { ArchiveFlags } from './backup-archive.ts';
 import type { SearchFlags } from './log-search.ts';
 
@@ -45,8 +46,8 @@ export function addLogCommand(program: Command): void {
   withWhere(log.command('search').description('find transactions, such as the one before which a restore should stop'))
     .option('--since <time>', "such as 30m, '14:00', 'yesterday 14:00' or '2026-01-31 14:00 Europe/Berlin'")
     .option('--until <time>', 'the end of the period, in the same forms as --since')
-    .option('--table <name>', "shop.orders, orders in any schema, or 'shop.*'")
-    .option('--kind <kinds>', `only these, separated by commas: ${KINDS.join(', ')}`, kinds)
+    .addOption(new SetOption('--table <name>', "shop.orders, orders in any schema, or 'shop.*'"))
+    .addOption(new SetOption('--kind <kinds>', `only these, separated by commas: ${KINDS.join(', ')}`, kinds))
     .option('--match <text>', 'only statements that contain this text, such as DROP')
     .option('--min-rows <n>', 'only transactions that change at least this many rows', rowCount)
     .option('--max <n>', 'show at most this many of the newest transactions', atLeastOne, 50)

@@ -1,6 +1,8 @@
 /** Declares `phxsql backup` and `phxsql restore`. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { atLeastOne, nodeNumber, portOffset, withWhere } from '../../program-flags.ts';
+import { SetOption } from '../../set-option.ts';
 import type { CreateFlags } from './backup-create.ts';
 import type { ListFlags, PruneFlags } from './backup-list.ts';
 import type { BackupVerifyFlags } from './backup-verify.ts';
@@ -14,8 +16,6 @@ const KEY_FILE = 'the key that the target is encrypted with';
 /** Adds the flags that name a target. Without --from, the cluster's [backup] settings name it. */
 const withTarget = (command: Command): Command =>
   withWhere(command.option('--from <target>', 'a directory or s3://BUCKET/PREFIX (default: target in [backup])'));
-
-const collect = (name: string, names: readonly string[] = []): readonly string[] => [...names, name];
 
 function mibPerSecond(text: string): number {
   const [, number, unit = 'm'] = /^(\d{1,6}(?:\.\d+)?) ?(?:([kmg])(?:i?b)?(?:\/s)?)?$/i.exec(text) ?? [];
@@ -42,7 +42,7 @@ export function addBackupCommands(program: Command): void {
 function addSchedulerCommand(program: Command): void {
   const scheduler = program.command('scheduler').description("control MySQL's scheduled events after a restore");
   withWhere(scheduler.command('resume').description('enable the events that a restore to a stop point has paused'))
-    .option('--except <event>', 'leave SCHEMA.EVENT disabled; may be repeated', collect)
+    .addOption(new SetOption('--except <event>', 'leave SCHEMA.EVENT disabled'))
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -129,11 +129,7 @@ function addRestoreCommand(program: Command): void {
     .command('restore')
     .description('make a new cluster from a backup and the archived log, or bring tables back into a running one')
     .option('--from <target>', 'a directory or s3://BUCKET/PREFIX (with --table, default: target in [backup])')
-    .option(
-      '--table <name>',
-      'restore only SCHEMA.TABLE or a whole SCHEMA, into the running cluster; may be repeated',
-      collect,
-    )
+    .addOption(new SetOption('--table <name>', 'restore only SCHEMA.TABLE or a whole SCHEMA, into the running cluster'))
     .option('--into <name>', 'with --table: the new SCHEMA.TABLE, or the SCHEMA in which the tables keep their names')
     .option(
       '--dir <dir>',
@@ -143,7 +139,9 @@ function addRestoreCommand(program: Command): void {
     .option('--to-time <time>', "stop at this time, such as '2026-01-31 14:05' (UTC unless it has a zone) or 10m")
     .option('--to-gtid <gtid>', 'stop after this transaction')
     .option('--before-gtid <gtid>', 'stop before this transaction')
-    .option('--skip-gtid <gtids>', 'leave out the changes of these transactions, if mysqld cannot apply them')
+    .addOption(
+      new SetOption('--skip-gtid <gtids>', 'leave out the changes of these transactions, if mysqld cannot apply them'),
+    )
     .option('--backup <id>', 'the backup to start from (default: the newest before the stop point)')
     .option('--key-file <file>', KEY_FILE)
     .option('--port-offset <n>', 'with --dir: add this number to every port', portOffset)

@@ -49,7 +49,7 @@ import { watching } from './watched.ts';
 
 export type RestoreFlags = TargetFlags &
   StopFlags &
-  Readonly<{ skipGtid?: string; backup?: string; portOffset?: number; settings?: string; json?: true }>;
+  Readonly<{ skipGtid?: readonly string[]; backup?: string; portOffset?: number; settings?: string; json?: true }>;
 
 /** A place that has been checked and is free. `next` says how to go on after `fill`. */
 type Destination = Readonly<{

@@ -15,7 +15,7 @@ import { sourceOf } from '../../status-source.ts';
 export type ChaosOptions = Readonly<{
   minutes: number;
   seed: number;
-  faults: string;
+  faults: readonly string[];
   out?: string;
   check?: string;
   json?: true;
@@ -33,7 +33,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
     const summary = await summarize(flags.check);
     return await end(flags, summary, summaryText(summary));
   }
-  const kinds = kindsOf(flags.faults);
+  const kinds = kindsOf(flags.faults.join(','));
   if (flags.minutes < 1 || flags.minutes > MINUTES_MAX) {
     throw new PhxError('CONFIG_INVALID', `--minutes ${flags.minutes} is not 1 to ${MINUTES_MAX}.`);
   }

@@ -17,7 +17,7 @@ import { openRootSession } from '../node/root-session.ts';
 
 export type ImportFlags = Where &
   Readonly<{ database?: string; replace?: true; dryRun?: true; passwordFile?: string; json?: true }> &
-  Readonly<{ collation?: Collations; force?: true }>;
+  Readonly<{ collation?: readonly (readonly [from: string, to: string])[]; force?: true }>;
 
 const ER_ACCESS_DENIED = 1045;
 const TERMINAL_EVERY_MS = 250;
@@ -30,7 +30,7 @@ export async function runImport(file: string, flags: ImportFlags): Promise<void>
   const options: ImportOptions = {
     database: flags.database ?? null,
     replace: flags.replace === true,
-    collations: flags.collation ?? {},
+    collations: collationsOf(flags.collation),
     force: flags.force === true,
     startTrialServer: () => startTrialServer(flags, cluster),
     onProgress: progressOf(dump),
@@ -91,4 +91,14 @@ function progressText(bytes: number, size: number | null, elapsedMs: number): st
   if (size === null || bytes === 0) return `${mib(bytes)} MiB`;
   const left = durationText((Math.max(0, size - bytes) / bytes) * elapsedMs);
   return `${mib(bytes)} of ${mib(size)} MiB (${Math.floor((100 * bytes) / size)} %), about ${left} left`;
+}
+
+/** The last replacement that is given for a collation counts. */
+export function collationsOf(given: ImportFlags['collation'] = []): Collations {
+  const collations = Object.fromEntries(given);
+  for (const [from, to] of given) {
+    if (collations[from] !== to)
+      say(`warning: --collation ${from}=${to} has no effect, because a later one replaces it.`);
+  }
+  return collations;
 }

@@ -1,6 +1,8 @@
 /** Declares `phxsql chaos`. */
+
 import { type Command, Option } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
+import { SetOption } from '../../set-option.ts';
 import type { ChaosOptions } from './chaos.ts';
 
 const SEEDS = 1_000_000;
@@ -15,7 +17,12 @@ export function addChaosCommand(program: Command): void {
         .argParser(integer)
         .default(Date.now() % SEEDS, 'from the clock'),
     )
-    .option('--faults <list>', 'kinds and groups of faults, separated by commas; -KIND excludes one', 'all')
+    .addOption(
+      new SetOption('--faults <list>', 'kinds and groups of faults, separated by commas; -KIND excludes one').default(
+        ['all'],
+        'all',
+      ),
+    )
     .option('--out <dir>', 'where to write history.jsonl, report.html and verdict.json (default: a new directory here)')
     .option('--check <history>', 'only check a recorded history')
     .option('--json', 'print the verdict as JSON')

@@ -1,14 +1,14 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import type { Collations } from '../../../migrate/import/collations.ts';
 import { withWhere } from '../../program-flags.ts';
+import { SetOption } from '../../set-option.ts';
 import type { ImportFlags } from './import.ts';
 
 // Declares `phxsql import`.
 
-function collation(text: string, others: Collations = {}): Collations {
+function collation(text: string): readonly [readonly [string, string]] {
   const [, from, to] = /^(\w+)=(\w+)$/.exec(text.toLowerCase()) ?? [];
   if (from === undefined || to === undefined) throw new InvalidArgumentError('Give two collations as OLD=NEW.');
-  return { ...others, [from]: to };
+  return [[from, to]];
 }
 
 export function addImportCommand(program: Command): void {
@@ -17,7 +17,7 @@ export function addImportCommand(program: Command): void {
     .option('--database <name>', 'the database for a dump that names none; it is created if it is missing')
     .option('--replace', 'let the dump replace tables that exist')
     .option('--dry-run', 'change nothing, and report what an import would change in the dump, or what would stop it')
-    .option('--collation <old=new>', 'use another collation in place of one in the dump; may be repeated', collation)
+    .addOption(new SetOption('--collation <old=new>', 'use another collation in place of one in the dump', collation))
     .option('--force', 'try nothing beforehand, and load a dump that may have lost characters or its end')
     .option('--password-file <file>', "read root's password from this file")
     .option('--json', 'print the report as JSON')

@@ -1,7 +1,9 @@
 /** Declares `phxsql init`. */
+
 import type { Command } from 'commander';
 import { parseHostList } from '../../../node/config/input/hosts.ts';
 import { DEFAULT_DIR, portOffset } from '../../program-flags.ts';
+import { SetOption } from '../../set-option.ts';
 import type { InitOptions } from './init.ts';
 import type { HostsOptions } from './init-hosts.ts';
 
@@ -18,25 +20,26 @@ type Flags = Omit<InitOptions, 'datadir'> &
     acceptDifferences?: true;
   }>;
 
-const collect = (name: string, names: readonly string[]): readonly string[] => [...names, ...parseHostList(name)];
-
 export function addInitCommand(program: Command): void {
   program
     .command('init')
     .description('prepare a cluster on several hosts, or begin one with the data of an existing MySQL server')
-    .option(
-      '--hosts <list>',
-      'write a directory for each of these hosts (names or IP addresses, separated by commas)',
-      parseHostList,
+    .addOption(
+      new SetOption(
+        '--hosts <list>',
+        'write a directory for each of these hosts (names or IP addresses, separated by commas)',
+        parseHostList,
+      ),
     )
     .option('--out <dir>', 'with --hosts: where to write the directories')
     .option('--cluster <name>', 'with --hosts: the name of the cluster (default: phxsql, or its present name)')
     .option('--data-dir <dir>', 'with --hosts: the data directory of each node on its host', '/var/lib/phxsql')
-    .option(
-      '--service-name <name>',
-      'with --hosts: a name that clients connect to, for the certificates; may be repeated',
-      collect,
-      [],
+    .addOption(
+      new SetOption(
+        '--service-name <name>',
+        'with --hosts: a name that clients connect to, for the certificates',
+        parseHostList,
+      ).default([]),
     )
     .option(
       '--root-password-file <file>',

@@ -1,6 +1,8 @@
 /** Declares the `phxsql verify` command. */
+
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
+import { SetOption } from '../../set-option.ts';
 import type { SourceVerifyFlags } from './source-verify.ts';
 import type { VerifyFlags } from './verify.ts';
 
@@ -10,7 +12,7 @@ export function addVerifyCommand(program: Command): void {
     .description(
       'compare the tables, stored code and accounts of all nodes now, and take a node that differs out of service',
     )
-    .option('--table <name>', 'only SCHEMA.TABLE, or all tables of SCHEMA')
+    .addOption(new SetOption('--table <name>', 'only SCHEMA.TABLE, or all tables of SCHEMA'))
     .option('--load <percent>', 'the share of the time that is spent reading', integer, 50)
     .option('--restart', 'start over, and do not resume an interrupted run')
     .option('--report-only', 'take no node out of service')

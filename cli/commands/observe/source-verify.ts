@@ -18,7 +18,7 @@ import { hasPrivilege } from '../standby/source-faults.ts';
 import { SourceSession } from '../standby/source-session.ts';
 import { parseSourceUrl } from '../standby/source-url.ts';
 import { StandbyClient, type StandbyState } from '../standby/standby-client.ts';
-import { EXIT_INCOMPLETE, requireLoad, type VerifyFlags } from './verify.ts';
+import { EXIT_INCOMPLETE, requireLoad, tablesIn, type VerifyFlags } from './verify.ts';
 
 export type SourceVerifyFlags = VerifyFlags & Readonly<{ source: string | true; passwordFile?: string }>;
 
@@ -37,11 +37,12 @@ export async function verifySource(flags: SourceVerifyFlags): Promise<void> {
   sayLines(`Comparing the standby's master with its source at ${name}.\n${LOCKS}`);
   const say = (line: string): void => sayLines(oneLine(line));
   using snapshots = new StandbySnapshots(login, standbyOf(cluster), say);
-  const only = flags.table ?? '';
+  const only = tablesIn(flags);
   const proof = await proveStandby(snapshots, { only, load: flags.load, say });
   const differs = proof.differences.length > 0;
   if (differs) await note(cluster, { differedAt: systemClock.wall() });
-  else if (hasPassed(proof) && only === '') await note(cluster, { verifiedAt: began.wall, differedAt: undefined });
+  else if (hasPassed(proof) && only.length === 0)
+    await note(cluster, { verifiedAt: began.wall, differedAt: undefined });
   const { count, heldMsMax } = snapshots.locks;
   const tookMs = Math.round(systemClock.now() - began.now);
   const locks = `The source got ${countOf(count, 'table lock')}${count === 0 ? '' : `, for ${heldMsMax} ms at most`}.`;

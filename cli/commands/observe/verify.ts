@@ -24,7 +24,7 @@ import { print, printJson, say as sayLines } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
 
 export type VerifyFlags = Readonly<{
-  table?: string;
+  table?: readonly string[];
   load: number;
   restart?: true;
   reportOnly?: true;
@@ -39,6 +39,10 @@ const say = (line: string): void => sayLines(oneLine(line));
 const ISOLATE_MS_MAX = 120_000;
 export const EXIT_INCOMPLETE = 3;
 
+/** An empty value has always meant all tables. */
+export const tablesIn = ({ table = [] }: Pick<VerifyFlags, 'table'>): readonly string[] =>
+  table.includes('') ? [] : table;
+
 export function requireLoad(load: number): void {
   if (load < 1 || load > 100) throw new PhxError('CONFIG_INVALID', `verify: --load ${load} is not between 1 and 100`);
 }
@@ -47,11 +51,12 @@ export function requireLoad(load: number): void {
 export async function verify(flags: VerifyFlags): Promise<void> {
   requireLoad(flags.load);
   const source = sourceOf(flags);
-  const only = flags.table ?? '';
+  const only = tablesIn(flags);
+  const scope = only.join('\0');
   const where = flags.config === undefined ? absoluteDir(flags.dir) : readNodeConfig(flags.config).dataDir;
   const file = new ProgressFile(join(where, 'verify.json'));
   if (flags.restart) file.remove();
-  const before = file.read(source.cluster, only);
+  const before = file.read(source.cluster, scope);
   if (before !== null) {
     const at = before.current === null ? '' : `, ${before.current.table} under way`;
     say(
@@ -69,7 +74,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
     readers,
     file,
     say,
-    progress: before ?? newProgress(source.cluster, only),
+    progress: before ?? newProgress(source.cluster, scope),
     isolate: async (difference) => {
       if (flags.reportOnly) return;
       const { node } = difference;

@@ -139,7 +139,7 @@ describe.runIf(FULL)('replaying the archive', () => {
   });
 
   it('finds the DROP TABLE, and a large DELETE in a compressed transaction', async () => {
-    const found = await Array.fromAsync(searchArchive(archive, { table: 'shop.orders', kinds: ['ddl', 'delete'] }));
+    const found = await Array.fromAsync(searchArchive(archive, { tables: ['shop.orders'], kinds: ['ddl', 'delete'] }));
     expect(found.slice(-2)).toMatchObject([
       { changes: [{ table: 'shop.orders', kind: 'delete', rows: 100 }] },
       { gtid: drop, statement: expect.stringContaining('DROP TABLE `orders`') },

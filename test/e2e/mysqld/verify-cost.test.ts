@@ -206,7 +206,7 @@ test('verify asks a distant node about many small tables at once, and finds the 
     },
   };
   const result = await new Verification({
-    only: 'm',
+    only: ['m'],
     load: 100,
     clock: systemClock,
     readers: readers as Readers,

@@ -30,7 +30,7 @@ it.each<[string, ...string[]]>([
   ['init --adopt --data-dir d', '--data-dir has no effect without --hosts'],
   ['init --follow u --config c --settings s', '--settings has no effect with --config'],
   ['init --hosts a --config c --settings s', '--config has no effect with --hosts'],
-  ['verify --table a --table b', '--table was given more than once, and only the last value counts'],
+  ['verify --load 1 --load 2', '--load was given more than once, and only the last value counts'],
   ['sql -e a --execute b', '--execute was given more than once, and only the last value counts'],
   ['status --config c'],
   ['status --dir d --dir d'],

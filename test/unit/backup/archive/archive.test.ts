@@ -218,11 +218,12 @@ describe('planning a replay', () => {
 
 describe('searching', () => {
   it.each<[Criteria, number[]]>([
-    [{ table: 't', kinds: ['update'], minRows: 1 }, [4]],
-    [{ table: 't', kinds: ['update'], minRows: 2 }, []],
-    [{ table: 'other.t' }, []],
-    [{ table: '`F`.`t`', kinds: ['ddl', 'delete'] }, [2, 4]],
-    [{ table: 'f.*', kinds: ['ddl'] }, [1, 2]],
+    [{ tables: ['t'], kinds: ['update'], minRows: 1 }, [4]],
+    [{ tables: ['no.such', 't', 'nor.this'], kinds: ['update'], minRows: 1 }, [4]],
+    [{ tables: ['t'], kinds: ['update'], minRows: 2 }, []],
+    [{ tables: ['other.t'] }, []],
+    [{ tables: ['`F`.`t`'], kinds: ['ddl', 'delete'] }, [2, 4]],
+    [{ tables: ['f.*'], kinds: ['ddl'] }, [1, 2]],
     [{ match: 'create database' }, [1]],
     [{ sinceMs: Date.UTC(2100, 0) }, []],
     [{ untilMs: Date.UTC(2020, 0) }, []],

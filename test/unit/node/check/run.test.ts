@@ -19,7 +19,7 @@ async function verified(load: number, damage: (nodes: FakeNodes) => void = () =>
   damage(nodes);
   const isolated: number[] = [];
   const verification = new Verification({
-    only: '',
+    only: [],
     load,
     clock,
     readers: nodes.readers,
