@@ -20,7 +20,7 @@ import { isMysqldSetting, mysqldOptionsOf, withOwnSettings } from '../../../node
 import { nodeConfigOf, readNodeConfig } from '../../../node/config/config.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
 import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
-import { mergeOptions, variableName } from '../../../node/config/mysqld/option-names.ts';
+import { mergeOptions, plainName, variableName } from '../../../node/config/mysqld/option-names.ts';
 import { withoutUnsafe } from '../../../node/config/mysqld/unsafe-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { isLeftBehind } from '../../../node/status/left-behind.ts';
@@ -32,7 +32,7 @@ import { chooseProposer } from '../../proposer.ts';
 import { requireKnown, sourceOf } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { type ConfigOptions, filesOf } from './config.ts';
-import { parseAssignments, plainName, storedName } from './setting-names.ts';
+import { parseAssignments, storedName } from './setting-names.ts';
 import { sharingFaults } from './shared-target.ts';
 
 export type SetOptions = ConfigOptions & Readonly<{ timeout: number }>;

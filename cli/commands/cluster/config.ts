@@ -8,13 +8,13 @@ import { environmentOfNode, readConfigOfNode } from '../../../node/config/config
 import { shownSettings, strayVariables } from '../../../node/config/config-shown.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
 import { checkMysqldSettings, mysqlOfNode } from '../../../node/config/mysqld/check.ts';
+import { plainName } from '../../../node/config/mysqld/option-names.ts';
 import { requireNoFaults, type Verdict } from '../../../node/config/mysqld/validate.ts';
 import { absoluteDir, configFileOf, existingCluster } from '../../local/cluster-dir.ts';
 import { exampleConfig } from '../../manual/config-md.ts';
 import { print, printJson, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
 import { restartNodes } from '../node/node-restart.ts';
-import { plainName } from './setting-names.ts';
 
 export type ConfigOptions = Readonly<{ dir: string; config?: string; json?: true }>;
 

@@ -5,7 +5,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
 import { RELOADED, settingTables } from '../../../node/config/config-schema.ts';
 import { FIXED_NAMES } from '../../../node/config/mysqld/fixed-settings.ts';
-import { MYSQLD_PREFIX, variableName } from '../../../node/config/mysqld/option-names.ts';
+import { MYSQLD_PREFIX, plainName, variableName } from '../../../node/config/mysqld/option-names.ts';
 import { nearest } from '../../../node/config/nearest.ts';
 
 /** Hooks name programs of one host, and `chaos.allow` is each node's own consent, so they stay in the files. */
@@ -22,10 +22,6 @@ export function storedName(given: string): string {
   const hasTable = name.startsWith(MYSQLD_PREFIX) || settingTables().some(([table]) => name.startsWith(`${table}.`));
   return hasTable ? name : `${MYSQLD_PREFIX}${name}`;
 }
-
-/** The same for all spellings of a stored name, and the name that nodes report. */
-export const plainName = (name: string): string =>
-  name.startsWith(MYSQLD_PREFIX) ? `${MYSQLD_PREFIX}${variableName(name.slice(MYSQLD_PREFIX.length))}` : name;
 
 /** @throws PhxError CONFIG_INVALID */
 export function parseAssignments(args: readonly string[]): readonly ClusterSetting[] {

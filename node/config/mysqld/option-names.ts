@@ -16,6 +16,10 @@ export const variableName = (option: string): string =>
     .replaceAll('-', '_')
     .replace(/^(?:loose_)+/, '');
 
+/** The same for all spellings of a stored name, and the name that nodes report. */
+export const plainName = (name: string): string =>
+  name.startsWith(MYSQLD_PREFIX) ? `${MYSQLD_PREFIX}${variableName(name.slice(MYSQLD_PREFIX.length))}` : name;
+
 /** Later options override earlier ones, however their names are spelt. */
 export function mergeOptions<T>(entries: readonly (readonly [string, T])[]): Record<string, T> {
   const merged = new Map<string, readonly [string, T]>();
