@@ -34,14 +34,38 @@ labels:
 {{ if .Values.tls.issuerRef }}{{ include "phxsql.name" . }}-certificate{{ else }}{{ .Values.tls.existingSecret }}{{ end }}
 {{- end }}
 
+{{/*
+The nodes' [backup] table as JSON, from `backup` and `settings.backup`. If both have a value, the one beside the target
+counts, and NOTES.txt names the other. But the longer retention always counts, because the shorter would delete backups.
+*/}}
+{{- define "phxsql.backup" -}}
+{{- $own := include "phxsql.backupValues" . | fromJson }}
+{{- $other := .Values.settings.backup | default dict }}
+{{- $table := ternary (merge dict $own $other) (merge dict $other $own) (hasKey $own "target") }}
+{{- if and $own.retention_days $other.retention_days }}
+{{- $days := float64 $other.retention_days }}
+{{- if eq $days 0.0 }}{{ fail "Remove settings.backup.retention_days, and give the number of days as backup.retentionDays." }}{{ end }}
+{{- $_ := set $table "retention_days" (maxf $own.retention_days $days) }}
+{{- end }}
+{{- toJson $table }}
+{{- end }}
+
+{{/* `backup` with the names of [backup]. Without a target, the values that only repeat a node's defaults are left out. */}}
+{{- define "phxsql.backupValues" -}}
+{{- $own := dict }}
+{{- with .Values.backup }}
+{{- if .target }}{{ $_ := set $own "target" .target }}{{ end }}
+{{- if or .target (ne .schedule "02:00") }}{{ $_ := set $own "schedule" .schedule }}{{ end }}
+{{- if or .target (ne (float64 .retentionDays) 7.0) }}{{ $_ := set $own "retention_days" .retentionDays }}{{ end }}
+{{- end }}
+{{- toJson $own }}
+{{- end }}
+
 {{/* The environment that cli/kubernetes/release.ts reads. It must not depend on the size, or scaling would restart pods. */}}
 {{- define "phxsql.releaseEnv" -}}
 {{- $settings := omit (deepCopy .Values.settings) "listen" }}
 {{- $_ := set $settings "mysqld" .Values.mysqld }}
-{{- with .Values.backup }}{{ if .target }}
-{{- $own := dict "target" .target "schedule" .schedule "retention_days" .retentionDays }}
-{{- $_ := set $settings "backup" (merge $own ($settings.backup | default dict)) }}
-{{- end }}{{ end }}
+{{- with include "phxsql.backup" . | fromJson }}{{ $_ := set $settings "backup" . }}{{ end }}
 {{- $release := dict "name" (include "phxsql.name" .) "namespace" .Release.Namespace "domain" .Values.clusterDomain "settings" $settings }}
 {{- with .Values.settings.listen }}{{ $_ := set $release "listen" . }}{{ end }}
 {{- $_ := set $release "tlsSecret" (include "phxsql.tlsSecret" .) }}
