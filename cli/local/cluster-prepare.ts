@@ -1,4 +1,5 @@
 /** Creates or opens the directory of a one-machine cluster, and checks it before any process starts. */
+
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
@@ -7,6 +8,7 @@ import { writeAtomically } from '../../base/system/durable-file.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
+import { ignoredInput } from '../../node/config/ignored-input.ts';
 import { type Settings, withLine } from '../../node/config/input/lenient-toml.ts';
 import { checkMysqldSettings, withoutOldUnsafe } from '../../node/config/mysqld/check.ts';
 import { fixedSettingFaults } from '../../node/config/mysqld/fixed-settings.ts';
@@ -83,7 +85,8 @@ export async function prepareCluster(
     ensureNodes(dir, cluster);
     // The files may have been edited.
     const configs = cluster.nodes.map(({ id }) => readNodeConfig(configFileOf(dir, id)));
-    for (const warning of new Set(configs.flatMap((config) => config.warnings))) progress(`warning: ${warning}`);
+    const warnings = configs.flatMap((config) => [...config.warnings, ...ignoredInput(config)]);
+    for (const warning of new Set(warnings)) progress(`warning: ${warning}`);
     if (settings === null) requireNoFaults(await checkMysqldSettings(configs, async () => install), progress);
     return { dir, cluster, founded: found === null, lock };
   } catch (error) {

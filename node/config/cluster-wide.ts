@@ -2,15 +2,22 @@
  * Gives the cluster-wide settings their meaning on one node: they override its file, and its environment overrides
  * them.
  */
+
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
-import { type ClusterSetting, type ClusterSettings, NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
+import {
+  type ClusterSetting,
+  type ClusterSettings,
+  NO_CLUSTER_SETTINGS,
+  type SettingsReport,
+} from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { checkUserSettings, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { type NodeConfig, nodeConfigOf } from './config.ts';
-import { fromText } from './config-env.ts';
+import { environmentName, fromText } from './config-env.ts';
 import type { Settings } from './input/lenient-toml.ts';
 import { cleanOption } from './input/mysqld-section.ts';
 import { MYSQLD_PREFIX } from './mysqld/option-names.ts';
@@ -65,6 +72,20 @@ export function configWithClusterSettings(settings: Settings, file: string, clus
     }
   }
   return { ...configWith(taken), clusterWide: { version: cluster.version, mysqld: mysqldOptionsOf(taken), failures } };
+}
+
+/** Returns the cluster-wide settings to which the environment gives another value. */
+export function overriddenByEnvironment(
+  values: readonly ClusterSetting[],
+  env: NodeJS.ProcessEnv,
+): SettingsReport['failures'] {
+  return values.flatMap(({ name, value }) => {
+    const [table = '', key = ''] = name.split('.');
+    const variable = environmentName(table, key);
+    const text = variable === null ? undefined : env[variable];
+    if (!text || isDeepStrictEqual(fromText(table, key, text), fromText(table, key, value))) return [];
+    return [{ name, reason: `${variable} in the node's environment overrides it` }];
+  });
 }
 
 const cacheOf = (dataDir: string): string => join(dataDir, 'run', 'cluster-settings.json');

@@ -1,4 +1,5 @@
 /** Lists a node's settings for `config show`, each with the source of its value. */
+import { distance } from 'fastest-levenshtein';
 import type { ClusterSetting } from '../../base/cluster-settings.ts';
 import { mysqldOptionsOf, withOwnSettings } from './cluster-wide.ts';
 import { withDerived } from './config-derived.ts';
@@ -60,8 +61,11 @@ export function strayVariables(env: NodeJS.ProcessEnv): readonly string[] {
     .map(([table]) => table)
     .filter((table) => table !== '' && table !== 'nodes');
   const known = new Set(settingTables().flatMap(([table, keys]) => keys.map((key) => environmentName(table, key))));
+  const names = [...known].filter((name) => name !== null);
   return Object.keys(env).filter((name) => {
-    const isOurs = tables.some((table) => name.startsWith(`PHXSQL_${table.toUpperCase()}_`));
-    return isOurs && name !== 'PHXSQL_LOG_LEVEL' && !known.has(name);
+    if (known.has(name) || name === 'PHXSQL_LOG_LEVEL' || !/^PHXSQL_/i.test(name)) return false;
+    const upper = name.toUpperCase();
+    const hasTable = [...tables, 'mysqld', 'nodes'].some((table) => upper.startsWith(`PHXSQL_${table.toUpperCase()}_`));
+    return hasTable || names.some((each) => distance(upper, each) <= 2);
   });
 }

@@ -1,4 +1,5 @@
 /** Keeps a running node's configuration up to date with its file (SIGHUP) and with the cluster-wide settings. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { type ClusterSettings, NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { reasonOf } from '../../base/errors.ts';
@@ -7,6 +8,7 @@ import { cacheSettings, configWithClusterSettings } from './cluster-wide.ts';
 import { type NodeConfig, nodeConfigOf } from './config.ts';
 import { RELOADED } from './config-schema.ts';
 import { type ShownSetting, shownSettings } from './config-shown.ts';
+import { ignoredInput } from './ignored-input.ts';
 import type { Settings } from './input/lenient-toml.ts';
 import { readSettingsFile } from './input/settings-file.ts';
 
@@ -98,6 +100,7 @@ export class ReloadedFile {
       const settings = withReloaded(this.#settings, said);
       const config = configWithClusterSettings(settings, this.#file, this.#cluster);
       const { taken, waiting } = reloadOf(shownSettings(this.#settings, process.env), shownSettings(said, process.env));
+      for (const warning of ignoredInput(config)) this.#log.warn(warning);
       this.#log.event('node', 'configuration read again', { taken, takenWithNextStart: waiting });
       this.#settings = settings;
       return config;

@@ -87,7 +87,7 @@ export function checkDisk(dir: string, newNodes: number, oldNodes: number): Prom
  */
 export function checkMounts(dataDir: string, mountinfo = readFileSync('/proc/self/mountinfo', 'utf8')): void {
   const datadir = join(existsSync(dataDir) ? realpathSync(dataDir) : dataDir, 'mysql');
-  const points = mountinfo.split('\n').map((line) => unescaped(line.split(' ')[4] ?? ''));
+  const points = parseMounts(mountinfo).map(({ point }) => point);
   if (!points.includes(datadir) || existsSync(join(datadir, 'mysql.ibd'))) return;
   throw new PhxError('CONFIG_INVALID', `Cannot start the node: ${datadir} is a mount point`, {
     hint: `Mount that disk at ${dataDir} or above it. Only the log store may have a disk of its own, at ${join(dataDir, 'store')}.`,
@@ -120,6 +120,18 @@ export async function checkOwnName(
 /** Decodes octal escapes such as \040 for a space (proc_pid_mountinfo(5)). */
 const unescaped = (path: string): string =>
   path.replaceAll(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
+
+/** `root` is the directory of the file system that appears at `point`. */
+export type Mount = Readonly<{ root: string; point: string; type: string }>;
+
+/** Reads the text of /proc/PID/mountinfo. */
+export function parseMounts(mountinfo: string): readonly Mount[] {
+  return mountinfo.split('\n').flatMap((line) => {
+    const fields = line.split(' ').map(unescaped);
+    const [root = '', point] = fields.slice(3);
+    return point === undefined ? [] : [{ root, point, type: fields[fields.indexOf('-') + 1] ?? '' }];
+  });
+}
 
 /** The error code if the port cannot be bound, else null. */
 function tryListen(host: string, port: number): Promise<string | null> {

@@ -16,6 +16,7 @@ import { countOf, shellWord } from '../../../base/text/wording.ts';
 import { RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
+import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import { FIXED_NAMES, fixedSettingsOf } from '../../../node/config/mysqld/fixed-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { readText } from '../../../node/config/secret-file.ts';
@@ -137,6 +138,7 @@ async function inDirectory(flags: RestoreFlags): Promise<Destination> {
 /** The first node of a cluster on several hosts. */
 async function asConfigured(file: string): Promise<Destination> {
   const config = readNodeConfig(file);
+  for (const warning of ignoredInput(config)) say(`warning: ${warning}`);
   const { dataDir: nodeDir, rootPasswordFile } = config;
   await requireEmptyNode(nodeDir);
   if (config.join !== null || config.nodes.length > 1) {

@@ -1,4 +1,5 @@
 /** `phxsql config check`, `show`, `example` and `apply`: the commands for nodes' configuration files. */
+
 import { adviceOf, PhxError } from '../../../base/errors.ts';
 import { configWithClusterSettings, readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
@@ -6,9 +7,9 @@ import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { faultsOfFiles } from '../../../node/config/config-files.ts';
 import { environmentOfNode, readConfigOfNode } from '../../../node/config/config-of-node.ts';
 import { shownSettings, strayVariables } from '../../../node/config/config-shown.ts';
+import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
 import { checkMysqldSettings, mysqlOfNode } from '../../../node/config/mysqld/check.ts';
-import { plainName } from '../../../node/config/mysqld/option-names.ts';
 import { requireNoFaults, type Verdict } from '../../../node/config/mysqld/validate.ts';
 import { absoluteDir, configFileOf, existingCluster } from '../../local/cluster-dir.ts';
 import { exampleConfig } from '../../manual/config-md.ts';
@@ -48,7 +49,7 @@ async function judge(files: readonly string[]): Promise<Verdict> {
       const config = readConfigOfNode(file);
       configs.push(config);
       faults.push(...faultsOfFiles(config));
-      warnings.push(...overriddenSettings(config), ...config.warnings, ...readSettingsFile(config.file).warnings);
+      warnings.push(...config.warnings, ...ignoredInput(config, environmentOfNode(file)));
     } catch (error) {
       if (!(error instanceof PhxError)) throw error;
       faults.push(adviceOf(error));
@@ -60,17 +61,6 @@ async function judge(files: readonly string[]): Promise<Verdict> {
   }
   const mysqld = await checkMysqldSettings(configs, (config) => mysqlOfNode(config, say));
   return { faults: [...faults, ...mysqld.faults], warnings: [...new Set([...warnings, ...mysqld.warnings])] };
-}
-
-/** An edit of these in the file has no effect. */
-function overriddenSettings({ file, dataDir }: NodeConfig): readonly string[] {
-  const stored = readCachedSettings(dataDir).values.map(({ name }) => plainName(name));
-  return shownSettings(readSettingsFile(file).settings, {})
-    .filter(({ name, from }) => from === 'file' && stored.includes(plainName(name)))
-    .map(
-      ({ name }) =>
-        `${file}: ${name} is overridden by a cluster-wide setting. \`phxsql config unset ${name}\` removes that.`,
-    );
 }
 
 /** `phxsql config show` */

@@ -7,6 +7,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
+import { withEnvironment } from '../../../node/config/config-env.ts';
 import { renderNodeConfig } from '../../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, takes } from '../../../node/config/config-schema.ts';
 import { cleanHost, hostFault } from '../../../node/config/input/hosts.ts';
@@ -61,6 +62,9 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
     { faults: flagFaults({ ...flags, hosts }, name, before === null), warnings: given?.warnings ?? [] },
     say,
   );
+  for (const variable of withEnvironment({}, process.env).from.values()) {
+    say(`warning: ${variable} is not written to the nodes' files. Set it in each node's environment.`);
+  }
   // Everything has been checked, so a mistake leaves no files behind.
   mkdirSync(out, { recursive: true, mode: 0o700 });
   const founders = before?.nodes ?? nodes;
@@ -181,7 +185,10 @@ function givenPassword({ rootPasswordFile: file }: HostsOptions): string | null 
   const otherwise = (): string | null => (variable ? parsePassword(variable, 'PHXSQL_ROOT_PASSWORD') : null);
   if (file === undefined) return otherwise();
   const text = readText(file);
-  return text === '' && statSync(file).isCharacterDevice() ? otherwise() : parsePassword(text, file);
+  if (text === '' && statSync(file).isCharacterDevice()) return otherwise();
+  const password = parsePassword(text, file);
+  if (variable && variable !== password) say('warning: PHXSQL_ROOT_PASSWORD has no effect with --root-password-file.');
+  return password;
 }
 
 function provideText(file: string, make: () => string): string {

@@ -1,4 +1,5 @@
 /** `phxsql init --adopt`: makes an existing MySQL server the first node of a cluster. `--follow` does so with a copy. */
+
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -13,6 +14,7 @@ import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
 import { copyDirOf } from '../../../mysqld/host/copy-source.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
+import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import type { Settings } from '../../../node/config/input/lenient-toml.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
@@ -127,6 +129,7 @@ async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
 /** Adopts the server into the data_dir of a node's configuration. */
 async function adoptRemote(flags: NodeFlags, data: FirstData, file: string): Promise<void> {
   const config = readNodeConfig(file);
+  for (const warning of ignoredInput(config)) say(`warning: ${warning}`);
   if (config.join !== null || config.nodes.length > 1) {
     throw new PhxError('CONFIG_INVALID', `Cannot ${data.action}: ${config.file} lists other nodes.`, {
       hint: 'List only this node in [[nodes]], and remove [join]. An adopted server starts the cluster alone, and the others join it.',

@@ -1,4 +1,5 @@
 /** Checks a node's host and configuration before its processes start, and says what a change has to restart. */
+
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -9,6 +10,7 @@ import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { dropCacheWithoutLog } from '../../../node/config/cluster-wide.ts';
 import type { NodeConfig } from '../../../node/config/config.ts';
+import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import { checkMysqldSettings } from '../../../node/config/mysqld/check.ts';
 import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../../node/config/mysqld/last-good.ts';
@@ -42,6 +44,7 @@ export async function checkSetup(config: NodeConfig, log: Logger): Promise<NodeS
     .filter((file) => file !== null)
     .map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs);
   const read = { config, text: readText(config.file), reloaded: new ReloadedFile(config.file, log), tokenTimes };
+  for (const warning of ignoredInput(config)) log.warn(warning);
   if (config.join?.kind === 'witness') return { ...read, install: null };
   checkMounts(config.dataDir);
   await checkOwnName({ host: config.self.host, listen: config.listen });

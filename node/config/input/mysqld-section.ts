@@ -1,7 +1,7 @@
 /** Turns a [mysqld] section, with the option files that it includes, into plain settings for my.cnf. */
 import { dirname, resolve } from 'node:path';
 import { BOOT, PINNED, refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
-import { mergeOptions, variableName } from '../mysqld/option-names.ts';
+import { mergeOptions, REPEATABLE, variableName } from '../mysqld/option-names.ts';
 import { LINE_MARK, type Settings } from './lenient-toml.ts';
 import { readOptions } from './option-file.ts';
 import { parseSize } from './units.ts';
@@ -10,9 +10,12 @@ import { isTable, parseSwitch } from './values.ts';
 export type MysqldSection = Readonly<{ settings: Settings; warnings: readonly string[] }>;
 
 type Entry = readonly [name: string, value: unknown];
+type Given = Readonly<{ entry: Entry; where: string }>;
 
 /** A commit is durable in the replicated log, so the value 1 asks for nothing that the cluster does not give. */
 const DURABILITY: ReadonlySet<string> = new Set(['sync_binlog', 'innodb_flush_log_at_trx_commit']);
+const ABOUT_DURABILITY =
+  "Every commit is synced in the replicated log. To sync the master's own files too, set sync_master = true in [replication].";
 
 /**
  * Included files come first, so the section itself overrides them. A setting that the cluster manages is dropped if it
@@ -22,15 +25,13 @@ const DURABILITY: ReadonlySet<string> = new Set(['sync_binlog', 'innodb_flush_lo
  */
 export function readMysqldSection(section: Settings, path: string, readFile: (path: string) => string): MysqldSection {
   const warnings: string[] = [];
-  const included: Entry[] = [];
-  const own: Entry[] = [];
+  const included: Given[] = [];
+  const own: Given[] = [];
   for (const [name, value] of flattened(section)) {
     if (name !== 'include' && name !== 'includedir') {
-      if (!isClusterValue(name, value)) own.push([name, value]);
+      if (!isClusterValue(name, value)) own.push({ entry: cleanOption([name, value]), where: path });
       else if (DURABILITY.has(variableName(name))) {
-        warnings.push(
-          `${path}: mysqld.${name} is ignored. Every commit is synced in the replicated log. To sync the master's own files too, set sync_master = true in [replication].`,
-        );
+        warnings.push(`${path}: mysqld.${name} is ignored. ${ABOUT_DURABILITY}`);
       }
       continue;
     }
@@ -39,14 +40,31 @@ export function readMysqldSection(section: Settings, path: string, readFile: (pa
       warnings.push(...found.warnings);
       for (const option of found.options) {
         const refusal = refusalOf(option.name, String(option.value));
-        if (refusal === null) included.push([option.name.toLowerCase(), option.value]);
+        if (refusal === null)
+          included.push({ entry: cleanOption([option.name.toLowerCase(), option.value]), where: option.where });
         else if (!isClusterValue(option.name, option.value)) {
           warnings.push(`${option.where}: ${option.name} is ignored (${refusal}).`);
+        } else if (DURABILITY.has(variableName(option.name))) {
+          warnings.push(`${option.where}: ${option.name} is ignored. ${ABOUT_DURABILITY}`);
         }
       }
     }
   }
-  return { settings: mergeOptions([...included, ...own].map(cleanOption)), warnings };
+  const given = [...included, ...own];
+  return { settings: mergeOptions(given.map(({ entry }) => entry)), warnings: [...warnings, ...replacedIn(given)] };
+}
+
+/** Warns of each value that a later one replaces. The values are not shown, because one may be a secret. */
+function replacedIn(given: readonly Given[]): readonly string[] {
+  const last = new Map(given.map((each) => [variableName(each.entry[0]), each]));
+  const meaning = (value: unknown): string => String(parseSwitch(value) ?? value);
+  return given.flatMap(({ entry: [name, value], where }) => {
+    const { entry, where: later } = last.get(variableName(name)) as Given;
+    if (REPEATABLE.has(variableName(name)) || meaning(value) === meaning(entry[1])) return [];
+    return [
+      `${where}: ${name} is given again${later === where ? '' : ` in ${later}`}, and only the last value counts.`,
+    ];
+  });
 }
 
 /** TOML reads `validate_password.length` as a table with one key. */

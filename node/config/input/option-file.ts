@@ -8,13 +8,16 @@ import { unreadable } from '../secret-file.ts';
 export type Option = Readonly<{ name: string; value: string | true }>;
 
 /** `where` is the file and the line. */
-export type FoundOption = Option & Readonly<{ where: string }>;
+export type FoundOption = Option & Readonly<{ file: string; where: string }>;
 
 export type Include = Readonly<{ kind: 'include' | 'includedir'; path: string }>;
 
 /** The limit of mysqld. It also ends a file that includes itself. */
 const INCLUDE_DEPTH_MAX = 10;
 const SERVER_GROUPS: ReadonlySet<string> = new Set(['mysqld', 'server']);
+/** Nobody expects the server to read the groups of MySQL's clients and tools. */
+const TOOL_GROUP =
+  /^(client|mysql$|mysql(admin|binlog|check|dump|hotcopy|import|pump|sh|slap|_upgrade)|(my)?isam|xtrabackup)/;
 const ESCAPES: Readonly<Record<string, string>> = {
   b: '\b',
   t: '\t',
@@ -69,9 +72,10 @@ export function readOptions(include: Include, readFile: (path: string) => string
         hint: 'Check whether it includes itself.',
       });
     }
-    for (const file of from.kind === 'include' ? [from.path] : optionFilesIn(from.path)) {
+    for (const file of from.kind === 'include' ? [from.path] : optionFilesIn(from.path, found.warnings)) {
       // Options above the first group count as the server's, so that a fragment needs no header.
       let group = 'mysqld';
+      let groupWarning: string | null = null;
       for (const [i, raw] of readFile(file)
         .split(/\r\n|\n|\r/)
         .entries()) {
@@ -79,14 +83,20 @@ export function readOptions(include: Include, readFile: (path: string) => string
         if (line === '' || /^[#;]/.test(line)) continue;
         const where = `${file}:${i + 1}`;
         const nested = parseIncludeLine(line);
-        const header = /^\[\s*([^\]]*?)\s*\]/.exec(line)?.[1];
+        const [, header, after = ''] = /^\[\s*([^\]]*?)\s*\]\s*(.*)/.exec(line) ?? [];
         if (nested !== null) read({ ...nested, path: resolve(dirname(file), nested.path) }, depth + 1);
         else if (header !== undefined) {
           group = header.toLowerCase();
-          if (/^mysqld-\d/.test(group)) {
-            found.warnings.push(`${where}: [${header}] is ignored. Move the settings that you need to [mysqld].`);
-          }
-        } else if (SERVER_GROUPS.has(group)) found.options.push({ ...requireOption(line, where), where });
+          groupWarning = TOOL_GROUP.test(group)
+            ? null
+            : `${where}: [${header}] is ignored. Move the options that mysqld needs to [mysqld].`;
+          if (/^[^#;]/.test(after))
+            found.warnings.push(`${where}: the text after [${header}] is ignored. Give it a line of its own.`);
+        } else if (SERVER_GROUPS.has(group)) found.options.push({ ...requireOption(line, where), file, where });
+        else if (groupWarning !== null) {
+          found.warnings.push(groupWarning);
+          groupWarning = null;
+        }
       }
     }
   };
@@ -103,10 +113,14 @@ function requireOption(line: string, where: string): Option {
   );
 }
 
-function optionFilesIn(dir: string): readonly string[] {
+function optionFilesIn(dir: string, warnings: string[]): readonly string[] {
   try {
-    const names = readdirSync(dir).filter((name) => name.endsWith('.cnf'));
-    return names.sort().map((name) => join(dir, name));
+    const names = readdirSync(dir).sort();
+    // Kubernetes and editors keep hidden files beside those that the user gave.
+    for (const name of names.filter((each) => !each.endsWith('.cnf') && !each.startsWith('.'))) {
+      warnings.push(`${join(dir, name)} is ignored, because its name does not end in .cnf.`);
+    }
+    return names.filter((name) => name.endsWith('.cnf')).map((name) => join(dir, name));
   } catch (error) {
     throw unreadable(dir, error);
   }

@@ -17,3 +17,13 @@ export function parseSettingsFile(text: string, path: string, readFile = readTex
 
 /** @throws PhxError CONFIG_INVALID */
 export const readSettingsFile = (path: string): SettingsFile => parseSettingsFile(readText(path), path);
+
+/** Returns the option files that the configuration in `path` includes. @throws PhxError CONFIG_INVALID */
+export function includedFiles(path: string): readonly string[] {
+  const files: string[] = [];
+  parseSettingsFile(readText(path), path, (file) => {
+    files.push(file);
+    return readText(file);
+  });
+  return files;
+}

@@ -1,5 +1,5 @@
 /** The record of the settings that a node's mysqld last served with, and of those that it runs with now. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, watchFile } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../../base/system/durable-file.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
@@ -36,4 +36,16 @@ export function readSettingsRecord(dataDir: string): SettingsRecord {
 
 export function writeSettingsRecord(dataDir: string, record: SettingsRecord): void {
   writeAtomically(fileOf(dataDir), `${JSON.stringify(record, null, 2)}\n`, 'durable');
+}
+
+const WATCH_MS = 1000;
+
+/** Calls `listener` with mysqld's reason whenever the agent falls back to the last good settings. */
+export function watchRollbacks(dataDir: string, listener: (reason: string) => void): void {
+  let before = '';
+  watchFile(fileOf(dataDir), { interval: WATCH_MS, persistent: false }, () => {
+    const { rollback } = readSettingsRecord(dataDir);
+    if (rollback !== '' && rollback !== before) listener(rollback);
+    before = rollback;
+  });
 }

@@ -7,7 +7,7 @@
 export const MYSQLD_PREFIX = 'mysqld.';
 
 /** mysqld adds up the values of these options. For every other option the last value wins. */
-const REPEATABLE: ReadonlySet<string> = new Set(['plugin_load_add', 'performance_schema_instrument']);
+export const REPEATABLE: ReadonlySet<string> = new Set(['plugin_load_add', 'performance_schema_instrument']);
 
 /** The name of the variable behind an option: `Loose-Max-Connections` is `max_connections`. */
 export const variableName = (option: string): string =>

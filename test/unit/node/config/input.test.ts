@@ -5,8 +5,10 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PhxError } from '../../../../base/errors.ts';
 import { parsePassword } from '../../../../base/text/secret-text.ts';
+import { cacheSettings } from '../../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../../node/config/config.ts';
 import { faultsOfFiles } from '../../../../node/config/config-files.ts';
+import { ignoredInput } from '../../../../node/config/ignored-input.ts';
 import { parseSettingsFile, readSettingsFile } from '../../../../node/config/input/settings-file.ts';
 import { markSecretsAsClean } from '../../../../node/config/old-secrets.ts';
 import { readPasswords } from '../../../../node/config/secret-file.ts';
@@ -63,7 +65,10 @@ describe('[mysqld] written as in my.cnf', () => {
       wait_timeout: 9,
     });
     expect(readSettingsFile(join(dir, 'node.toml')).warnings).toEqual([
+      expect.stringMatching(/c\.bak is ignored/),
       expect.stringMatching(/my\.cnf:4: datadir is ignored/),
+      expect.stringMatching(/my\.cnf:6: max_connections is given again in .*node\.toml,/),
+      expect.stringMatching(/a\.cnf:2: long_query_time is given again in .*b\.cnf:2,/),
     ]);
   });
 
@@ -148,6 +153,63 @@ it('any text gives settings or a configuration error', () => {
     }),
     { seed: 27, numRuns: 1000 },
   );
+});
+
+describe('what a node does not use is named', () => {
+  const containing = (texts: readonly string[]): unknown[] => texts.map((text) => expect.stringContaining(text));
+
+  it.each<[string, ...string[]]>([
+    ['[client]\nport = 1\n[mysqldump]\nquick\n[mariadb]\n[mysqld] # ours\nbinlog_format = ROW'],
+    ['plugin_load_add = a.so\nplugin_load_add = b.so\nslow_query_log\nslow-query-log = ON'],
+    ['init-file = /a.sql\nport = 3307\nsync_binlog = 1', 'init-file is', 'port is', 'sync_binlog is'],
+    ['[msyqld]\na = 1\nb = 2\n[backup]\ntarget = /b', ':1: [msyqld] is ignored', ':4: [backup] is ignored'],
+    ['[mysqld] wait_timeout = 5', 'the text after [mysqld]'],
+    ['wait_timeout = 5\nloose-wait-timeout = 6', ':1: wait_timeout is given again'],
+  ])('in the option file %j', (text, ...warnings) => {
+    write('my.cnf', text);
+    expect(ignoredInput(read('[mysqld]\ninclude = "my.cnf"'), {})).toEqual(containing(warnings));
+  });
+
+  it.each(['DATADIR', 'BACKUPS_TARGET', 'MYSQLD_MAX_CONNECTIONS', 'proxy_workers', 'LISTEN', 'ROOT_PASSWORD'])(
+    'in PHXSQL_%s',
+    (name) => {
+      mkdirSync(join(dir, 'd'));
+      write('d/root.password', 'old');
+      expect(ignoredInput(read(''), { [`PHXSQL_${name}`]: 'new' })).toEqual(containing([`PHXSQL_${name}`]));
+    },
+  );
+
+  it('but not the variables that have another purpose', () => {
+    const names = [
+      'CONFIG',
+      'CACHE',
+      'MYSQLD',
+      'UNIT',
+      'COMPOSE',
+      'MAIN_PID',
+      'PROCESS_OF',
+      'LOG_LEVEL',
+      'NODE1_RW',
+      'HOOK',
+    ];
+    expect(ignoredInput(read(''), Object.fromEntries(names.map((name) => [`PHXSQL_${name}`, '1'])))).toEqual([]);
+  });
+
+  it('if it lacks a backup target, or if another layer overrides it', () => {
+    const config = read('[backup]\nretention_days = 30\n[log]\nkeep_hours = 1');
+    expect(ignoredInput(config, {})).toEqual(containing(['backup.retention_days has no effect']));
+    mkdirSync(join(dir, 'd', 'run'), { recursive: true });
+    cacheSettings(config.dataDir, {
+      version: 1,
+      values: [
+        { name: 'backup.target', value: '/b' },
+        { name: 'log.keep_hours', value: '2' },
+      ],
+    });
+    expect(ignoredInput(config, { PHXSQL_LOG_KEEP_HOURS: '3', PHXSQL_BACKUP_TARGET: '/b' })).toEqual(
+      containing(['log.keep_hours is overridden by a cluster-wide', 'not in effect: PHXSQL_LOG_KEEP_HOURS']),
+    );
+  });
 });
 
 describe('secret and password files', () => {
