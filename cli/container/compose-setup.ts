@@ -10,6 +10,8 @@ import { syncDirectory, writeAtomically } from '../../base/system/durable-file.t
 import { adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
+import { readOptions } from '../../node/config/input/option-file.ts';
+import { readText } from '../../node/config/secret-file.ts';
 import { programArgs } from '../../node/entry.ts';
 import { caDirOf } from '../../node/pki/paths.ts';
 import { DirLock } from '../../node/process/dir-lock.ts';
@@ -17,6 +19,7 @@ import { configFileOf, nodeDirOf } from '../local/cluster-dir.ts';
 import { say } from '../output.ts';
 import { createFirstData } from './first-data.ts';
 import { initScripts, reportUnfinishedStep, stepIn } from './init-scripts.ts';
+import { checkOptions, warnOfUnusedFiles } from './mounted-options.ts';
 import { DATA_DIR, hasInDataDir, OPTIONS_DIR, refuseMysqlVolume, stepFileIn } from './places.ts';
 import { forgetPasswords, recordPresentPassword, sharePasswords } from './shared-passwords.ts';
 import { recordTimeZone, timeZoneIn } from './time-zone.ts';
@@ -68,6 +71,7 @@ function updateCluster(args: readonly string[]): void {
   const unused = [...givenVariables(process.env), ...initScripts(), ...optionFiles()];
   if (unused.length > 0) say(`The cluster exists already, so these have no effect: ${unused.join(', ')}.`);
   if (optionFiles().length > 0) say('Change its settings with `phxsql config set`.');
+  warnOfUnusedFiles(optionFiles(), 'Change the settings of a cluster with `phxsql config set`.');
   recordPresentPassword(caDirOf(OUT));
   phxsql(['init', ...args]);
 }
@@ -81,6 +85,11 @@ async function createCluster(task: 'init' | 'restore', args: readonly string[]):
   }
   const variables = readVariables(process.env);
   for (const warning of variables.warnings) say(`warning: ${warning}`);
+  checkOptions('new');
+  warnOfUnusedFiles(readOptions({ kind: 'includedir', path: OPTIONS_DIR }, readText).options.map(({ file }) => file));
+  const unused = [...givenVariables(process.env).filter((name) => !name.includes('ROOT_PASSWORD')), ...initScripts()];
+  if (restores && unused.length > 0)
+    say(`The data comes from the backup, so these have no effect: ${unused.join(', ')}.`);
   reportUnfinishedStep(STEP_FILE);
   writeAtomically(STEP_FILE, restores ? RESTORE_STEP : '', 'durable');
   removeLastAttempt();

@@ -4,8 +4,11 @@ import { existsSync, readdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
+import { includedFiles } from '../../node/config/input/settings-file.ts';
+import { watchRollbacks } from '../../node/config/mysqld/last-good.ts';
 import { runNode } from '../commands/node/node.ts';
 import { say } from '../output.ts';
+import { warnOfUnusedFiles } from './mounted-options.ts';
 import { CONFIG_FILE, hasInDataDir, SCRIPTS_DIR, SINGLE_DIR, stepFileIn } from './places.ts';
 import { timeZoneIn } from './time-zone.ts';
 import { givenVariables } from './variables.ts';
@@ -29,6 +32,10 @@ export async function runContainerNode(args: readonly string[]): Promise<void> {
     }
     void (await import('./vote.ts')).obtainVote(config, config.join.election);
   }
+  // The agent logs to a file, which `docker logs` does not show.
+  watchRollbacks(config.dataDir, (reason) =>
+    say(`warning: MySQL did not start with its new settings, so none of them is used. Correct them: ${reason}`),
+  );
   await runNode(file);
 }
 
@@ -43,6 +50,7 @@ function checkMember(file: string, args: readonly string[]): void {
       hint: 'Use `phxsql config set`, which changes all nodes.',
     });
   }
+  warnOfUnusedFiles(includedFiles(file), 'Change the settings of a cluster with `phxsql config set`.');
   const ignored = [...givenVariables(process.env), ...(readdirSync(SCRIPTS_DIR).length > 0 ? [SCRIPTS_DIR] : [])];
   for (const name of ignored) {
     say(`warning: a member of a cluster ignores ${name}. Under Compose, give it to the service \`setup\`.`);

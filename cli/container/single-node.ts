@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
@@ -10,6 +10,9 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { renderNodeConfig } from '../../node/config/config-render.ts';
 import { DEFAULT_PORTS } from '../../node/config/config-schema.ts';
+import { includedFiles } from '../../node/config/input/settings-file.ts';
+import { checkMysqldSettings } from '../../node/config/mysqld/check.ts';
+import { findMysqld } from '../../node/install/mysql-provision.ts';
 import { provideReadToken } from '../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '../../node/pki/paths.ts';
@@ -19,7 +22,8 @@ import { newPassword, nodeDirOf } from '../local/cluster-dir.ts';
 import { withoutDistinctIds } from '../local/new-node-settings.ts';
 import { say } from '../output.ts';
 import { createFirstData } from './first-data.ts';
-import { reportUnfinishedStep } from './init-scripts.ts';
+import { initScripts, reportUnfinishedStep } from './init-scripts.ts';
+import { checkOptions, warnOfUnusedFiles } from './mounted-options.ts';
 import {
   CONFIG_FILE,
   DATA_DIR,
@@ -29,7 +33,7 @@ import {
   SINGLE_DIR,
   stepFileIn,
 } from './places.ts';
-import { readVariables } from './variables.ts';
+import { givenVariables, readVariables } from './variables.ts';
 
 const SECRET_FILE = join(SINGLE_DIR, 'secret');
 const PASSWORD_FILE = join(SINGLE_DIR, 'root.password');
@@ -38,10 +42,12 @@ const ARGUMENTS_FILE = join(dirname(CONFIG_FILE), 'arguments.cnf');
 /** `args` are options for mysqld. */
 export async function prepareSingleNode(args: readonly string[]): Promise<void> {
   refuseMysqlVolume();
+  refuseOtherDataDir();
   const options = optionLines(args);
   await using _lock = await DirLock.take(DATA_DIR, () => null);
+  writeAtomically(ARGUMENTS_FILE, options, 'fleeting');
   if (hasInDataDir('mysql') || hasInDataDir('store')) {
-    if (existsSync(SECRET_FILE)) return await configure(options);
+    if (existsSync(SECRET_FILE)) return await resume();
     throw new PhxError(
       'CONFIG_INVALID',
       `${DATA_DIR} holds other data than a single node's, and ${CONFIG_FILE} is missing.`,
@@ -50,6 +56,7 @@ export async function prepareSingleNode(args: readonly string[]): Promise<void> 
       },
     );
   }
+  checkOptions('new', [ARGUMENTS_FILE]);
   const variables = readVariables(process.env);
   if (!variables.choosesPassword) {
     throw new PhxError('CONFIG_INVALID', `There is no ${CONFIG_FILE}, and no password for root.`, {
@@ -63,9 +70,29 @@ export async function prepareSingleNode(args: readonly string[]): Promise<void> 
   writeAtomically(SECRET_FILE, `${randomBytes(32).toString('hex')}\n`, 'durable');
   writeAtomically(PASSWORD_FILE, `${variables.rootPassword || newPassword()}\n`, 'durable');
   if (variables.rootPassword === '') say(`Root's generated password is in ${PASSWORD_FILE}.`);
-  await configure(options);
+  await configure();
   await createFirstData(readNodeConfig(CONFIG_FILE), variables, stepFile);
   rmSync(stepFile);
+}
+
+/** The secrets would stay behind, and the next start would replace them. */
+function refuseOtherDataDir(): void {
+  if (resolve(process.env['PHXSQL_DATA_DIR'] || DATA_DIR) === DATA_DIR) return;
+  throw new PhxError('CONFIG_INVALID', `PHXSQL_DATA_DIR is set, but a single node keeps its data in ${DATA_DIR}.`, {
+    hint: `Remove that variable, and mount a named volume at ${DATA_DIR}.`,
+  });
+}
+
+/** A node that has data starts even with bad options, because it can fall back to its last good ones. */
+async function resume(): Promise<void> {
+  await configure();
+  checkOptions('existing', [ARGUMENTS_FILE]);
+  const unused = [...givenVariables(process.env), ...initScripts()];
+  if (unused.length > 0) say(`The data exists already, so these have no effect: ${unused.join(', ')}.`);
+  const { faults, warnings } = await checkMysqldSettings([readNodeConfig(CONFIG_FILE)], () =>
+    findMysqld({ env: process.env, progress: say, download: false }),
+  );
+  for (const warning of [...faults, ...warnings]) say(`warning: ${warning}`);
 }
 
 /** Turns mysqld's arguments into the text of an option file. */
@@ -84,13 +111,12 @@ export function optionLines(args: readonly string[]): string {
 }
 
 /** It runs at each start, so it also renews the certificates. */
-async function configure(options: string): Promise<void> {
+async function configure(): Promise<void> {
   const nodes = [{ id: nodeId(1), host: '127.0.0.1', ...DEFAULT_PORTS }];
   const cluster = { name: 'phxsql', portOffset: 0, nodes, removed: [] };
   const [caDir, nodeDir] = [caDirOf(SINGLE_DIR), nodeDirOf(SINGLE_DIR, 1)];
   await provideAuthority(caDir, cluster.name, systemClock.wall());
   await provideClusterCertificates(SINGLE_DIR, cluster, systemClock.wall());
-  writeAtomically(ARGUMENTS_FILE, options, 'fleeting');
   const settings = {
     proxy: { extra_rw_port: 3306, workers: 1 },
     mysqld: { includedir: OPTIONS_DIR, include: ARGUMENTS_FILE },
@@ -113,4 +139,5 @@ async function configure(options: string): Promise<void> {
     settings: provideReadToken(caDir, dirname(CONFIG_FILE), withoutDistinctIds(settings)),
   });
   writeAtomically(CONFIG_FILE, text.replace(/^#.*/, '# This file is written anew at each start.'), 'fleeting');
+  warnOfUnusedFiles(includedFiles(CONFIG_FILE));
 }

@@ -56,6 +56,8 @@ export function readVariables(env: NodeJS.ProcessEnv): Variables {
   if ((user === '') !== (password === ''))
     warnings.push('No user is created without both MYSQL_USER and MYSQL_PASSWORD.');
   const isRandom = Boolean(env['MYSQL_RANDOM_ROOT_PASSWORD']);
+  if (isRandom && rootPassword !== '')
+    warnings.push('The given root password is ignored, because MYSQL_RANDOM_ROOT_PASSWORD is set.');
   return {
     rootPassword: isRandom ? '' : rootPassword,
     database: read('MYSQL_DATABASE'),
