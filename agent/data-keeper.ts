@@ -3,6 +3,7 @@
 import type { MonoMs } from '../base/brands.ts';
 import { ApplierCrashes } from './applier/applier-crashes.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
+import { RelayLogWatch } from './applier/relay-log-watch.ts';
 import { ReplicaRepair } from './applier/replica-repair.ts';
 import { DamageWatch } from './health/damage-watch.ts';
 import { DamagedData } from './recovery/damaged-data.ts';
@@ -17,6 +18,7 @@ export class DataKeeper {
   readonly damageWatch: DamageWatch;
   readonly damagedData: DamagedData;
   readonly applierStop: ApplierStop;
+  readonly relayLog: RelayLogWatch;
   readonly repair = new ReplicaRepair();
   readonly crashes = new ApplierCrashes();
   readonly #context: AgentContext;
@@ -30,6 +32,7 @@ export class DataKeeper {
     this.damageWatch = new DamageWatch(context);
     this.damagedData = new DamagedData(context, this.recloner);
     this.applierStop = new ApplierStop(log);
+    this.relayLog = new RelayLogWatch(context);
     this.#attachedAt = clock.now();
   }
 
@@ -52,6 +55,7 @@ export class DataKeeper {
       this.applierStop.update(probe, channel);
       this.crashes.sawExecuted(probe.gtidExecuted);
       this.damageWatch.probed();
+      this.relayLog.probed();
     }
     if (!this.#context.stopping()) this.recloner?.watchReplay(this.#context);
   }
@@ -62,7 +66,8 @@ export class DataKeeper {
     await this.damageWatch.settling();
     if (await this.#replacesCrashingData()) return;
     this.applierStop.setPermanent(false);
-    await becomeReplica(context, reason);
+    await this.relayLog.requireNoGap();
+    await becomeReplica(context, reason).finally(() => this.relayLog.forget());
     await this.recloner?.settled(context);
     this.#attachedAt = context.clock.now();
   }

@@ -75,6 +75,8 @@ export type Observation = Readonly<{
   mayRepairRows?: boolean;
   /** The applier needs another number of workers (mysqld/applier/serial-fallback.ts). */
   applierNeedsRestart?: boolean;
+  /** Somebody has deleted files of the relay log (applier/relay-log-watch.ts). */
+  relayLogIsDeleted?: boolean;
   /** An operator has skipped a transaction, and this node has not followed that yet (recovery/skips.ts). */
   newSkips?: boolean;
   /** The master of a standby cluster has to look after its source (standby/follower.ts). */
@@ -362,6 +364,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   const { difference, sure } = mysqld.xa ?? NO_DIFFERENCE;
   const ofXa = sure && ruleHolds('xa-prepared-as-logged') ? difference : null;
   if (ofXa?.kind === 'more') return kill(ofXa.words);
+  if (o.relayLogIsDeleted) return { do: 'becomeReplica', reason: 'the relay log was deleted' };
   if (o.newSkips) return { do: 'becomeReplica', reason: SKIPPED };
   if (o.mayRepairRows && o.view !== null) return { do: 'repairRows', reason: mysqld.channel?.error ?? '' };
   const diverged = divergence(mysqld);

@@ -67,6 +67,7 @@ export class Observer {
       blockedAt: data.applierStop.blockedAt,
       mayRepairRows: data.repair.mayHelp(watch.channel),
       applierNeedsRestart: tasks.housekeeping.applier.needsRestart,
+      relayLogIsDeleted: data.relayLog.isDeleted,
       newSkips: hasNewSkips(context),
       replacesDamaged: data.damagedData.isDue,
       followerIsDue: follower.isDue,

@@ -62,6 +62,17 @@ export interface BinlogDeletions {
   restoreNames(names: readonly string[], awaitRotation: () => Promise<unknown>): Promise<void>;
 }
 
+/** The relay log of the channel that replicates from the log (applier/relay-log-watch.ts). */
+export interface RelayLogFiles {
+  /**
+   * Returns the newest file, or null if files were deleted. An empty file is put in the place of a deleted newest one,
+   * to keep its number. If mysqld has used a number again already, that is noted with the data.
+   */
+  inspect(): Promise<string | null>;
+  /** Whether the data has that note. */
+  mayHaveGap(): Promise<boolean>;
+}
+
 /** `serverUuid` replaces the server's present one. */
 export type StartOptions = Readonly<{ logsReplicated: boolean; serverUuid?: string }>;
 
@@ -124,6 +135,7 @@ export interface MysqldServer {
   readonly admin: MysqldAdmin;
   readonly processes: MysqldProcesses;
   readonly binlog: LocalBinlog;
+  readonly relayLog: RelayLogFiles;
   readonly startup: MysqldStartup;
   readonly standby: StandbyHost;
   /** Where clients of this host (sync, proxy) reach mysqld. */

@@ -49,6 +49,7 @@ import { LocalBinlogDeletions } from './datadir/binlog-deletions.ts';
 import { finishTruncation, readRemoved, truncate } from './datadir/binlog-truncator.ts';
 import { DamageFile } from './datadir/damage-file.ts';
 import { lastSavedCommit, requireKnownRedoFormat } from './datadir/redo-log.ts';
+import { relayLogFiles } from './datadir/relay-log-files.ts';
 import { claimServerUuid, readServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
@@ -91,6 +92,7 @@ export class LocalMysqld implements MysqldServer {
   readonly unlogged: MysqldServer['unlogged'];
   readonly checkedVersion: MysqldServer['checkedVersion'];
   readonly binlog: LocalBinlog;
+  readonly relayLog: MysqldServer['relayLog'];
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedFile;
   readonly damage: DamageFile;
@@ -132,6 +134,7 @@ export class LocalMysqld implements MysqldServer {
       lockHolders: () => lockHolders(paths.ibdata),
     };
     this.standby = localStandby(paths, security);
+    this.relayLog = relayLogFiles(paths);
     this.lastCommit = lastCommitNote(paths);
     this.skipped = new SkippedFile(paths.skipped);
     this.damage = new DamageFile(paths, log);

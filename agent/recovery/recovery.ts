@@ -80,6 +80,7 @@ export async function recover(
   await takeDown(context, reason);
   await server.ensureDatadir(() => context.say('initializing a new data directory'));
   await noteLastCommit(context);
+  await server.relayLog.inspect();
   await server.binlog.finishTruncation();
   await recoverDeletedBinlog(context);
   // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.

@@ -17,7 +17,7 @@ export type RecloneCause = Readonly<
   /** mysqld does not start, or MySQL has rolled a copy back for that reason. `signature` identifies its complaint. */
   | { kind: 'noStart' | 'rolledBack'; signature: string }
   | { kind: 'applierCrashes' | 'damaged' | 'lostGtids' | 'xaDiffers' | 'unusableBinlog' }
-  | { kind: 'foreignData' | 'holdsSkipped' | 'incompleteCopy' }
+  | { kind: 'foreignData' | 'holdsSkipped' | 'incompleteCopy' | 'relayLogGap' }
 >;
 
 /** A cause, with the sentence that describes it to the operator. */

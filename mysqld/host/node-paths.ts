@@ -17,6 +17,9 @@ export type NodePaths = Readonly<{
   /** stdout and stderr of mysqld, for what it says before it opens its own log. */
   outputLog: string;
   binlogIndex: string;
+  relayIndex: string;
+  /** Exists if the applier may have skipped the transactions of a deleted relay log. */
+  relayGap: string;
   autoCnf: string;
   ibdata: string;
   truncationPlan: string;
@@ -70,6 +73,8 @@ export function nodePaths(dataDir: string): NodePaths {
     errorLog: join(logDir, 'mysqld.log'),
     outputLog: join(logDir, 'mysqld.out.log'),
     binlogIndex: join(datadir, 'binlog.index'),
+    relayIndex: join(datadir, 'relay.index'),
+    relayGap: join(datadir, 'phxsql_relay_gap'),
     autoCnf: join(datadir, 'auto.cnf'),
     ibdata: join(datadir, 'ibdata1'),
     truncationPlan: join(runDir, 'cut-plan.json'),

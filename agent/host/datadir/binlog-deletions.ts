@@ -95,9 +95,9 @@ export class LocalBinlogDeletions implements BinlogDeletions {
   }
 }
 
-const createIfMissing = (path: string): Promise<void> => appendFile(path, '', { mode: FILE_MODE });
+export const createIfMissing = (path: string): Promise<void> => appendFile(path, '', { mode: FILE_MODE });
 
-async function stateOf(index: BinlogIndex): Promise<BinlogFileState> {
+export async function stateOf(index: BinlogIndex): Promise<BinlogFileState> {
   if (numbersGoBack(index.lines)) return 'renumbered';
   const newest = index.lines.at(-1);
   return newest !== undefined && (await hasContent(binlogPath(index, newest))) ? 'present' : 'deleted';

@@ -111,6 +111,7 @@ export class MortalLife {
       standby: real.standby,
       lastCommit: real.lastCommit,
       skipped: real.skipped,
+      relayLog: real.relayLog,
       unlogged: real.unlogged,
       checkedVersion: real.checkedVersion,
       complaint: this.#still(() => real.complaint()),

@@ -50,6 +50,10 @@ export abstract class PlainServer {
     },
   };
 
+  readonly relayLog: MysqldServer['relayLog'] = {
+    inspect: async () => './relay.000002',
+    mayHaveGap: async () => false,
+  };
   readonly unlogged: MysqldServer['unlogged'] = {
     file: '/sim/mysql/unlogged',
     read: () => this.readNote('unlogged'),
