@@ -55,9 +55,9 @@ const NEED_TOOLS = [
 /** These end-to-end tests can run in parallel, because they mostly wait and measure no times. */
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
-  'test/e2e/{agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
+  'test/e2e/{accounts,agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
   'test/e2e/cluster/{reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
-  'test/e2e/{backup/partial-restore,backup/point-in-time,check/kept-data,failures/power-cut,standby/promotion}.test.ts',
+  'test/e2e/{backup/partial-restore,backup/point-in-time,check/kept-data,failures/mistakes,failures/power-cut,standby/promotion}.test.ts',
 ];
 
 const ONLY_IN_FULL = ['test/{e2e,integration}/**/*.full.test.ts'];

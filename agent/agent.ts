@@ -60,10 +60,11 @@ class AgentRunner implements Agent {
 
   /** Starts watching a mysqld that is already running. decide() later says whether it may keep running. */
   async adopt(): Promise<void> {
-    const { context, state, data } = this.#parts;
+    const { context, state, data, tasks } = this.#parts;
     const { server, watch, log } = context;
     try {
       await data.load();
+      await tasks.housekeeping.unlogged.load();
     } catch (error) {
       state.failure = reasonOf(error);
       context.become('failed', state.failure);
@@ -96,7 +97,7 @@ class AgentRunner implements Agent {
   }
 
   async shutdown(): Promise<void> {
-    const { context, state, mastership } = this.#parts;
+    const { context, state, mastership, tasks } = this.#parts;
     const { log } = context;
     if (state.stopping) return await this.#running;
     const epoch = state.role === 'master' || state.role === 'promoting' ? mastership.epoch : 0;
@@ -104,6 +105,7 @@ class AgentRunner implements Agent {
     await this.#endLoop();
     this.#running = (async () => {
       try {
+        if (epoch > 0) await tasks.housekeeping.unlogged.pollBeforeEnd();
         await stopMysqld(context, state.role === 'master' || state.role === 'promoting' ? epoch : 0);
         context.become('stopped', 'stopped by the operator');
         // binlogsvr may outlive this agent, and shows its last report until the next agent has started.

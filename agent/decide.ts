@@ -119,7 +119,7 @@ export type Action =
    * Kill and reap mysqld, release this node's open epoch, truncate the binlog and start mysqld. See xa.ts for
    * `logsReplicated`.
    */
-  | Readonly<{ do: 'recover'; reason: string; suspects: boolean; logsReplicated?: true }>
+  | Readonly<{ do: 'recover'; reason: string; suspects: boolean; logsReplicated?: true; hasErrantGtids?: true }>
   /** mysqld runs, freshly recovered or adopted: compare it with the store and attach it as a replica. */
   | Readonly<{ do: 'becomeReplica'; reason: string }>
   /** Let readers into a replica that was kept offline. */
@@ -463,7 +463,8 @@ function decideMaster(o: Observation): Action {
   const probe = mysqld.probe;
   if (probe !== null && probe.pinned !== '') return kill(`pinned settings were changed: ${probe.pinned}`, true);
   if (mysqld.relation === 'extra' && mysqld.judged) {
-    return kill(`mysqld has executed transactions that are not in the log: ${mysqld.extra}`);
+    const reason = `mysqld has executed transactions that are not in the log: ${mysqld.extra}`;
+    return { do: 'recover', reason, suspects: false, hasErrantGtids: true };
   }
   const diverged = divergence(mysqld);
   if (diverged !== null) return { do: 'fail', ...diverged };

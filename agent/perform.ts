@@ -23,6 +23,7 @@ export async function perform(
 ): Promise<void> {
   const { context, state, mastership, candidacy, data, tasks, follower, suspend } = parts;
   const { client, log } = context.options;
+  const { unlogged } = tasks.housekeeping;
   log.debug('acts', action);
   switch (action.do) {
     case 'recover':
@@ -30,7 +31,8 @@ export async function perform(
       if (state.role === 'master')
         context.timeline.trouble(Math.max(context.watch.silentMs, mastership.lease.unhealthy?.sinceMs ?? 0));
       stepDown(parts);
-      await recover(context, action.reason, action.suspects, action.logsReplicated);
+      if (action.hasErrantGtids) await unlogged.pollBeforeEnd();
+      await recover(context, action.reason, action.suspects, action.logsReplicated).finally(() => unlogged.load());
       state.ignored = await context.server.ignoredSettings();
       return;
     case 'becomeReplica':
@@ -86,7 +88,7 @@ export async function perform(
       mastership.lastSwitchover = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.
       mastership.lastSwitchover = {
         id: action.id,
-        undone: await switchOver(context, action, mastership.eventsAreStopped),
+        undone: await switchOver(context, action, mastership.eventsAreStopped, () => unlogged.pollBeforeTransfer()),
       };
       if (mastership.lastSwitchover.undone === '') stepDown(parts);
       return await context.views.push();

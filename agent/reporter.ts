@@ -39,6 +39,7 @@ export class Reporter {
       cloneBase: copyBase,
       reclone: data.orders?.report ?? null,
       damage: copyBase === '' ? data.damageWatch.damage : [],
+      unlogged: copyBase === '' ? tasks.housekeeping.unlogged.mark : null,
       damageKept: data.damagedData.refusal,
       warnings: [
         ...data.crashes.warnings,

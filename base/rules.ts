@@ -144,6 +144,8 @@ export const RULES = {
   'extra-behind-barrier': 'a transaction in MySQL counts as missing from the log only after a read barrier',
   'suspect-is-elected-last': 'a node with suspect data leaves the election to the trusted nodes for 30 s',
   'suspect-must-be-named': 'a switchover goes to a node with suspect data only if an operator has named it',
+  'unlogged-data-is-kept': 'only an operator replaces data that may hold unlogged writes, and it is always set aside',
+  'unlogged-master-stays': 'a master that may hold unlogged writes switches over only if an operator insists',
   'donor-is-trusted': 'a re-clone copies a node with suspect data only if no trusted member could ever be its donor',
   'differing-data-is-kept': "nothing automatic replaces a node's data with that of a node that is known to differ",
   'never-the-last-copy': "a node's data is replaced only while another node is known to have all of it",

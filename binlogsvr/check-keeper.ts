@@ -30,6 +30,8 @@ export type CheckKeeperPort = Readonly<{
  * until there is a difference, which the next election has to know of.
  */
 export class CheckKeeper {
+  /** The time of the mark of unlogged writes that the agent may end, or 0. */
+  spreadMark = 0;
   readonly #port: CheckKeeperPort;
   #unlogged = { epoch: 0, json: '' };
   #order: Readonly<{ order: RepairOrder; until: number }> | null = null;
@@ -78,6 +80,11 @@ export class CheckKeeper {
     this.#order = { order: { id: this.#lastId, from, automatic }, until: clock.now() + ORDER_MS };
     changed();
     return this.#lastId;
+  }
+
+  endUnloggedMark(at: number): void {
+    this.spreadMark = at;
+    this.#port.changed();
   }
 
   /** Takes each report of this node's agent. */

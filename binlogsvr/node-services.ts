@@ -248,6 +248,7 @@ export class NodeServices {
           replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
       trust,
+      spreadMark: this.check.spreadMark,
       repair: this.check.order,
       drain: this.drainer.announced,
       allProxiesDrain: this.drainer.isHeededBy(replicatedLog.state.members),
@@ -272,8 +273,8 @@ export class NodeServices {
   }
 
   /** @throws PhxError TIMEOUT if the outcome is unknown. The status then shows what happened. */
-  switchover(to: number, timeoutMs: number, drainMs?: number): Promise<SwitchoverOutcome> {
-    return this.#switchover.switchover(to, timeoutMs, drainMs);
+  switchover(to: number, timeoutMs: number, drainMs?: number, force?: boolean): Promise<SwitchoverOutcome> {
+    return this.#switchover.switchover(to, timeoutMs, drainMs, force);
   }
 
   /** Waits until the node `to` has executed the whole log, and then calls LeaseService.transfer. */
@@ -424,7 +425,12 @@ export class NodeServices {
     // A node that is stopping need not be able to follow the next master, so newer nodes do not wait for it.
     const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
     const { unreadable = [], damage = [] } = report;
-    this.replicatedLog.describeMysql({ mysql, unreadable: unreadable.length > 0, damaged: damage.length > 0 });
+    this.replicatedLog.describeMysql({
+      mysql,
+      unreadable: unreadable.length > 0,
+      damaged: damage.length > 0,
+      unlogged: Boolean(report.unlogged),
+    });
     this.#tellReport();
     this.#succession.reported();
     this.#preparedXa.poll();

@@ -448,10 +448,12 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   /** Tells the peers what has changed about this node's MySQL. */
-  describeMysql(change: Pick<Software, 'mysql' | 'unreadable' | 'damaged'>): void {
+  describeMysql(change: Omit<Software, 'build'>): void {
     const before = this.#runs ?? this.#options.runs;
     if (before === undefined) return;
-    const hasSameFlags = !before.unreadable === !change.unreadable && !before.damaged === !change.damaged;
+    const hasSameFlags = (['unreadable', 'damaged', 'unlogged'] as const).every(
+      (flag) => !before[flag] === !change[flag],
+    );
     if (before.mysql === change.mysql && hasSameFlags) return;
     this.#runs = { ...before, ...change };
     this.#options.transport.announce();

@@ -1,6 +1,7 @@
 // The interfaces through which the agent reaches mysqld's connections, processes and files.
 
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
+import type { UnloggedMark } from '../proto/binlogsvr-types.ts';
 import type { DamageNotes } from './damage/damage-notes.ts';
 import type { BinlogIndex } from './datadir/binlog-index.ts';
 import type { TruncationPlan } from './datadir/binlog-truncation.ts';
@@ -71,6 +72,18 @@ export interface RelayLogFiles {
   inspect(): Promise<string | null>;
   /** Whether the data has that note. */
   mayHaveGap(): Promise<boolean>;
+}
+
+/** Records, for as long as the data exists, that something was written without going through the log. */
+export interface UnloggedNotes {
+  /** These three concern writes that have no GTID (tasks/unlogged.ts). */
+  read(): Promise<UnloggedMark | null>;
+  write(why: string): Promise<void>;
+  remove(): Promise<void>;
+  /** Notes the errant transactions of data that is about to be set aside. */
+  noteErrant(gtids: string): Promise<void>;
+  /** Lists the folders that were set aside with such a note. */
+  errantSetAside(): Promise<readonly Readonly<{ folder: string; gtids: string }>[]>;
 }
 
 /** `serverUuid` replaces the server's present one. */
@@ -145,7 +158,10 @@ export interface MysqldServer {
   /** Returns the first error of mysqld's last start, or ''. */
   complaint(): Promise<string>;
 
-  /** Creates a data directory if there is none, and calls `creating` before it does. */
+  /**
+   * Creates a data directory if there is none, and calls `creating` before it does. One on which somebody else has
+   * started a mysqld gets the mark of unlogged writes.
+   */
   ensureDatadir(creating: () => void): Promise<void>;
   /**
    * Writes my.cnf. With `logsReplicated` mysqld also logs what it replicates, and semi-sync is off until it is
@@ -178,8 +194,7 @@ export interface MysqldServer {
   /** It is absent if mysqld has no error log, as in the simulator. */
   readonly damage?: DamageNotes;
 
-  /** Records that something was written without going through the log, for as long as that data exists. */
-  unlogged: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;
+  readonly unlogged: UnloggedNotes;
 
   /** The record that this version of MySQL has opened all objects of the data (tasks/object-check.ts). */
   checkedVersion: Readonly<{ isCurrent: () => Promise<boolean>; save: () => Promise<void> }>;

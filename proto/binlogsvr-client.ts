@@ -226,6 +226,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     await this.#call(this.#binlogsvr, 'keepCheck', { epoch, json }, timeoutMs);
   }
 
+  async endUnloggedMark(at: number, timeoutMs: number): Promise<void> {
+    await this.#call(this.#admin, 'repair', { spreadMark: at }, timeoutMs);
+  }
+
   async repair(from: number, timeoutMs: number): Promise<number> {
     return (await this.#call<{ id: number }>(this.#admin, 'repair', { from }, timeoutMs)).id;
   }
@@ -250,11 +254,11 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return (await this.#ask('sessionStates', { ids }, timeoutMs)).states;
   }
 
-  switchover(to: number, timeoutMs: number, drainMs?: number): Promise<SwitchoverOutcome> {
+  switchover(to: number, timeoutMs: number, drainMs?: number, force?: boolean): Promise<SwitchoverOutcome> {
     return this.#call(
       this.#admin,
       'switchover',
-      { to, timeoutMs, drainMs },
+      { to, timeoutMs, drainMs, force },
       timeoutMs + (drainMs ?? 0) + SWITCHOVER_END_MS,
     );
   }

@@ -103,6 +103,8 @@ export type MasterChange = Message<
   }
 >;
 
+export type UnloggedMark = Message<Wire.UnloggedMark>;
+
 export type AgentReport = Message<
   Wire.AgentReport,
   | 'takesOver'
@@ -131,6 +133,7 @@ export type AgentReport = Message<
     settings?: SettingsReport | null;
     ddl?: RunningDdl | null;
     applierError?: ApplierError | null;
+    unlogged?: UnloggedMark | null;
     reclone?: RecloneReport | null;
     repairs?: Readonly<{ tables: readonly TableRepair[] }> | null;
   }
@@ -178,6 +181,7 @@ export type View = Message<
   | 'source'
   | 'differing'
   | 'allProxiesDrain'
+  | 'spreadMark'
   | 'replaceDamaged',
   {
     membership?: MembershipView | null;
@@ -277,6 +281,8 @@ export interface NodeToolClient {
   endHold(id: number, timeoutMs: number): Promise<boolean>;
   /** Stores the state of the background check, as the master of `epoch`. @throws PhxError */
   keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void>;
+  /** Tells a node that all others have cloned it since its mark of unlogged writes had the time `at`. */
+  endUnloggedMark(at: number, timeoutMs: number): Promise<void>;
   /** Orders a replica to clone the node `from`, and returns the id of the order. @throws PhxError */
   repair(from: number, timeoutMs: number): Promise<number>;
   /** Ends the dumps of an account at the node's dump port, and returns their number. */
@@ -324,7 +330,7 @@ export interface MembershipClient {
    * continues.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown
    */
-  switchover(to: number, timeoutMs: number, drainMs?: number): Promise<SwitchoverOutcome>;
+  switchover(to: number, timeoutMs: number, drainMs?: number, force?: boolean): Promise<SwitchoverOutcome>;
   /**
    * If the request is accepted, `reason` names what was finalized.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated.

@@ -139,6 +139,10 @@ export interface AgentReport {
    * Sync may attach as soon as the log has given the next epoch to this node.
    */
   'attachesAtTransfer': (boolean);
+  /**
+   * It is present while the data may hold writes that are not in the log.
+   */
+  'unlogged': (UnloggedMark | null);
 }
 
 export interface Answer {
@@ -914,6 +918,7 @@ export interface RepairOrder {
 
 export interface RepairRequest {
   'from': (number);
+  'spreadMark': (number);
 }
 
 export interface Repairs {
@@ -1043,6 +1048,10 @@ export interface SwitchoverRequest {
    * How long open transactions may take to finish, on top of `timeout_ms`. The default is the master's setting.
    */
   'drainMs'?: (number);
+  /**
+   * The master switches over even if it may hold writes that are not in the log.
+   */
+  'force': (boolean);
   '_drainMs'?: "drainMs";
 }
 
@@ -1137,6 +1146,12 @@ export interface Turn {
    * On the next master: the previous master, or 0 if it is unknown.
    */
   'after': (number);
+}
+
+export interface UnloggedMark {
+  'why': (string);
+  'at': (number);
+  'file': (string);
 }
 
 export interface View {
@@ -1266,6 +1281,10 @@ export interface View {
    * If this is set, no other field is. The view is then the previous one of the stream, with these values.
    */
   'progress': (Progress | null);
+  /**
+   * All other nodes have cloned this one since its UnloggedMark had this time, so that mark may end. The default is 0.
+   */
+  'spreadMark': (number);
 }
 
 export interface Xa {

@@ -276,6 +276,7 @@ export interface Software {
   'mysql': (string);
   'unreadable': (boolean);
   'damaged': (boolean);
+  'unlogged': (boolean);
 }
 
 export interface SuccessorAsk {

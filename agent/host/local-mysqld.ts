@@ -52,6 +52,8 @@ import { lastSavedCommit, requireKnownRedoFormat } from './datadir/redo-log.ts';
 import { relayLogFiles } from './datadir/relay-log-files.ts';
 import { claimServerUuid, readServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
+import { seal, unseal } from './datadir/start-seal.ts';
+import { unloggedNotes } from './datadir/unlogged-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
 import { sectorsWritten, writeNewBlock } from './disk-writes.ts';
 import { cachedUntilChanged } from './file-cache.ts';
@@ -123,7 +125,14 @@ export class LocalMysqld implements MysqldServer {
     );
     const { serverSettings: settings = NO_SERVER_SETTINGS, mysqlInstall } = options;
     const { version } = mysqlInstall;
-    this.startup = new LocalStartup({ ...options, admin: this.admin, settings, version, runDir: paths.runDir });
+    this.startup = new LocalStartup({
+      ...options,
+      admin: this.admin,
+      settings,
+      version,
+      runDir: paths.runDir,
+      seal: () => seal(paths),
+    });
     this.processes = {
       current: () => host.current(),
       onExit: (listener) => host.onExit(listener),
@@ -138,11 +147,7 @@ export class LocalMysqld implements MysqldServer {
     this.lastCommit = lastCommitNote(paths);
     this.skipped = new SkippedFile(paths.skipped);
     this.damage = new DamageFile(paths, log);
-    this.unlogged = {
-      file: paths.unlogged,
-      read: async () => (await readFile(paths.unlogged, 'utf8').catch(() => '')).trim(),
-      write: (found) => writeDurably(paths.unlogged, `${found}\n`),
-    };
+    this.unlogged = unloggedNotes(paths);
     this.checkedVersion = checkedVersion(paths, options.mysqlInstall.version);
     const { truncationPlan, autoCnf, truncatedDir, truncatedGtids } = paths;
     const truncation = { paths: { plan: truncationPlan, autoCnf, truncatedDir, removed: truncatedGtids }, log };
@@ -187,6 +192,7 @@ export class LocalMysqld implements MysqldServer {
     const { datadir, runDir, logDir } = this.#paths;
     await makePrivateDirectory(runDir);
     await makePrivateDirectory(logDir);
+    await unseal(this.#paths, () => this.unlogged.write('somebody started another mysqld on its data directory'));
     if (await holdsSomething(datadir)) return;
     creating();
     await this.damage.forget();

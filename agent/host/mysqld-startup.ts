@@ -33,6 +33,8 @@ export type StartupOptions = Readonly<{
   userMysqldSettings: UserSettings;
   version: string;
   runDir: string;
+  /** Makes a later start of another mysqld on this data show. */
+  seal?: () => Promise<void>;
   log: Logger;
 }>;
 
@@ -75,6 +77,7 @@ export class LocalStartup implements MysqldStartup {
 
   async finish(isStandby = false): Promise<void> {
     this.#isStandby = isStandby;
+    await this.#options.seal?.();
     if (await this.#accountsAreDamaged()) this.#startAgain('the grant tables are damaged');
     const { admin, settings, version, log } = this.#options;
     const found = await admin.work(SERVER_OBJECTS_SQL, STATEMENT_MS_MAX).catch(refusedAs(null));

@@ -120,7 +120,7 @@ export class Recloner {
     const { donor, refusal } = await this.#findDonor(context, terms, true);
     if (donor === null) throw new RetryLaterError(`it has no donor: ${refusal}`);
     if (state.kind === 'idle') {
-      const need: RecloneNeed = { cause: { kind: 'repair' }, reason };
+      const need: RecloneNeed = { cause: { kind: order.automatic ? 'autoRepair' : 'operator' }, reason };
       await this.#begin(context, need, terms, order.automatic ? 'set-aside' : this.#policy.divergedData);
     } else
       await this.#write({ ...state.journal, ...terms, reason, step: state.kind === 'clearing' ? 'aside' : 'clone' });
@@ -303,7 +303,14 @@ export class Recloner {
     given: DonorTerms = {},
     divergedData = this.#policy.divergedData,
   ): Promise<void> {
-    const { log, clock, views } = context;
+    const { log, clock, views, server } = context;
+    // The file decides, because the view may not show a new mark yet.
+    const isMarked = (await server.unlogged.read()) !== null && ruleHolds('unlogged-data-is-kept');
+    if (isMarked && cause.kind !== 'operator') {
+      this.#waitsFor = 'operator';
+      const text = 'it keeps its data, which may hold writes that are not in the log';
+      throw new SetbackError({ kind: 'keepsData', text }, reason);
+    }
     const kind = await kindOf(context, cause);
     const terms = kind === 'empty' ? { mayDiffer: true } : given;
     const { donor, soleWith } = await this.#findAnother(context, reason, terms, kind !== 'empty');
@@ -311,9 +318,10 @@ export class Recloner {
     // While only the master can be the donor, the cluster has no replica and needs this one, whatever it costs.
     if (donor?.master === false) this.#refuseEndlessCopies(clock.now(), { cause, reason });
     const facts = await this.#host.measure();
-    const disposal = dispose(kind, divergedData, facts);
+    const disposal = dispose(kind, isMarked ? 'keep' : divergedData, facts);
     if (disposal.do === 'refuse') throw refused(reason, disposal.reason);
     const aside = disposal.do === 'set-aside' ? `set-aside-${stamp(clock.wall())}` : null;
+    if (cause.kind === 'errant' && aside !== null) await server.unlogged.noteErrant(cause.gtids);
     // The base in the report tells other nodes that this data is being replaced. If two nodes begin at once, at least
     // one sees the other and withdraws.
     const base = donor?.gtidExecuted ?? '';
@@ -339,6 +347,10 @@ export class Recloner {
       }
     }
     this.#waitsSince = null;
+    if (cause.kind === 'errant') {
+      const what = `clients may have been told that ${cause.gtids} committed, but only this node has those transactions`;
+      log.event('recovery', what, { gtids: cause.gtids, aside });
+    }
     const { bytes, freeBytes, asides } = facts;
     const asideBytes = asides.length === 0 ? null : asides.reduce((sum, each) => sum + each.bytes, 0);
     log.event('reprovision', 're-cloning this node', {

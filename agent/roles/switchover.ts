@@ -43,6 +43,7 @@ export async function switchOver(
   context: AgentContext,
   order: SwitchoverOrder,
   eventsAreStopped = false,
+  beforeTransfer: () => Promise<void> = async () => {},
 ): Promise<UndoReason> {
   const { log, options, clock, timeline, views } = context;
   const { epoch, to } = order;
@@ -58,6 +59,7 @@ export async function switchOver(
       const probe = await quiesce(context, DRAIN_MS_MAX, READ_ONLY_MS_MAX);
       timeline.former.mark('closed');
       await drained(context, probe);
+      await beforeTransfer();
       timeline.former.mark('drained');
     }
   } catch (error) {

@@ -59,6 +59,8 @@ export type AgentOptions = Readonly<{
   batchApply?: boolean;
   /** mysqld always logs what it replicates (recovery/logging-replica.ts). Absent: only when XA requires it. */
   logReplicaUpdates?: boolean;
+  /** Returns the accounts that may hold privileges which bypass the log. */
+  privilegedAccounts?: () => readonly string[];
   /** If absent, a node that needs new data reports that and waits. */
   reclone?: RecloneOptions;
   /** Returns how long this process has waited for a processor. If absent, no limit allows for an overloaded host. */

@@ -1,10 +1,10 @@
 // Why a node's data has to be replaced. The re-clone decides on these values, and uses sentences only for output.
 
 export type RecloneCause = Readonly<
-  /** An operator has run `phxsql node restart --new-data`. */
+  /** An operator has run `phxsql repair` or `phxsql node restart --new-data`. */
   | { kind: 'operator' }
-  /** `phxsql repair` or `repair = "auto"` has ordered it. */
-  | { kind: 'repair' }
+  /** `repair = "auto"` has ordered it. */
+  | { kind: 'autoRepair' }
   /** The journal on disk describes a re-clone that has begun. */
   | { kind: 'begun' }
   /** The log has purged what mysqld needs next. */

@@ -266,7 +266,7 @@ export class SourceFollower {
     const query: Query = async (sql) => (await this.#run([sql], STATEMENT_MS_MAX, signal))[0] ?? [];
     await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
     await this.#accounts.restorePasswords(query);
-    await this.#accounts.revokePrivileges(query);
+    await this.#accounts.revokePrivileges(query, this.#context.options.privilegedAccounts?.());
     accepted(await options.client.keepSource?.(this.#seen, '', STATEMENT_MS_MAX));
     await views.push();
   }

@@ -43,8 +43,8 @@ export class StandbyAccounts {
     this.#log.event('recovery', "restored the passwords of the cluster's accounts, which the source had replaced", {});
   }
 
-  async revokePrivileges(query: Query): Promise<void> {
-    for (const { grantee, taken, statements } of await findRevocations(query)) {
+  async revokePrivileges(query: Query, privilegedAccounts?: readonly string[]): Promise<void> {
+    for (const { grantee, taken, statements } of await findRevocations(query, privilegedAccounts)) {
       for (const statement of statements) await query(statement);
       this.#log.event('recovery', 'revoked privileges that the source had granted, which could bypass the log', {
         grantee,

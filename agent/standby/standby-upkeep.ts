@@ -35,7 +35,7 @@ export class StandbyUpkeep {
     }
     if (clock.now() < this.#privilegesDue) return null;
     return () =>
-      this.#accounts.revokePrivileges(query).finally(() => {
+      this.#accounts.revokePrivileges(query, this.#context.options.privilegedAccounts?.()).finally(() => {
         this.#privilegesDue = clock.now() + PRIVILEGES_EVERY_MS;
       });
   }

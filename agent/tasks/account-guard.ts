@@ -2,8 +2,10 @@
  * Keeps partial_revokes at the value that the data asks for (accounts/partial-revokes.ts), on every node. Where that is
  * OFF, the master also repairs the service accounts after somebody has written the grant tables.
  */
+
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { readKeptGrants } from '../../mysqld/accounts/bypass-privileges.ts';
 import { GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from '../../mysqld/accounts/partial-revokes.ts';
 import type { ServiceAccount } from '../../mysqld/accounts/service-accounts.ts';
 import { findRevocations } from '../../mysqld/datadir/adoption.ts';
@@ -166,7 +168,9 @@ export class AccountGuard {
       await admin.runInBackground(['START TRANSACTION', ...rows, 'COMMIT'], STATEMENT_MS_MAX);
       await this.#query('FLUSH PRIVILEGES');
       await this.#query(SET_PARTIAL_REVOKES);
-      const revocations = await findRevocations((sql) => this.#query(sql));
+      const query = (sql: string): Promise<readonly Row[]> => this.#query(sql);
+      const kept = (await readKeptGrants(query)) ?? [];
+      const revocations = await findRevocations(query, options.privilegedAccounts?.(), kept);
       for (const statement of revocations.flatMap(({ statements }) => statements)) await this.#query(statement);
       await this.#query(FINISH_REPAIR);
       log.event('recovery', "repaired the cluster's accounts after a write to the grant tables", {

@@ -1,4 +1,4 @@
-// Lists the agent's background work that no guarantee depends on.
+// Lists the agent's background work apart from the safety checks (safety-checks.ts).
 
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import { isServing, type TaskContext } from '../shared/context.ts';
@@ -10,6 +10,7 @@ import { CertificateReload, PasswordRotation } from './credentials.ts';
 import { EventKeeper } from './event-keeper.ts';
 import { ExecutedNote } from './executed-note.ts';
 import { ObjectCheck } from './object-check.ts';
+import { PrivilegeGuard } from './privilege-guard.ts';
 import { MasterDdlWatch, StageConsumer } from './running-ddl.ts';
 import { SetupWarnings } from './setup-warnings.ts';
 import { TableSurvey } from './table-survey.ts';
@@ -22,6 +23,7 @@ type Findings = Required<Pick<AgentReport, 'activity' | 'ddl' | 'dataBytes' | 'u
 export class Housekeeping {
   readonly #context: TaskContext;
   readonly applier: ApplierWatch;
+  readonly unlogged: UnloggedWatch;
   readonly #tables: TableSurvey;
   readonly #masterDdl: MasterDdlWatch;
   readonly #activity: ActivityWatch;
@@ -32,17 +34,19 @@ export class Housekeeping {
   constructor(context: TaskContext) {
     this.#context = context;
     this.applier = new ApplierWatch(context);
+    this.unlogged = new UnloggedWatch(context);
     this.#tables = new TableSurvey(context);
     this.#masterDdl = new MasterDdlWatch(context);
     this.#activity = new ActivityWatch(context);
     this.#objects = new ObjectCheck(context);
     this.#tasks = [
       this.applier,
+      new PrivilegeGuard(context, this.unlogged),
       new EventKeeper(context),
       new PasswordRotation(context),
       this.#tables,
       new StageConsumer(context),
-      new UnloggedWatch(context),
+      this.unlogged,
       new ConnectionWatch(context),
       new SetupWarnings(context),
       new ExecutedNote(context),

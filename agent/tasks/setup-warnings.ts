@@ -1,4 +1,4 @@
-// Reads the warnings about how mysqld was set up and started, for the status.
+// Reads the warnings about how mysqld was set up and started, and about data that was set aside, for the status.
 
 import type { TaskContext } from '../shared/context.ts';
 import { Interval, type Task, type Work } from './task.ts';
@@ -17,8 +17,13 @@ export class SetupWarnings implements Task {
 
   due(): Work | null {
     return this.#interval.due(async () => {
-      const { startup, lastCommit } = this.#server;
-      this.warnings = [...(await startup.warnings()), await lastCommit.warning()];
+      const { startup, lastCommit, unlogged } = this.#server;
+      const errant = (await unlogged.errantSetAside()).map(
+        ({ folder, gtids }) =>
+          `${folder} holds the transactions ${gtids}, which the cluster lacks although clients may have been told that ` +
+          'they committed; take from it what you need (docs/RECOVERY.md#read-data-that-was-set-aside), and then move or delete it',
+      );
+      this.warnings = [...(await startup.warnings()), await lastCommit.warning(), ...errant];
     });
   }
 }

@@ -1,89 +1,103 @@
-/**
- * Notices writes that were made with sql_log_bin off. They exist on one node only, and no GTID shows them.
- *
- * MySQL does not count such writes. They are inferred from two facts about the time between two polls: some session
- * had the variable off, and an account that is allowed to turn it off changed data.
- */
+// Marks this node's data when it may hold writes that are not in the log, and keeps the mark for the agent's report.
 
-import type { Row } from '../../mysqld/mysqld-admin.ts';
-import type { TaskContext } from '../shared/context.ts';
+import { reasonOf } from '../../base/errors.ts';
+import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import type { UnloggedMark } from '../../proto/binlogsvr-types.ts';
+import { openEpoch, type TaskContext } from '../shared/context.ts';
 import { Interval, type Task, type Work } from './task.ts';
+import { type Occasion, type Query, UnloggedWrites } from './unlogged-writes.ts';
 
 const EVERY_MS = 10_000;
-const STATEMENT_MS_MAX = 2_000;
+/** A crash makes mysqld forget its counters, so a master with privileged clients is polled more often. */
+const AT_RISK_EVERY_MS = 2_000;
+/** That takes at most this share of mysqld's time, however many sessions those clients have. */
+const AT_RISK_SHARE = 0.01;
+const STATEMENT_MS_MAX = 5_000;
+const BEFORE_END_MS_MAX = 500;
 
-/** The digest of a statement that assigns sql_log_bin. It does not match one that reads it or sets it to ON. */
-const ASSIGNMENT = '(^SET|,) (SESSION |LOCAL |@@ ?((SESSION|LOCAL) [.] )?)?`sql_log_bin` :?= (?!ON|TRUE|DEFAULT)';
-const DEFINITIONS =
-  '^statement/sql/(create_|alter_(?!instance)|drop_|rename_|truncate|grant|revoke|set_password|import)';
+const WHY = 'a privileged account may have changed data while sql_log_bin was off';
 
-/**
- * The counters since mysqld started. The hint makes it fail, and not hang, while a restore locks the grant tables.
- * Statements of an account that no longer exists count as privileged, because nobody can tell any more.
- */
-export const UNLOGGED_SQL = `WITH RECURSIVE privileged (name) AS (
-    SELECT User FROM mysql.user WHERE Super_priv = 'Y'
-    UNION SELECT USER FROM mysql.global_grants WHERE PRIV IN ('SYSTEM_VARIABLES_ADMIN', 'SESSION_VARIABLES_ADMIN')
-    UNION SELECT TO_USER FROM mysql.role_edges JOIN privileged ON FROM_USER = name)
-  SELECT /*+ SET_VAR(lock_wait_timeout = 1) */
-  (SELECT COALESCE(SUM(IF(EVENT_NAME RLIKE '${DEFINITIONS}', COUNT_STAR - SUM_ERRORS, SUM_ROWS_AFFECTED)), 0)
-     FROM performance_schema.events_statements_summary_by_user_by_event_name AS counted
-    WHERE COUNT_STAR > 0 AND EVENT_NAME <> 'statement/sql/select' AND counted.USER IS NOT NULL
-      AND (counted.USER IN (SELECT name FROM privileged) OR counted.USER NOT IN (SELECT User FROM mysql.user))) AS writes,
-  (SELECT COALESCE(SUM(COUNT_STAR - SUM_ERRORS), 0) FROM performance_schema.events_statements_summary_by_digest
-    WHERE DIGEST_TEXT LIKE 'SET %' AND REGEXP_LIKE(DIGEST_TEXT, '${ASSIGNMENT}', 'i')) AS assignments,
-  (SELECT COUNT(*) FROM performance_schema.variables_by_thread
-    WHERE VARIABLE_NAME = 'sql_log_bin' AND VARIABLE_VALUE = 'OFF') AS sessions`;
-
-const WARNING =
-  'a privileged account changed data while sql_log_bin was off: such changes exist on this node only; ' +
-  'phxsql verify compares its tables with those of the other nodes';
-
-type Counters = Readonly<{ pid: number | null; writes: number; assignments: number; sessions: number }>;
-
-const AT_START: Counters = { pid: null, writes: 0, assignments: 0, sessions: 0 };
-
-export class UnloggedWrites {
-  #last = AT_START;
-
-  /** Takes the answer of mysqld `pid` to UNLOGGED_SQL. Returns the warning for the time since the last poll, or ''. */
-  update(rows: readonly Row[], pid: number | null): string {
-    const count = (name: string): number => Number(rows[0]?.[name] ?? 0);
-    const before = this.#last.pid === pid ? this.#last : AT_START;
-    const now = { pid, writes: count('writes'), assignments: count('assignments'), sessions: count('sessions') };
-    this.#last = now;
-    const wasOff = now.assignments > before.assignments || now.sessions > 0 || before.sessions > 0;
-    return wasOff && now.writes > before.writes ? WARNING : '';
-  }
-}
-
-/** Polls mysqld for such writes. A finding is kept in a file, because a restarted mysqld has forgotten it. */
 export class UnloggedWatch implements Task {
-  warnings: readonly string[] = [];
+  mark: UnloggedMark | null = null;
   readonly #context: TaskContext;
   readonly #interval: Interval;
   readonly #writes = new UnloggedWrites();
-  #lastFound = '';
+  /** Writes were found, and the mark has yet to reach the disk. */
+  #isUnsaved = false;
 
   constructor(context: TaskContext) {
     this.#context = context;
     this.#interval = new Interval(context.clock, EVERY_MS);
   }
 
-  due(): Work | null {
-    return this.#interval.due(() => this.#poll());
+  get warnings(): readonly string[] {
+    if (this.mark === null) return [];
+    const { why, file } = this.mark;
+    return [
+      `${why}; phxsql verify compares its tables with those of the other nodes; if they are equal, remove ${file}`,
+    ];
   }
 
-  async #poll(): Promise<void> {
-    const { admin, log, server, watch } = this.#context;
-    const [rows = []] = await admin.runInBackground([UNLOGGED_SQL], STATEMENT_MS_MAX);
-    const found = this.#writes.update(rows, watch.pid);
-    if (found !== '' && found !== this.#lastFound) {
-      log.event('recovery', 'writes may have gone around the log', { found });
-      await server.unlogged.write(found);
-    }
-    this.#lastFound = found;
-    const kept = await server.unlogged.read();
-    this.warnings = kept === '' ? [] : [`${kept}; if they are equal, remove ${server.unlogged.file}`];
+  /** Reads the mark, which is a file among the data. An operator may remove it, and a re-clone sets it aside. */
+  async load(): Promise<void> {
+    const { server, log } = this.#context;
+    const mark = await server.unlogged.read();
+    const isNew = mark !== null && this.mark === null;
+    this.mark = mark;
+    if (isNew) log.event('recovery', 'writes may have gone around the log', { found: mark.why });
+  }
+
+  due(): Work | null {
+    const { views, clock } = this.#context;
+    if (this.#isSpread(views.view?.spreadMark)) return () => this.#end();
+    return this.#interval.due(async () => {
+      const began = clock.now();
+      await this.#poll('runInBackground', 'regular');
+      if (!this.#writes.clientsCould || openEpoch(this.#context) === 0) return;
+      this.#interval.nextIn(Math.min(EVERY_MS, Math.max(AT_RISK_EVERY_MS, (clock.now() - began) / AT_RISK_SHARE)));
+    });
+  }
+
+  pollAfterRevoke(): Promise<void> {
+    return this.#poll('runInBackground', 'afterRevoke');
+  }
+
+  /** Brings the mark up to date once a switchover has closed mysqld, so that binlogsvr can refuse the transfer. */
+  async pollBeforeTransfer(): Promise<void> {
+    await this.#poll('work', 'ifClientsCould').catch((error: unknown) => {
+      // A master with damaged grant tables must still be able to switch over.
+      if (sqlErrno(error) === null) throw error;
+    });
+    if (this.mark !== null) await this.#context.views.refresh();
+  }
+
+  /** Reads a master's counters before they end with its mysqld. A mysqld that does not answer is not waited for. */
+  async pollBeforeEnd(): Promise<void> {
+    await this.#poll('work', 'ifClientsCould', BEFORE_END_MS_MAX).catch((error: unknown) => {
+      this.#context.log.debug('cannot look for the last unlogged writes', { reason: reasonOf(error) });
+    });
+  }
+
+  async #poll(connection: 'work' | 'runInBackground', occasion: Occasion, limitMs = STATEMENT_MS_MAX): Promise<void> {
+    const { admin, server, watch } = this.#context;
+    const query: Query = async (sql) => (await admin[connection]([sql], limitMs))[0] ?? [];
+    if (await this.#writes.poll(query, watch.pid, occasion)) this.#isUnsaved = true;
+    if (this.#isUnsaved) await server.unlogged.write(WHY);
+    this.#isUnsaved = false;
+    await this.load();
+  }
+
+  /** Further writes give the mark a new time, so that a repair which began before them does not end it. */
+  #isSpread(spreadMark = 0): boolean {
+    return spreadMark !== 0 && this.mark?.at === spreadMark;
+  }
+
+  async #end(): Promise<void> {
+    const { server, views, log } = this.#context;
+    await this.#poll('runInBackground', 'regular');
+    if (!this.#isSpread(views.view?.spreadMark)) return;
+    await server.unlogged.remove();
+    this.mark = null;
+    log.event('recovery', 'all nodes have copied the writes that had gone around the log', {});
   }
 }

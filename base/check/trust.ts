@@ -6,9 +6,9 @@ import { type CheckState, differingFrom, type Finding, groupOf, sidesOf, subject
 
 /**
  * What a node with data says about itself. With `unreadable`, its MySQL cannot open some objects after an upgrade. With
- * `damaged`, it has found damage in its data (damage.ts).
+ * `damaged`, it has found damage in its data (damage.ts). With `unlogged`, it may hold writes that are not in the log.
  */
-export type SelfReport = Readonly<{ node: number; unreadable: boolean; damaged?: boolean }>;
+export type SelfReport = Readonly<{ node: number; unreadable: boolean; damaged?: boolean; unlogged?: boolean }>;
 
 export type TrustFacts = Readonly<{
   self: number;
@@ -37,6 +37,8 @@ export function trustOf({ self, members, master, findings, reports }: TrustFacts
   const because = (why: string, nodes: readonly number[]): readonly Suspect[] => nodes.map((node) => ({ node, why }));
   const upgraded = reports.filter(({ unreadable }) => unreadable).map(({ node }) => node);
   const damaged = reports.filter((each) => each.damaged).map(({ node }) => node);
+  // Clients have seen the master's unlogged writes, so those do not count against it.
+  const unlogged = reports.filter((each) => each.unlogged && each.node !== master).map(({ node }) => node);
   return {
     suspects: [
       ...findings.flatMap((finding) => because(`it cannot read ${subjectText(finding)}`, finding.unreadable ?? [])),
@@ -44,6 +46,7 @@ export function trustOf({ self, members, master, findings, reports }: TrustFacts
       // If no node can read them, none is worse than another.
       ...because('its MySQL cannot read some objects', upgraded.length < reports.length ? upgraded : []),
       ...because('its data is damaged', damaged.length < reports.length ? damaged : []),
+      ...because('it may hold writes that are not in the log', unlogged),
     ],
     // Both directions are needed, because one of the two nodes may not have been compared.
     unlike: members.filter(

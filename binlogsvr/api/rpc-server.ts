@@ -256,7 +256,11 @@ export function registerRpc(
       if (proxySessions === undefined) throw new PhxError('UNAVAILABLE', 'this binlogsvr runs without a proxy');
       return proxySessions(ms);
     }),
-    repair: unary('administrators', ({ from }: { from: number }) => ({ id: services.check.orderRepair(from, false) })),
+    repair: unary('administrators', ({ from, spreadMark }: { from: number; spreadMark: number }) => {
+      if (spreadMark === 0) return { id: services.check.orderRepair(from, false) };
+      services.check.endUnloggedMark(spreadMark);
+      return { id: 0 };
+    }),
     hold: unary('members', (request: HoldRequest) => toolsOf(tools).hold(request)),
     endHold: unary('members', ({ id }: { id: number }) => ({ held: toolsOf(tools).endHold(id) })),
     holdForSnapshot: unary('nodes', async (request: SnapshotHoldRequest) => {
@@ -291,8 +295,8 @@ export function registerRpc(
     busySessions: unary('administrators', () => services.drainer.busySessions()),
     switchover: unary(
       'administrators',
-      ({ to, timeoutMs, drainMs }: { to: number; timeoutMs: number; drainMs?: number }) =>
-        services.switchover(to, timeoutMs, drainMs),
+      ({ to, timeoutMs, drainMs, force }: { to: number; timeoutMs: number; drainMs?: number; force: boolean }) =>
+        services.switchover(to, timeoutMs, drainMs, force),
     ),
     changeMember: unary('administrators', (change: MemberChange, ms) => services.changeMember(change, ms)),
   });

@@ -46,6 +46,7 @@ export type ViewFacts = Readonly<{
   drain?: Drain | null;
   allProxiesDrain?: boolean;
   replaceDamaged?: string;
+  spreadMark?: number;
   nowMs: number;
 }>;
 
@@ -86,6 +87,7 @@ export function buildView(facts: ViewFacts): View {
     differing: differingNodes(state),
     trust: facts.trust ?? null,
     replaceDamaged: facts.replaceDamaged ?? '',
+    spreadMark: facts.spreadMark ?? 0,
     repair: facts.repair ?? null,
     pause: facts.pause ?? null,
     drain: facts.drain ?? null,

@@ -5,6 +5,7 @@ import type { Suspect } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
 import { DRAIN_MS_MAX } from '../../base/messages/drain.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { ruleHolds } from '../../base/rules.ts';
 import type { AgentReport, DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
 import type { Drainer } from '../drain/drainer.ts';
 import { recordEnded } from '../drain/ended-sessions.ts';
@@ -66,13 +67,20 @@ export class Switchover {
   #lastId = 0;
   /** The successor that an operator has named for the last switchover, or 0. */
   #namedNode = 0;
+  /** The last switchover may leave unlogged writes behind. */
+  #isForced = false;
 
   constructor(port: SwitchoverPort) {
     this.#p = port;
   }
 
   /** If `to` is 0, the freshest replica is chosen. @throws PhxError TIMEOUT if the outcome is unknown */
-  async switchover(to: number, timeoutMs: number, drainMs = this.#drainWithin(timeoutMs)): Promise<SwitchoverOutcome> {
+  async switchover(
+    to: number,
+    timeoutMs: number,
+    drainMs = this.#drainWithin(timeoutMs),
+    force = false,
+  ): Promise<SwitchoverOutcome> {
     const { clock, state, self } = this.#p;
     const deadline = clock.now() + timeoutMs;
     let drained: Pick<SwitchoverOutcome, 'drain'> = {};
@@ -88,6 +96,8 @@ export class Switchover {
       if (drainMs > DRAIN_MS_MAX) throw refused(`a drain may take at most ${DRAIN_MS_MAX} ms`);
       await this.#alone(to === 0 ? 'a switchover' : `a switchover to node ${to}`, async () => {
         this.#namedNode = to;
+        this.#isForced = force;
+        this.#requireAllLogged();
         const readyBy = clock.now() + timeoutMs * READY_SHARE;
         const successor = to === 0 ? await this.#choose(epoch, readyBy) : this.#named(to);
         await this.#carryOut(successor, { epoch, readyBy, deadline, drainMs, onDrained });
@@ -119,10 +129,23 @@ export class Switchover {
     );
   }
 
-  /** The successor may have become suspect since it was chosen. @throws PhxError MEMBER_REFUSED */
+  /**
+   * Since the switchover began, the successor may have become suspect, and this node may have found unlogged writes.
+   * @throws PhxError MEMBER_REFUSED
+   */
   requireTrusted(to: number): void {
+    this.#requireAllLogged();
     const objection = to === this.#namedNode ? '' : trustObjection(this.#p.suspects(), to);
     if (objection !== '') throw refused(objection);
+  }
+
+  #requireAllLogged(): void {
+    const { agent, self } = this.#p;
+    if (!agent()?.unlogged || this.#isForced || !ruleHolds('unlogged-master-stays')) return;
+    throw refused(
+      `node ${self} may hold writes that no other node has, and clients would no longer see them; ` +
+        'phxsql status says how to copy them or give them up, and phxsql switchover NODE --force goes on without them',
+    );
   }
 
   /** A caller that names no limit for the drain has not allowed extra time for it. */
@@ -135,6 +158,7 @@ export class Switchover {
       throw new PhxError('BUSY', `${what}: ${this.#busy} is in progress, and only one can run at a time`);
     this.#busy = what;
     this.#namedNode = 0;
+    this.#isForced = false;
     try {
       await work();
     } finally {
@@ -192,6 +216,7 @@ export class Switchover {
         lagMs > SUCCESSOR_LAG_MS_MAX ? ` (${lagMs} ms behind, at most ${SUCCESSOR_LAG_MS_MAX} are allowed)` : '';
       throw refused(`nothing was done: ${succession.objection(to, epoch)}${late}`);
     }
+    this.#requireAllLogged();
     const id = this.#freshId();
     const drain = await this.#drain(id, to, attempt, over);
     const deadline = attempt.deadline + drain.tookMs;

@@ -97,9 +97,10 @@ export class Membership {
     const nodes = [hello(), ...hellos()];
     const { findings } = loggedCheck(state());
     // Every view asks, and there is hardly ever anything to weigh.
-    if (findings.length === 0 && !nodes.some(({ runs }) => runs?.unreadable || runs?.damaged)) return FULL_TRUST;
+    if (findings.length === 0 && !nodes.some(({ runs }) => runs?.unreadable || runs?.damaged || runs?.unlogged))
+      return FULL_TRUST;
     const reports = nodes.flatMap(({ node, runs }) =>
-      runs?.mysql ? [{ node, unreadable: runs.unreadable === true, damaged: runs.damaged === true }] : [],
+      runs?.mysql ? [{ ...runs, node, unreadable: runs.unreadable === true }] : [],
     );
     const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
     return trustOf({ self, members, master: state().master, findings, reports });

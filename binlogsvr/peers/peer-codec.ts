@@ -271,6 +271,7 @@ export function helloFromWire(wire: WireHello): PeerHello {
             mysql: wire.runs.mysql,
             ...(wire.runs.unreadable ? { unreadable: true } : {}),
             ...(wire.runs.damaged ? { damaged: true } : {}),
+            ...(wire.runs.unlogged ? { unlogged: true } : {}),
           },
         }
       : {}),

@@ -106,7 +106,13 @@ export type PeerMessage =
  * A node's PhxSQL version and its full MySQL version. `mysql` is '' on a node without MySQL, and on one that is stopping.
  * With `unreadable`, that MySQL cannot open some objects. With `damaged`, the node has found damage in its data.
  */
-export type Software = Readonly<{ build: string; mysql: string; unreadable?: boolean; damaged?: boolean }>;
+export type Software = Readonly<{
+  build: string;
+  mysql: string;
+  unreadable?: boolean;
+  damaged?: boolean;
+  unlogged?: boolean;
+}>;
 
 /** The first message on a stream, in which a node describes itself and its store. */
 export type PeerHello = Readonly<{

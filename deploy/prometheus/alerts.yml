@@ -192,6 +192,13 @@ groups:
         annotations:
           summary: "the nodes of cluster {{ $labels.cluster }} have different data"
           description: "Run phxsql status, which names the tables, the nodes and the command that repairs them."
+      - alert: PhxsqlUnloggedWrites
+        expr: phxsql_unlogged_writes == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} may hold writes that no other node has"
+          description: "Run phxsql status, which says how to copy those writes to all nodes or give them up."
       - alert: PhxsqlTableUnreadable
         expr: phxsql_unreadable_tables > 0
         labels:

@@ -376,6 +376,21 @@ tests:
             exp_annotations:
               summary: "the nodes of cluster c are not being compared"
               description: "Run phxsql status to see why, and when the last pass ended."
+  - name: a node with unlogged writes until they are copied
+    interval: 1m
+    input_series:
+      - series: 'phxsql_unlogged_writes{cluster="c", instance="a"}'
+        values: "0x10 1x10 0x10"
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: PhxsqlUnloggedWrites
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a may hold writes that no other node has"
+              description: "Run phxsql status, which says how to copy those writes to all nodes or give them up."
+      - eval_time: 25m
+        alertname: PhxsqlUnloggedWrites
   - name: a node that cannot read a table until it is re-cloned
     interval: 1m
     input_series:

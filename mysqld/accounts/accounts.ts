@@ -1,4 +1,5 @@
 /** The accounts and procedures that a master creates before it opens: root@'%' once, and the cluster's own always. */
+
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
@@ -6,6 +7,7 @@ import { type Row, sqlErrno, unlessTableIsMissing } from '../mysqld-admin.ts';
 import type { MysqldServer } from '../mysqld-server.ts';
 import { sqlText } from '../sql-text.ts';
 import { ADMIN_PROCEDURE_STATEMENTS, ADMIN_PROCEDURES, ADMIN_VERSION } from './admin-procedures.ts';
+import { keepGrants } from './bypass-privileges.ts';
 import { KILL_PROCEDURE_STATEMENTS, KILL_PROCEDURES, KILL_VERSION } from './kill-procedures.ts';
 import { CREATE_WILDCARD_MARKER, GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from './partial-revokes.ts';
 import {
@@ -170,6 +172,7 @@ export async function makeAccounts(
     await makeRoot(query, await server.rootPassword(), security, wildcards);
     log.info(`created ${ROOT}`, { partialRevokes: !wildcards });
   } else if (missing.includes(FIRST_SETUP) && !wildcards) await oneByOne(query, TIME_ZONE_GRANTS);
+  if (missing.includes(FIRST_SETUP)) await oneByOne(query, keepGrants([]));
   if (missing.includes(KILLS)) await oneByOne(query, KILL_PROCEDURE_STATEMENTS);
   if (missing.includes(ADMIN)) {
     // An earlier build created the account without this grant. If damaged grant tables refuse it, their repair adds it.

@@ -87,11 +87,11 @@ export type Disposal = Readonly<{ do: 'set-aside' | 'erase' }> | Readonly<{ do: 
 
 /**
  * Decides what happens to the old data. The copy is assumed to be as large as the old data. Data that is only behind
- * holds nothing that the log lacks, so it is kept only if there is room to spare.
+ * holds nothing that the log lacks, so it is kept only if there is room to spare. With 'keep', no setting lets it be erased.
  */
 export function dispose(
   kind: RecloneKind,
-  divergedData: ReclonePolicy['divergedData'],
+  divergedData: ReclonePolicy['divergedData'] | 'keep',
   { bytes, freeBytes, asides, obstacle }: DataFacts,
 ): Disposal {
   if (obstacle) return { do: 'refuse', reason: obstacle };
@@ -101,9 +101,10 @@ export function dispose(
   const room = asides.reduce((sum, each) => sum + (each.isDisposable ? each.bytes : 0), freeBytes);
   if (room >= needed) return { do: 'set-aside' };
   const how = asides.length === 0 ? 'free some space' : 'delete mysql.set-aside-* if you need none of its rows';
+  const orErase = divergedData === 'keep' ? '' : ', or set recovery.diverged_data = "erase"';
   return {
     do: 'refuse',
-    reason: `no room to set the diverged data aside: ${sizeOf(freeBytes)} free, ${sizeOf(needed)} needed for a copy beside it; ${how}, or set recovery.diverged_data = "erase"`,
+    reason: `no room to set the diverged data aside: ${sizeOf(freeBytes)} free, ${sizeOf(needed)} needed for a copy beside it; ${how}${orErase}`,
   };
 }
 

@@ -1,6 +1,7 @@
 /** Decides whether an existing server can become a cluster's first node, and which privileges its accounts lose. */
-import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
+
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES, TIME_ZONE_TABLES, WRITES_ON_MYSQL } from '../accounts/accounts.ts';
+import { type BypassGrant, isAllowedGrant, SERVICE_USERS } from '../accounts/bypass-privileges.ts';
 import { grantModeIn } from '../accounts/partial-revokes.ts';
 import type { Row } from '../mysqld-admin.ts';
 
@@ -104,21 +105,33 @@ const HARMLESS: ReadonlySet<string> = new Set([
 const HARMLESS_WRITES: ReadonlySet<string> = new Set(
   TIME_ZONE_TABLES.flatMap((table) => ['INSERT', 'DROP'].map((privilege) => `${privilege} mysql.\`${table}\``)),
 );
-/** MySQL's own accounts and the cluster's keep their privileges. */
-const SPARED = ['mysql.sys', 'mysql.session', 'mysql.infoschema', ...Object.values(INTERNAL_ACCOUNTS)];
 
 /** The statements that revoke privileges from one account. `taken` names those privileges for messages. */
 export type Revocation = Readonly<{ grantee: string; taken: readonly string[]; statements: readonly string[] }>;
 
-/** `query` runs as an account that can see the privileges of all others. */
-export async function findRevocations(query: (sql: string) => Promise<readonly Row[]>): Promise<readonly Revocation[]> {
+/**
+ * `query` runs as an account that can see the privileges of all others. The accounts in `names` keep all their
+ * privileges, and the grants in `kept` stay too (accounts/bypass-privileges.ts).
+ */
+export async function findRevocations(
+  query: (sql: string) => Promise<readonly Row[]>,
+  names: readonly string[] = [],
+  kept: readonly BypassGrant[] = [],
+): Promise<readonly Revocation[]> {
   const { enabled } = grantModeIn(await query('SELECT @@GLOBAL.partial_revokes AS enabled'));
   const grants = (await query(GRANTS_SQL)).map((row) => ({
     grantee: String(row['grantee']),
     privilege: String(row['privilege']).toUpperCase(),
     on: String(row['place']),
   }));
-  return revocations(grants, enabled);
+  const isAllowed = ({ grantee, privilege }: Grant): boolean => {
+    const [, user = '', host = ''] = /^'(.*)'@'(.*)'$/s.exec(grantee) ?? [];
+    return isAllowedGrant({ user, host, privilege }, kept, names);
+  };
+  return revocations(
+    grants.filter((grant) => !isAllowed(grant)),
+    enabled,
+  );
 }
 
 /**
@@ -126,7 +139,7 @@ export async function findRevocations(query: (sql: string) => Promise<readonly R
  * only with `partialRevokes`. Otherwise they cannot be revoked, and the master repairs what they damage.
  */
 export function revocations(grants: readonly Grant[], partialRevokes = true): readonly Revocation[] {
-  const others = grants.filter(({ grantee }) => !SPARED.some((user) => grantee.startsWith(`'${user}'@`)));
+  const others = grants.filter(({ grantee }) => !SERVICE_USERS.some((user) => grantee.startsWith(`'${user}'@`)));
   return [...Map.groupBy(others, ({ grantee }) => grantee)].flatMap(([grantee, held]) => {
     const of = (on: string): readonly string[] => held.flatMap((each) => (each.on === on ? [each.privilege] : []));
     const excepted = of(EXCEPTED);

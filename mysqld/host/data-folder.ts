@@ -27,19 +27,22 @@ export class DataFolder {
     return bytesOf(this.#path);
   }
 
-  /** Lists what was set aside. */
-  async asides(): Promise<readonly SetAside[]> {
+  async asidePaths(): Promise<readonly string[]> {
     const parent = dirname(this.#path);
     const prefix = `${basename(this.#path)}.set-aside-`;
     const entries = await readdir(parent, { withFileTypes: true }).catch((error: unknown) => {
       if (isMissing(error)) return [];
       throw error;
     });
-    const paths = entries
+    return entries
       .filter((entry) => entry.isDirectory() && entry.name.startsWith(prefix))
       .map(({ name }) => join(parent, name));
+  }
+
+  /** Lists what was set aside. */
+  async asides(): Promise<readonly SetAside[]> {
     return await Promise.all(
-      paths.map(async (path) => ({
+      (await this.asidePaths()).map(async (path) => ({
         path,
         bytes: await bytesOf(path),
         isDisposable: await exists(join(path, DISPOSABLE_FILE)),

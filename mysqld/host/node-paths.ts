@@ -41,6 +41,10 @@ export type NodePaths = Readonly<{
   skipped: string;
   /** Records that something was written to this data without going through the log. */
   unlogged: string;
+  /** The GTIDs that this data has committed and the log lacks. It is written before the data is set aside. */
+  errant: string;
+  /** Records that a start of another mysqld on this data would show (agent/host/datadir/start-seal.ts). */
+  sealed: string;
   /** What mysqld has found damaged in this data. */
   damage: string;
   /** The version of MySQL that has last opened all objects of this data. */
@@ -81,6 +85,8 @@ export function nodePaths(dataDir: string): NodePaths {
     truncatedGtids: join(datadir, 'phxsql_cut_gtids'),
     unsynced: join(datadir, 'phxsql_unsynced'),
     unlogged: join(datadir, 'phxsql_unlogged'),
+    errant: join(datadir, 'phxsql_errant_gtids'),
+    sealed: join(datadir, 'phxsql_sealed'),
     damage: join(datadir, 'phxsql_damage'),
     checkedVersion: join(datadir, 'phxsql_checked_version'),
     fromLog: join(datadir, 'phxsql_gtids_from_log'),

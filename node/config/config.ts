@@ -171,6 +171,7 @@ function configOf(raw: DerivedConfig, { file, self, nodes, lease }: Identity, fi
     proxy: proxyConfig(raw),
     split: splitConfig(raw, at, files),
     check: checkConfigOf(raw.check),
+    privilegedAccounts: raw.server.privileged_accounts,
     recovery: {
       mode: raw.recovery.reprovision,
       divergedData: raw.recovery.diverged_data,

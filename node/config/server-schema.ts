@@ -1,8 +1,10 @@
 /** The [server] section: what each node sets up in its MySQL and that no my.cnf can express. */
+
 import { totalmem } from 'node:os';
 import * as z from 'zod';
 import type { ServerSettings } from '../../mysqld/objects/server-objects.ts';
 import { parseSize } from './input/units.ts';
+import { RELOADABLE } from './reloadable.ts';
 
 /** A smaller size is a mistake in the unit. */
 const MEMORY_BYTES_MIN = 512 * 2 ** 20;
@@ -48,6 +50,13 @@ export const serverSchema = z.strictObject({
     .describe(
       'A node that finds a newer MySQL series first tries it on a copy of its definitions, and does not start if objects would become unreadable. false: it upgrades its data without that trial.',
     ),
+  privileged_accounts: z
+    .array(z.string().regex(/^[^,]+$/, 'expected one account, such as "dba" or "dba@%"'))
+    .default([])
+    .describe(
+      'The accounts and roles that may hold privileges which bypass the log, such as ["dba@%"]. A name without a host stands for all hosts. The master revokes such a privilege from any other account that gets it.',
+    )
+    .register(RELOADABLE),
   partial_revokes: z
     .boolean()
     .default(false)

@@ -72,6 +72,7 @@ export async function runAgent(): Promise<void> {
     killBlockersAfterMs: config.flow.killBlockersAfterMs,
     healthyReplicas: () => routing().replicas,
     lastReadersMs: () => (othersServe(routing(), self.id) ? CLIENTS_MS.total : 0),
+    privilegedAccounts: () => live.now.privilegedAccounts,
     batchApply: config.replication.batchApply,
     logReplicaUpdates: config.replication.logReplicaUpdates,
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),

@@ -209,7 +209,10 @@ function listenToSupervisor({ log, mysqlVersion }: Process, services: NodeServic
     if (message.kind === 'view') routing = message.view;
     if (isMakeWay(message)) {
       const done = (): unknown => process.send?.(MAKE_WAY, undefined, undefined, () => {});
-      void makeWay({ facts, switchover: (to, ms) => services.switchover(to, ms), clock, log }).then(done);
+      // mysqld stops in any case, so unlogged writes are no reason to make the clients wait for a failover.
+      void makeWay({ facts, switchover: (to, ms) => services.switchover(to, ms, undefined, true), clock, log }).then(
+        done,
+      );
     }
     if (message.kind === 'pids') services.setPids(JSON.stringify(message.pids));
     if (message.kind === 'backup') services.setBackup(message.report === null ? '' : JSON.stringify(message.report));

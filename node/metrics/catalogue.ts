@@ -133,6 +133,7 @@ export const METRICS = {
 
   // the background check; those about a pass are absent until the first has ended
   phxsql_unreadable_tables: gauge('Tables that this node cannot read, for example because of a damaged page'),
+  phxsql_unlogged_writes: gauge('1 if this node may hold writes that are not in the replicated log'),
   phxsql_check_differences: gauge('Confirmed differences between the nodes that have not been repaired'),
   phxsql_check_fulltext_warnings: gauge(
     'Tables with equal rows in which a FULLTEXT search has different results on the nodes',

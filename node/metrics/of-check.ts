@@ -26,6 +26,7 @@ export function checkSamples({ check, view }: NodeStatus): readonly Sample[] {
       name: 'phxsql_unreadable_tables',
       value: damageStatusOf([view], findings).filter(({ node }) => node === view.node).length,
     },
+    { name: 'phxsql_unlogged_writes', value: flag(Boolean(view.agent?.unlogged)) },
     { name: 'phxsql_check_stalled', value: flag(stalled !== '') },
     ...ofPass,
   ];

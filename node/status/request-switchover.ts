@@ -38,6 +38,9 @@ export type SwitchoverResult = Readonly<{
   drain: DrainResult | null;
 }>;
 
+/** With `force`, the master switches over even if it may hold writes that are not in the log. */
+export type SwitchoverTerms = Readonly<{ drainMs?: number | undefined; force?: boolean | undefined }>;
+
 /**
  * Asks the master to switch over to node `to`, or to the replica with the least lag if that is 0, and waits for the
  * result.
@@ -49,7 +52,7 @@ export async function requestSwitchover(
   to: number,
   timeoutMs: number,
   progress: (line: string) => void,
-  drainMs?: number,
+  terms: SwitchoverTerms = {},
 ): Promise<SwitchoverResult> {
   const before = await collector.collect(FIRST_MS_MAX);
   if (before.master === null) {
@@ -77,7 +80,7 @@ export async function requestSwitchover(
   };
   let outcome: SwitchoverOutcome;
   try {
-    outcome = await ask(source, before, to, timeoutMs, before.master, drainMs);
+    outcome = await ask(source, before, to, timeoutMs, before.master, terms);
   } catch (error) {
     const now = await collector.collect();
     return await end('unknown', reasonOf(error), { to: now.master ?? 0, epoch: now.epoch });
@@ -102,7 +105,7 @@ async function ask(
   to: number,
   timeoutMs: number,
   master: number,
-  drainMs: number | undefined,
+  { drainMs, force }: SwitchoverTerms,
 ): Promise<SwitchoverOutcome> {
   let node = master;
   for (let asked = 1; ; asked += 1) {
@@ -110,7 +113,7 @@ async function ask(
     if (rpc === undefined)
       throw new PhxError('NO_MASTER', `Cannot switch over: the address of node ${node} is not known.`);
     await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, node);
-    const outcome = await client.switchover(to, timeoutMs, drainMs);
+    const outcome = await client.switchover(to, timeoutMs, drainMs, force);
     if (outcome.accepted || outcome.ask === 0 || asked === ASKED_MAX) return outcome;
     node = outcome.ask;
   }

@@ -112,6 +112,15 @@ export type NodeState = Readonly<{
   notes: readonly NodeNote[];
   /** Why its data is not trusted. It is absent if the data is trusted, or if the node did not answer. */
   suspect?: string;
+  /** It is present while the node may hold writes that are not in the log, and so on no other node. */
+  unlogged?: Readonly<{
+    /** What the node has noticed. */
+    why: string;
+    /** When it last noticed that, in ISO 8601. */
+    foundAt: string;
+    /** The file on that node that holds the mark. */
+    file: string;
+  }>;
   /** It has stopped and keeps its data, because the nodes that it could clone are known to differ from it. */
   keepsData?: Readonly<{
     /** The GTID that does not fit its data, or null if it has stopped for another reason. */
@@ -406,6 +415,7 @@ function nodeState(
   const { view, executedIndex, lagMs, pidsJson, badValues = '', purge } = reply.status;
   const { state, reason } = stateOf(view, newest ?? view, master);
   const suspect = ownSuspicion(view);
+  const mark = view.agent?.unlogged;
   const stoppedAt = view.agent?.applierError?.gtid || null;
   return {
     id: node.id,
@@ -417,6 +427,7 @@ function nodeState(
     elected,
     notes: notesOf(reply.status, state, kind),
     ...(suspect === '' ? {} : { suspect }),
+    ...(mark ? { unlogged: { why: mark.why, foundAt: new Date(mark.at).toISOString(), file: mark.file } } : {}),
     ...(view.agent?.reclone?.waitsFor === 'operator' && !view.agent.servingReads ? { keepsData: { stoppedAt } } : {}),
     version: reply.status.version || null,
     mysqlVersion: view.agent?.mysqlVersion || null,

@@ -12,6 +12,7 @@ import { callFailureOf, plainWords } from './plain-words.ts';
 import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
 import { type ClusterStatus, hasMajority, type NodeNote, type NodeState } from './status.ts';
 import { certificateAdvice, saysLate } from './unasked.ts';
+import { UNLOGGED_TEXT, unloggedAdvice } from './unlogged-status.ts';
 import { UNREADABLE_REMEDY, unreadableText } from './upgrade-status.ts';
 
 /**
@@ -55,7 +56,7 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   if (status.master === null) return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
   const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
-  const damage = problems.find(({ check }) => check === 'damage');
+  const damage = problems.find(({ check }) => check === 'damage' || check === 'unlogged');
   if (out.length === 0 && damage !== undefined) {
     const text = `${status.standby ? 'Reads' : 'Writes'} work, but node ${damage.node} ${damage.what}.`;
     return { severity: 'warning', text, next: damage.next };
@@ -101,6 +102,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...pauseProblems(status, where),
     ...failoverProblems(status, where),
     ...damageProblems(status, where),
+    ...status.nodes.flatMap((node) => unloggedProblems(node, status, where)),
     ...checkProblems(status, where),
     ...upgradeProblems(status, where),
     ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
@@ -274,6 +276,12 @@ function damageProblems({ damage = [], nodes, master, pause }: ClusterStatus, wh
   }));
 }
 
+function unloggedProblems(node: NodeState, status: ClusterStatus, where: string): readonly Problem[] {
+  const next = unloggedAdvice(node, status, where);
+  if (next === null) return [];
+  return [{ level: 'error', check: 'unlogged', node: node.id, what: UNLOGGED_TEXT, next }];
+}
+
 function checkProblems({ check, master }: ClusterStatus, where: string): readonly Problem[] {
   if (check === undefined) return [];
   return [
@@ -307,6 +315,6 @@ function warningProblem(warning: string): Problem {
 /** Returns the problem as a sentence that names its node. */
 export function problemText({ node, what }: Pick<Problem, 'node' | 'what'>): string {
   if (node === 0) return sentence(what);
-  const continuesSubject = /^(is|was|has|cannot|does|keeps|lags|answers) /.test(what);
+  const continuesSubject = /^(is|was|has|cannot|does|keeps|lags|answers|may) /.test(what);
   return sentence(`node ${node}${continuesSubject ? '' : ':'} ${what}`);
 }

@@ -52,7 +52,7 @@ export type Status = Readonly<{
   warnings: readonly string[];
   nodes: readonly NodeStatus[];
 }>;
-export type NodeStatus = Pick<NodeState, 'notes' | 'suspect' | 'keepsData'> &
+export type NodeStatus = Pick<NodeState, 'notes' | 'suspect' | 'keepsData' | 'unlogged'> &
   Readonly<{
     id: number;
     state: 'master' | 'slave' | 'recovering' | 'failed' | 'down';

@@ -35,6 +35,7 @@ export function addSwitchoverCommand(program: Command): void {
       'how long open transactions may take, in seconds or with a unit (default: [proxy] drain_ms, which is 1s)',
       drainTime,
     )
+    .option('--force', 'switch over even if the master may hold writes that are not in the log; it keeps its data')
     .option('--timeout <seconds>', 'give up after this long, not counting the drain', integer, 10)
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', "a node's configuration file, instead of --dir")

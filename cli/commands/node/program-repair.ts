@@ -23,6 +23,7 @@ You can run it on any host. The nodes are re-cloned one after the other while th
 data in mysql.set-aside-<time>, unless [recovery] says to erase it. If the master is among them, it switches over first.
 Only the node that you choose is copied. If it goes away, the command fails after a minute, and the node waits for it.
 The majority can be wrong: if MySQL has replicated a statement wrongly, only the master of that time has the right data.
+If the chosen node may hold writes that are not in the log, all other nodes are re-cloned, and its alarm then ends.
 
 Examples:
   phxsql repair --from 1

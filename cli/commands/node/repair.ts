@@ -1,4 +1,3 @@
-/** `phxsql repair` re-clones the nodes whose data differs from that of the node that the operator has chosen. */
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { differingFrom } from '../../../base/check/check-state.ts';
@@ -8,7 +7,7 @@ import { nodeList } from '../../../base/text/wording.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { keptDataAdvice } from '../../../node/status/kept-data.ts';
 import { requestSwitchover } from '../../../node/status/request-switchover.ts';
-import { type ClusterStatus, membersIn } from '../../../node/status/status.ts';
+import { type ClusterStatus, membersIn, type NodeState } from '../../../node/status/status.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberStatus, NodeStatus } from '../../../proto/binlogsvr-types.ts';
@@ -88,15 +87,51 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
       continue;
     }
     await confirmLongStatements(source, flags);
-    const { result, reason } = await requestSwitchover(source, collector, step.node, SWITCHOVER_MS, say);
+    // The operator has chosen to replace the master's data, and so gives up any unlogged writes in it.
+    const { result, reason } = await requestSwitchover(source, collector, step.node, SWITCHOVER_MS, say, {
+      force: true,
+    });
     if (result !== 'done') {
       throw new PhxError('MEMBER_REFUSED', `Cannot switch over to node ${step.node}: ${reason}`, { hint: AGAIN_HINT });
     }
   }
+  const { unlogged } = requireNode(first.nodes, from);
+  const hasSpread = unlogged !== undefined && othersWithData(first, from).every((node) => wanted.includes(node));
+  if (hasSpread) await endUnloggedMark(source, collector, requireNode(first.nodes, from), unlogged.foundAt);
   const done = `Repaired ${nodeList(wanted)} with the data of node ${from}.`;
   const nothing = `No node is known to differ from node ${from}. To re-clone a node all the same, name it.`;
   await report(flags.json, { from, repaired: wanted }, wanted.length === 0 ? nothing : done);
   process.exit(0);
+}
+
+const othersWithData = ({ nodes }: ClusterStatus, node: number): readonly number[] =>
+  nodes.filter(({ id, kind, state }) => id !== node && kind !== 'witness' && state !== 'removed').map(({ id }) => id);
+
+/** Ends the mark that a node had when all others began to clone it. @throws PhxError MEMBER_REFUSED */
+async function endUnloggedMark(
+  source: StatusSource,
+  collector: StatusCollector,
+  { id, rpc }: NodeState,
+  foundAt: string,
+): Promise<void> {
+  await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, id);
+  await client.endUnloggedMark(Date.parse(foundAt), ASK_MS);
+  for (const until = systemClock.now() + WAIT_MS_MAX; systemClock.now() < until; await delay(systemClock, POLL_MS)) {
+    const { serving, unlogged } = requireNode((await collector.collect(ASK_MS)).nodes, id);
+    if (serving && unlogged === undefined) {
+      return say(
+        'All nodes have the unlogged writes now. Earlier backups, the archive and binlog clients lack them, so take a new backup.',
+      );
+    }
+    if (unlogged !== undefined && unlogged.foundAt !== foundAt) {
+      throw new PhxError('MEMBER_REFUSED', `Node ${id} has found further unlogged writes during the repair.`, {
+        hint: 'End the sessions that have turned sql_log_bin off, and run the command again.',
+      });
+    }
+  }
+  throw new PhxError('MEMBER_REFUSED', `All nodes have cloned node ${id}, but its alarm has not ended.`, {
+    hint: 'Run `phxsql status` to see what it needs.',
+  });
 }
 
 /** CLONE copies a damaged page like any other. @throws PhxError MEMBER_REFUSED */
@@ -129,6 +164,7 @@ function wrongNodes(status: ClusterStatus, named: readonly number[], from: numbe
     });
   }
   if (named.length > 0) return [...new Set(named)];
+  if (donor.unlogged !== undefined) return othersWithData(status, from);
   const unknown = check?.differences.find(({ groups }) => !groups.flat().includes(from));
   if (unknown !== undefined) {
     throw new PhxError('UNAVAILABLE', `Node ${from} has not been compared in ${unknown.table} yet.`, {

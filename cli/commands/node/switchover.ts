@@ -6,6 +6,7 @@ import { SUCCESSOR_LAG_MS_MAX } from '../../../binlogsvr/election/successor.ts';
 import { lastFailoverText } from '../../../node/status/last-failover.ts';
 import { requestSwitchover, type SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { isVerbose, print, printJson, say, worded } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
@@ -14,6 +15,7 @@ import { confirmLongStatements } from './long-statements.ts';
 export type SwitchoverOptions = Readonly<{
   json?: true;
   yes?: true;
+  force?: true;
   drain?: number;
   timeout: number;
   dir: string;
@@ -27,7 +29,10 @@ export async function switchover(to: number, flags: SwitchoverOptions): Promise<
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
   await confirmLongStatements(source, flags);
-  const result = await requestSwitchover(source, collector, to, flags.timeout * 1000, say, flags.drain);
+  const result = await requestSwitchover(source, collector, to, flags.timeout * 1000, say, {
+    drainMs: flags.drain,
+    force: flags.force,
+  });
   if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
   else await print(worded(describe(result)));
@@ -50,13 +55,20 @@ export async function makeWay(
   flags: Readonly<{ force?: true; yes?: true }>,
 ): Promise<void> {
   if (status.master !== node) return;
+  if (!flags.force && status.nodes.some(({ id, unlogged }) => id === node && unlogged !== undefined)) {
+    throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master and ${UNLOGGED_TEXT}.`, {
+      hint: '`phxsql status` says how to copy those writes or give them up. With --force, the next master lacks them.',
+    });
+  }
   await confirmLongStatements(source, flags);
   const series = lastOlderSeries(node, replies);
   if (series !== '') {
     say(`Node ${node} is the last one with MySQL ${series}. Another node takes over as it stops.`);
     return await untilReplicaIsClose(collector);
   }
-  const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say);
+  const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say, {
+    force: flags.force,
+  });
   if (result === 'refused' && flags.force) return say(`Writes stop until a master is elected, because ${reason}.`);
   if (result !== 'done') {
     throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master: ${reason}`, {

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
+import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Readers } from '../../support/workloads/readers.ts';
@@ -78,6 +79,7 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', { timeou
     cluster.expectDifferences(/^data\.gone$/);
     const admin = await cluster.admin(node.id);
     try {
+      await admin.query(UNCOUNTED);
       await admin.query('SET sql_log_bin = 0; SET GLOBAL super_read_only = OFF; DROP TABLE data.gone');
     } finally {
       admin.destroy();

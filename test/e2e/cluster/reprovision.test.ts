@@ -7,6 +7,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { allPids } from '../../../node/process/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
+import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -211,7 +212,7 @@ describe('a node with unusable data recovers by itself', () => {
   const tamperings: readonly [string, string, RegExp][] = [
     [
       'a row that was changed behind the log’s back',
-      'SET SESSION sql_log_bin = 0; SET GLOBAL super_read_only = OFF; DELETE FROM data.t WHERE id = 5; SET GLOBAL super_read_only = ON',
+      `${UNCOUNTED}; SET SESSION sql_log_bin = 0; SET GLOBAL super_read_only = OFF; DELETE FROM data.t WHERE id = 5; SET GLOBAL super_read_only = ON`,
       /cannot be applied to this node's data: applier error 1032/,
     ],
     [

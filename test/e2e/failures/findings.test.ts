@@ -17,6 +17,7 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { readJournal } from '../../../node/journal/journal-file.ts';
 import { BIN, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { WAIT_FOR_ONE_ACK } from '../../support/faults/diverge.ts';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
@@ -258,6 +259,11 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     await reprovisioned(master.id, /not in the log|with different content than in the log/);
     await equal();
     expect(await cluster.adminQuery(master.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
+    const journal = await readJournal(cluster.nodeDir(master.id), 0, 100_000);
+    const { gtids, aside } = journal.findLast(({ what }) => what.includes('may have been told'))!.facts;
+    const alarm = `mysql.${aside} holds the transactions ${gtids}`;
+    expect(gtids).toMatch(/^[\w-]{36}:\d+$/);
+    await eventually('the alarm', 30_000, async () => (await cluster.status()).warnings.join().includes(alarm));
   });
 
   test.runIf(FULL)(
@@ -385,6 +391,9 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     await equal();
     expect(said()).not.toContain('re-clon');
     expect(await cluster.adminQuery(slave.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
+    // The nodes are equal, so the operator may end the alarm.
+    rmSync((await cluster.node(slave.id)).unlogged!.file);
+    await eventually('the alarm ends', 30_000, async () => !(await cluster.node(slave.id)).suspect);
   });
 
   test('13: a table whose rows a binlog truncation could not undo cannot be created', async () => {

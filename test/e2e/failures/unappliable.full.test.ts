@@ -1,9 +1,11 @@
 /** Committed transactions that MySQL's own replication cannot apply. */
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { allPids } from '../../../node/process/pids-file.ts';
 import { kill, type NodeStatus, type Status, TestCluster } from '../../support/cluster.ts';
+import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -120,7 +122,7 @@ describe.runIf(FULL).each([
     const admin = await cluster.admin(id);
     kill(pids.agent, 'SIGSTOP');
     await admin
-      .query(`SET sql_log_bin = 0; SET GLOBAL super_read_only = OFF; DELETE FROM damaged.c WHERE id = 10;
+      .query(`${UNCOUNTED}; SET sql_log_bin = 0; SET GLOBAL super_read_only = OFF; DELETE FROM damaged.c WHERE id = 10;
         SET GLOBAL super_read_only = ON`)
       .finally(() => kill(pids.agent, 'SIGCONT'));
     admin.destroy();

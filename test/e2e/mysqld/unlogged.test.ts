@@ -1,6 +1,6 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { UNLOGGED_SQL, UnloggedWrites } from '../../../agent/tasks/unlogged.ts';
+import { FORMERLY_PRIVILEGED_SQL, type Occasion, UnloggedWrites } from '../../../agent/tasks/unlogged-writes.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -8,7 +8,9 @@ let server: TestMysqld;
 const writes = new UnloggedWrites();
 
 beforeAll(async () => {
-  server = await startTestMysqld({ cnfOverrides: ['rpl_semi_sync_source_enabled=OFF'] });
+  server = await startTestMysqld({
+    cnfOverrides: ['rpl_semi_sync_source_enabled=OFF', 'performance_schema_digests_size=200'],
+  });
   await server.query(`SET GLOBAL read_only = OFF, offline_mode = OFF;
     CREATE DATABASE d; CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY);
     CREATE USER app, dba; GRANT ALL ON d.* TO app, dba;
@@ -19,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => server?.[Symbol.asyncDispose]());
 
 const INSERT = 'INSERT INTO d.t VALUES ()';
-const warns = async (): Promise<boolean> => writes.update(await server.query(UNLOGGED_SQL), server.pid) !== '';
+const warns = (occasion?: Occasion) => writes.poll((sql) => server.query(sql), server.pid, occasion);
 const logIn = (user: string): Promise<Connection> =>
   createConnection({ host: '127.0.0.1', port: server.port, user, multipleStatements: true });
 
@@ -66,4 +68,32 @@ test('warns of a write long after the variable was turned off', async () => {
   await connection.query(INSERT);
   await logOut(connection);
   expect(await warns()).toBe(true);
+});
+
+test('warns of an account that had the privilege only between two polls', async () => {
+  await server.query('DROP USER dba, admins');
+  expect(await warns()).toBe(false);
+  await server.query('GRANT SYSTEM_VARIABLES_ADMIN ON *.* TO app');
+  await run('app', `SET sql_log_bin = 0; ${INSERT}`);
+  await server.query('REVOKE SYSTEM_VARIABLES_ADMIN ON *.* FROM app');
+  expect([await warns('ifClientsCould'), await warns()]).toEqual([true, false]);
+});
+
+test('finds and follows a session that keeps the variable off after a REVOKE', async () => {
+  await server.query('GRANT SYSTEM_VARIABLES_ADMIN ON *.* TO app');
+  const [connection, innocent] = [await logIn('app'), await logIn('app')];
+  await connection.query('SET sql_log_bin = 0');
+  expect(await server.query(FORMERLY_PRIVILEGED_SQL)).toEqual([]);
+  await server.query('REVOKE SYSTEM_VARIABLES_ADMIN ON *.* FROM app');
+  expect(await server.query(FORMERLY_PRIVILEGED_SQL)).toEqual([{ id: connection.threadId, user: 'app' }]);
+  expect([await warns(), await warns(), await warns()]).toEqual([true, true, false]);
+  await connection.query(INSERT);
+  await Promise.all([connection, innocent].map(logOut));
+  expect([await warns(), await warns()]).toEqual([true, false]);
+});
+
+test('a revoked grant that was not used counts only if mysqld has no room for further digests', async () => {
+  expect(await warns('afterRevoke')).toBe(false);
+  await server.query(Array.from({ length: 200 }, (_, i) => `SELECT 1 AS c${i}`).join(';'));
+  expect([await warns(), await warns('afterRevoke')]).toEqual([false, true]);
 });

@@ -55,9 +55,14 @@ export abstract class PlainServer {
     mayHaveGap: async () => false,
   };
   readonly unlogged: MysqldServer['unlogged'] = {
-    file: '/sim/mysql/unlogged',
-    read: () => this.readNote('unlogged'),
-    write: (found) => this.writeNote('unlogged', found),
+    read: async () => {
+      const why = await this.readNote('unlogged');
+      return why === '' ? null : { why, at: 1, file: '/sim/mysql/unlogged' };
+    },
+    write: (why) => this.writeNote('unlogged', why),
+    remove: () => this.writeNote('unlogged', ''),
+    noteErrant: async () => {},
+    errantSetAside: async () => [],
   };
 
   readonly startup: MysqldStartup = {

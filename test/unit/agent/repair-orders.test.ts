@@ -89,3 +89,24 @@ test('an automatic repair erases neither the data nor what was set aside before'
   await order(0, true);
   expect(host.done).toContain('set aside');
 });
+
+async function markedScene() {
+  const marked = await scene([[1, 3], [2]]);
+  await marked.world.done(marked.context.server.unlogged.write('a load with sql_log_bin off'));
+  return marked;
+}
+
+test('only an operator replaces data with unlogged writes, and it is set aside whatever the setting says', async () => {
+  const { host, repairs, reclone, order } = await markedScene();
+  expect(await reclone()).toContain('it keeps its data');
+  await order(0, true);
+  expect([host.done, repairs.report.waitsFor]).toEqual([[], 'operator']);
+  await order(1, false);
+  expect([repairs.report.donor, host.aside.size]).toEqual([1, 1]);
+});
+
+test('without unlogged-data-is-kept those writes are erased', async () => {
+  without('unlogged-data-is-kept');
+  const { host, reclone } = await markedScene();
+  expect([await reclone(), host.aside.size]).toEqual(['cloned node 1', 0]);
+});

@@ -54,3 +54,8 @@ test('objects that a newer MySQL cannot read count only while some node can read
 test('the view of an older build says whether it differs', () => {
   expect([2, 3].map((node) => ownSuspicion({ node, trust: null, differing: [2] }) !== '')).toEqual([true, false]);
 });
+
+test('a node that may hold unlogged writes is suspect once another is master, and delays no failover', () => {
+  const reports = [1, 2, 3].map((node) => ({ node, unreadable: false, unlogged: node === 1 }));
+  expect([1, 2].map((master) => suspects({ master, reports }))).toEqual([[], [1]]);
+});

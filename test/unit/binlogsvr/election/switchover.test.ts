@@ -8,6 +8,7 @@ import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
+import { without } from '../../../script/steps.ts';
 import { suspectsOf } from '../../../support/fakes/check-states.ts';
 
 /** A clock moved by hand. */
@@ -332,4 +333,25 @@ test('a drain stops waiting for a supervisor that no longer asks for the lease',
   }
   await clock.run(70_000);
   expect((await drained).tookMs).toBe(3750);
+});
+
+describe('a master that may hold unlogged writes', () => {
+  const marked = (): Trio => {
+    const cluster = new Trio();
+    cluster.agents[1] = { unlogged: { why: 'a load', at: 1, file: 'mark' } };
+    return cluster;
+  };
+
+  test('switches over only if the operator insists', async () => {
+    const cluster = marked();
+    expect(await cluster.of(cluster.service.switchover(2, 5000))).toMatchObject({ accepted: false, master: 1 });
+    expect(await cluster.of(cluster.service.leave(nodeId(2), 5000))).toBe('MEMBER_REFUSED');
+    expect(await cluster.of(cluster.service.switchover(2, 5000, 0, true))).toMatchObject({ accepted: true, master: 2 });
+  });
+
+  test('is left without unlogged-master-stays', async () => {
+    without('unlogged-master-stays');
+    const cluster = marked();
+    expect(await cluster.of(cluster.service.switchover(2, 5000))).toMatchObject({ accepted: true, master: 2 });
+  });
 });
