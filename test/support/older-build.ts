@@ -8,7 +8,9 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The commit of the newest release. */
-export const RELEASE = '7858929a';
+export const RELEASE = '05b80ba9';
+/** Version 0.2.0, whose master does not drain. */
+export const THIRD_RELEASE = '7858929a';
 /** Version 0.1.0, which knows log version 2 and sends Paxos messages over gRPC. */
 export const SECOND_RELEASE = '2f0aea64';
 /** The preview, whose stores have format 1 or 2. */

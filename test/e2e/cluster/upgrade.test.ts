@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { buildUnavailable, RELEASE } from '../../support/older-build.ts';
-import { FULL, requireInCi } from '../../support/tier.ts';
+import { requireInCi } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';
 import { listSessions } from './session-list.ts';
@@ -14,20 +14,16 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
   let cluster: TestCluster;
   let older: TestCluster;
 
-  /** A master of the release does not drain. An upgraded one does, and waits for no report of an old proxy. */
-  async function drainWhileMixed(oldMaster: number, upgraded: number): Promise<void> {
-    const switchTo = async (node: number): Promise<SwitchoverResult> =>
-      JSON.parse(await cluster.cli(['switchover', String(node), '--drain', '30s', '--timeout', '60', '--json']));
-    expect(await switchTo(upgraded)).toMatchObject({ result: 'done', drain: null });
-    await using transactions = await Transactions.start(cluster, [(await cluster.node(upgraded)).rw]);
-    const throughOldProxy = await cluster.connect((await cluster.node(oldMaster)).rw);
-    const idle = await cluster.connect((await cluster.node(upgraded)).rw);
-    await throughOldProxy.on('error', () => {}).beginTransaction();
-    const switched = switchTo(oldMaster);
-    await new Promise((resolve) => idle.on('error', resolve));
-    await throughOldProxy.query('DO SLEEP(1); COMMIT');
-    expect((await switched).drain?.tookMs).toBeLessThan(30_000);
-    await transactions.allCommit();
+  /** Masters of both builds drain the proxies of both builds. */
+  async function drainWhileMixed(...nodes: number[]): Promise<void> {
+    const ports = await Promise.all(nodes.map(async (id) => (await cluster.node(id)).rw));
+    await using transactions = await Transactions.start(cluster, ports);
+    for (const node of nodes) {
+      const args = ['switchover', String(node), '--drain', '30s', '--timeout', '60', '--json'];
+      const { drain }: SwitchoverResult = JSON.parse(await cluster.cli(args));
+      expect(drain?.tookMs).toBeLessThan(30_000);
+      await transactions.allCommit();
+    }
     expect(transactions.interrupted).toEqual([]);
   }
 
@@ -35,6 +31,7 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     async prepare(released, current) {
       [older, cluster] = [released, current];
       await older.cli(['config', 'set', 'max_connections=500']);
+      await older.sql((await older.master()).rw, 'CREATE USER dba; GRANT SYSTEM_VARIABLES_ADMIN ON *.* TO dba');
       // These put values of log version 3 into the log.
       await older.cli(['pause']);
       await older.cli(['resume']);
@@ -45,17 +42,12 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
       expect(sessions).toContainEqual(
         expect.objectContaining({ node: oldMaster, id: client.threadId, via: { node: upgraded, port: 'rw' } }),
       );
-      expect(missing).toContainEqual({
-        node: oldMaster,
-        part: 'mysqld',
-        reason: expect.stringContaining('older release'),
-      });
-      expect(exit).toBe(1);
+      expect([missing, exit]).toEqual([[], 0]);
       await older.cli(['pause']);
       expect(await cluster.status()).toHaveProperty('pause');
       await cluster.cli(['resume']);
       await eventually('the end of the pause', 30_000, async () => !('pause' in (await older.statusByCommand())));
-      if (FULL) await drainWhileMixed(oldMaster, upgraded);
+      await drainWhileMixed(upgraded, oldMaster);
     },
   });
 
@@ -64,6 +56,15 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     const { master, warnings } = await older.statusByCommand();
     expect(master).toBe((await cluster.master()).id);
     expect(warnings.join()).not.toContain('restart is needed');
+  });
+
+  test('lets an account keep the privilege that it had, and revokes a new one', async () => {
+    const { rw } = await cluster.master();
+    const grants = async () => JSON.stringify(await cluster.sql(rw, 'SHOW GRANTS FOR dba'));
+    await cluster.sql(rw, 'GRANT BINLOG_ADMIN ON *.* TO dba');
+    await eventually('the REVOKE', 30_000, async () => !(await grants()).includes('BINLOG_ADMIN'));
+    expect(await grants()).toContain('SYSTEM_VARIABLES_ADMIN');
+    expect((await cluster.status()).nodes.filter(({ unlogged }) => unlogged)).toEqual([]);
   });
 
   test('keeps a disabled event with a user variable disabled at a switchover, once the upgrade is finalized', async () => {
