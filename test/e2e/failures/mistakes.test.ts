@@ -120,20 +120,20 @@ async function writeByHand(id: number, ...options: string[]): Promise<void> {
   execFileSync(file, args, { stdio: 'pipe', timeout: 120_000 });
 }
 
-test('a node raises an alarm after a stock mysqld without GTIDs ran on its directory', async () => {
+test('a node raises an alarm after a stock mysqld without a binlog ran on its directory', async () => {
   const { id } = (await cluster.replicas())[0]!;
-  await writeByHand(id, '--gtid-mode=OFF');
+  await writeByHand(id, '--skip-log-bin', '--gtid-mode=OFF');
   await cluster.cli(['node', 'start', String(id)]);
   expect((await cluster.node(id)).unlogged?.why).toContain('another mysqld');
   expect(await cluster.adminQuery(id, 'TABLE d.by_hand')).toEqual([]);
   await expectAllRows();
 });
 
-test('a node keeps its data and waits for the operator if that mysqld had GTIDs', async () => {
+test('a node keeps its data and waits for the operator if that mysqld wrote to the binlog', async () => {
   const { id } = (await cluster.replicas())[1]!;
-  await writeByHand(id, '--gtid-mode=ON', '--enforce-gtid-consistency');
+  await writeByHand(id);
   await cluster.refused('node', 'start', String(id), '--timeout', '1');
   await eventually('the node keeps its data', 120_000, async () => (await cluster.node(id)).keepsData);
-  expect(await cluster.adminQuery(id, 'TABLE d.by_hand')).toEqual([]);
+  expect(globSync(`${pathsOf(id).datadir}/d/by_hand.ibd`)).toHaveLength(1);
   expect(await cluster.cli(['status'])).toContain(`phxsql repair ${id} --from`);
 });
