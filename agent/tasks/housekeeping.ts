@@ -41,8 +41,8 @@ export class Housekeeping {
     this.#objects = new ObjectCheck(context);
     this.#tasks = [
       this.applier,
-      new PrivilegeGuard(context, this.unlogged),
       new EventKeeper(context),
+      new PrivilegeGuard(context, this.unlogged),
       new PasswordRotation(context),
       this.#tables,
       new StageConsumer(context),

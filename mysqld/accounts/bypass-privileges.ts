@@ -71,7 +71,7 @@ export async function readKeptGrants(
 ): Promise<readonly BypassGrant[] | null> {
   try {
     const [row] = await query(`SELECT ${KEPT}() AS kept`);
-    return bypassGrantsIn(JSON.parse(String(row?.['kept'])));
+    return bypassGrantsIn(JSON.parse(String(row?.['kept'] ?? '[]')));
   } catch (error) {
     if (sqlErrno(error) === ER_SP_DOES_NOT_EXIST) return null;
     throw error;

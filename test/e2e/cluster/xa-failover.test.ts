@@ -1,4 +1,4 @@
-// Kills the master's node while clients run two-phase XA transactions. xa.full.test.ts has the single cases.
+// Kills the master's node while clients run two-phase XA transactions. xa.test.ts has the single cases.
 
 import { readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';

@@ -59,7 +59,7 @@ describe('the upkeep of an idle master', () => {
       views: { view: { open: true, master: 1, epoch: 3 } },
       watch: { pid: 7, unsynced, probe: { superReadOnly: false, gtidExecuted: EXECUTED } },
       server: {
-        unlogged: { read: async () => null },
+        unlogged: { read: async () => null, errantSetAside: async () => [] },
         startup: { warnings: async () => [] },
         lastCommit: { warning: async () => '' },
         checkedVersion: { isCurrent: async () => true, save: async () => {} },
