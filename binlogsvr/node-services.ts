@@ -231,6 +231,7 @@ export class NodeServices {
       report: this.#report,
       sync: this.#sync,
       lagMs: this.#progress.lagMs,
+      staleness: this.#progress.staleness,
       needsClone: this.#progress.needsClone,
       purged: replicatedLog.purged,
       membership: this.#candidacy.view({

@@ -14,6 +14,7 @@ import { AppliedLog, type LogEntry, type LogFile } from './log/applied-log.ts';
 import { LogRetention, type RetentionOptions } from './log/log-retention.ts';
 import type { Judged, LogSource } from './log/log-source.ts';
 import { StateSaver } from './log/state-saver.ts';
+import { LogContact } from './log-contact.ts';
 import { LogListeners } from './log-listeners.ts';
 import { newestState } from './members/config-state.ts';
 import { Membership } from './members/membership-service.ts';
@@ -143,6 +144,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #barriers: ReadBarriers;
   readonly retention: LogRetention;
   readonly #leases: Leases;
+  readonly contact: LogContact;
   readonly #peers = new PeerRegistry();
   readonly #roundTrips: RoundTrips;
   readonly #repeats: RepeatFilter;
@@ -177,6 +179,13 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       () => this.#tick(),
     );
     this.#leases = new Leases(self, lease, clock, state, report.tail);
+    this.contact = new LogContact({
+      clock,
+      lease,
+      quorum: () => this.quorum,
+      hasPeers: () => this.#state.members.length > 1,
+      logEnd: () => Math.max(this.#state.appliedIndex, this.#peers.furthest) as InstanceId,
+    });
     const noticeWaitMs = Math.min(NOTICE_WAIT_MS, options.groupCommitMs ?? NOTICE_WAIT_MS);
     // Read barriers use the positive ids.
     let queryId = 0;
@@ -599,6 +608,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const { state, applied } = apply(this.#state, instance, value);
     this.#state = state;
     this.#leases.applied(value, applied.accepted, state);
+    if (value.kind === 'renew' && applied.accepted) this.contact.renewed(this.leaseAgeMs);
     const judged = { state, accepted: applied.accepted };
     this.#applied.push({ instance, ballot: CHOSEN_BALLOT, value: bytes }, value, judged, now);
     this.#saver.applied(state, bytes.length, now);
@@ -667,6 +677,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#saver.tick(now);
     this.#barriers.tick(now);
     this.#roundTrips.tick(now);
+    this.contact.tick();
     this.#majorityTripMs = this.#roundTrips.majorityMs(this.#voting.nodes);
     this.#campaigner.tick(now);
     this.membership.tick(now);

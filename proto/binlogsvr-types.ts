@@ -148,7 +148,7 @@ export type RecloneReport = Message<Wire.RecloneReport, 'waitsFor'>;
 export type CheckReport = Message<Wire.CheckReport>;
 export type Following = Message<
   Wire.Following,
-  'stoppedAt',
+  'stoppedAt' | 'behindMs',
   { state: 'connecting' | 'following' | 'stopped' | 'promoting' }
 >;
 
@@ -169,7 +169,7 @@ export type XaView = Message<
 /** An XA transaction that has been prepared under `gtid` for `ms`. */
 export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 
-/** A replica's progress in a large transaction. */
+export type Staleness = Message<Wire.Staleness>;
 
 export type View = Message<
   Omit<Wire.View, 'progress'>,
@@ -186,6 +186,7 @@ export type View = Message<
   {
     membership?: MembershipView | null;
     trust?: Trust | null;
+    staleness?: Staleness | null;
     members?: readonly MemberStatus[];
     agent: AgentReport | null;
     sync: SyncStatus | null;

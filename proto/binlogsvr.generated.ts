@@ -411,6 +411,11 @@ export interface Following {
    * The source's transaction that `error` is about, or ''.
    */
   'stoppedAt': (string);
+  /**
+   * How far the standby may be behind. Unlike `lag_ms`, it grows while the source is silent or the channel has stopped.
+   * It is 0 from older builds.
+   */
+  'behindMs': (number);
 }
 
 export interface ForceQuorumReply {
@@ -993,6 +998,21 @@ export interface SourceChange {
   'to': (string);
 }
 
+export interface Staleness {
+  /**
+   * The node hears neither a majority nor a master, so commits may happen without its knowledge.
+   */
+  'cutOff': (boolean);
+  /**
+   * For how long it may have lacked a commit.
+   */
+  'ms': (number);
+  /**
+   * It has not caught up since it started, so its data may be much older than `ms`.
+   */
+  'unbounded': (boolean);
+}
+
 export interface StandRequest {
   'gtidExecuted': (string);
   'basedOnEpoch': (number);
@@ -1209,7 +1229,7 @@ export interface View {
    */
   'quorum': (boolean);
   /**
-   * How far this node's mysqld lags behind its log, as in NodeStatus. The read-only ports' lag limit uses it.
+   * How far this node's mysqld lags behind its log, as in NodeStatus.
    */
   'lagMs': (number);
   /**
@@ -1281,6 +1301,10 @@ export interface View {
    * If this is set, no other field is. The view is then the previous one of the stream, with these values.
    */
   'progress': (Progress | null);
+  /**
+   * It is present if the node may be further behind the cluster than `lag_ms` says. Older builds omit it.
+   */
+  'staleness': (Staleness | null);
   /**
    * All other nodes have cloned this one since its UnloggedMark had this time, so that mark may end. The default is 0.
    */

@@ -4,7 +4,7 @@ import type { InstanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { AgentReport } from '../../proto/binlogsvr-types.ts';
+import type { AgentReport, Staleness } from '../../proto/binlogsvr-types.ts';
 import { CloneHold } from '../log/clone-hold.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
 import { ExecutedTracker } from './executed-tracker.ts';
@@ -13,6 +13,8 @@ import { ExecutedTracker } from './executed-tracker.ts';
 const MISSING_CHARS_MAX = 200;
 /** From this lag on, the agent looks for what holds up the applier (agent/tasks/applier-watch.ts). */
 const BEHIND_MS_MIN = 300;
+/** A distant node hears of a value some round trips before it has it, even if that is only a renewal of the lease. */
+const STALE_MS_MIN = 1000;
 
 export class MysqldProgress {
   readonly #replicatedLog: ReplicatedLog;
@@ -40,6 +42,16 @@ export class MysqldProgress {
   /** A master has no lag, because it executes each transaction before the log has it. */
   get lagMs(): number {
     return this.#report?.role === 'master' ? 0 : this.#tracker.lagMs(this.#clock.now());
+  }
+
+  /** It is null if `lagMs` is also the lag behind the cluster. */
+  get staleness(): Staleness | null {
+    const { contact, state, self } = this.#replicatedLog;
+    const isWitness =
+      this.#report === null && state.members.some(({ node, kind }) => node === self.node && kind === 'witness');
+    const hasNothingToApply = isWitness || this.#report?.role === 'master';
+    const staleness = contact.stalenessAt(hasNothingToApply ? state.appliedIndex : this.executedIndex);
+    return staleness.cutOff || staleness.unbounded || staleness.ms - this.lagMs >= STALE_MS_MIN ? staleness : null;
   }
 
   /** mysqld is close behind the log, and has executed nothing else. */

@@ -9,6 +9,7 @@ import type {
   MembershipView,
   Pause,
   RepairOrder,
+  Staleness,
   SyncStatus,
   View,
   XaView,
@@ -37,6 +38,7 @@ export type ViewFacts = Readonly<{
   report: Readonly<{ report: AgentReport; atMs: number }> | null;
   sync: SyncStatus | null;
   lagMs: number;
+  staleness?: Staleness | null;
   needsClone: string;
   purged?: GtidSet;
   membership?: MembershipView;
@@ -77,6 +79,7 @@ export function buildView(facts: ViewFacts): View {
     sync: facts.sync,
     quorum: facts.quorum,
     lagMs: facts.lagMs,
+    staleness: facts.staleness ?? null,
     needsClone: facts.needsClone,
     purged: facts.purged?.toString() ?? '',
     xa: xaOf(state.xa),
@@ -113,6 +116,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.leader !== b.leader ||
     a.agentAlive !== b.agentAlive ||
     a.quorum !== b.quorum ||
+    differ(a.staleness ?? null, b.staleness ?? null, 'ms') ||
     a.needsClone !== b.needsClone ||
     a.trust?.suspects.length !== b.trust?.suspects.length ||
     a.repair?.id !== b.repair?.id ||

@@ -13,6 +13,8 @@ export type DumpFacts = SourceFacts &
     nowWallMs: number;
     /** The value of UUID(). */
     newUuid?: string;
+    /** False if this node cannot know that `gtidSet` is the cluster's. */
+    isCurrent?: boolean;
   }>;
 
 export type QueryAnswer =
@@ -36,6 +38,7 @@ function systemVariable(name: string, facts: DumpFacts, shown = false): string |
     binlog_row_image: binlog_row_image.toUpperCase(),
     binlog_row_metadata: binlog_row_metadata.toUpperCase(),
     gtid_executed: facts.gtidSet.toString(),
+    phxsql_log_is_current: facts.isCurrent ?? true,
     max_allowed_packet: String(1024 ** 3),
     lower_case_table_names,
     character_set_server: 'utf8mb4',

@@ -17,6 +17,8 @@ export type DumpSenderOptions = Readonly<{
   /** Fires when the client has gone. */
   gone: AbortSignal;
   heartbeat: Readonly<{ periodMs: number; serverId: number; version: 1 | 2 }>;
+  /** A heartbeat tells the client that it has everything, so none is sent while this returns false. */
+  isCurrent?: (() => boolean) | undefined;
   /** Lets commits run between the pieces of a stream. It is null for the node's own mysqld. */
   takeTurn: (() => Promise<unknown>) | null;
   clock: Clock;
@@ -77,7 +79,7 @@ export class DumpSender {
       if (now - this.#sentAt < periodMs) return;
       const { at } = feed;
       // Heartbeats must not pile up for a client that does not read.
-      if (at !== null && !socket.writableNeedDrain) {
+      if (at !== null && !socket.writableNeedDrain && this.#options.isCurrent?.() !== false) {
         this.writer.gather(encodeHeartbeat({ file: at.file, logPos: at.position, serverId, version }));
       }
     }

@@ -67,6 +67,8 @@ export type DumpServerOptions = Readonly<{
   ownSource?: LogSource;
   /** Waits until this node has applied everything that any node has. */
   barrier?: (timeoutMs: number) => Promise<void>;
+  /** Returns false while the cluster may have long had commits that this node's log lacks. */
+  isCurrent?: () => boolean;
   /** Without it, the node's own mysqld is sent no batches, and no rows are repaired for it. */
   applier?: OwnApplier;
   /** Lists the clients other than the node's own mysqld. */
@@ -389,6 +391,7 @@ export class DumpSession {
       serverVersion: this.#options.serverVersion,
       gtidSet: this.#options.source.state.gtidSet,
       newUuid: randomUUID(),
+      isCurrent: this.#options.isCurrent?.() ?? true,
       settings: this.#options.settings ?? {},
       nowWallMs: this.#options.clock.wall(),
     };
@@ -420,6 +423,8 @@ export class DumpSession {
       socket: this.#socket,
       gone: this.#gone.signal,
       heartbeat: { periodMs: heartbeatMsOf(this.#variables), serverId: ownId, version },
+      // A MySQL replica reconnects after a silence, whereas a tool that imitates one may exit.
+      isCurrent: !own && this.#variables.has('replica_uuid') ? this.#options.isCurrent : undefined,
       takeTurn: own ? null : () => this.#shared.takeTurn(),
       clock: this.#options.clock,
     });

@@ -37,6 +37,13 @@ export class PeerRegistry {
     return this.#up.get(node)?.storeId ?? null;
   }
 
+  /** The highest position that a connected peer has reported. */
+  get furthest(): number {
+    let furthest = 0;
+    for (const node of this.#up.keys()) furthest = Math.max(furthest, this.chosenUpTo(node));
+    return furthest;
+  }
+
   chosenUpTo(node: NodeId): number {
     return this.#chosen.get(node) ?? 0;
   }

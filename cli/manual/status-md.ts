@@ -105,7 +105,9 @@ export const MEANINGS: Readonly<Record<string, string>> = {
   'nodes[].http': 'The HTTP port.',
   'nodes[].gtidExecuted': 'The GTID set that its MySQL has executed.',
   'nodes[].chosenIndex': 'The last entry of the log that it knows to be committed.',
-  'nodes[].lagMs': 'How far its MySQL is behind the log.',
+  'nodes[].lagMs':
+    'How far its MySQL is behind the cluster. It is null if the node is cut off, or has not caught up since it started.',
+  'nodes[].lagAtLeastMs': 'How far its MySQL is behind its own log. It is present only while `lagMs` is unknown.',
   'nodes[].log.firstRetained': 'The oldest entry that it can still serve.',
   'nodes[].log.keepMs': 'The value of `keep_hours`.',
   'nodes[].log.keepBytes': 'The value of `keep_gib`.',

@@ -16,11 +16,13 @@ metadata:
   labels: { app: phxsql }
 spec:
   # The nodes find each other through this service. It must list them before they are ready, or none would get ready.
+  # So it also leads readers to the pods that are left when there is no majority.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: { app: phxsql }
   ports:
     - { name: rpc, port: 17000 }
+    - { name: ro, port: 54322 }
     - { name: dump, port: 6000 }
     - { name: mysqld, port: 11111 }
     - { name: http, port: 18080 }

@@ -128,6 +128,12 @@ export const proxySchema = z.strictObject({
     .boolean()
     .default(false)
     .describe('Without a healthy replica, the master serves the read-only port, and accepts writes there too.'),
+  reads_without_majority: z
+    .boolean()
+    .default(true)
+    .describe(
+      'A node that hears of no majority still serves reads from a replica, however old its data may be. With false, it stops after 10 s at the latest.',
+    ),
   ro_balance: z
     .enum(['address', 'connections'])
     .default('address')

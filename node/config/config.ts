@@ -269,6 +269,7 @@ function proxyConfig({ proxy }: DerivedConfig) {
     headersFrom: proxy.proxy_protocol_from,
     sendsHeader: proxy.send_proxy_protocol,
     masterServesReads: proxy.ro_from_master,
+    readsWithoutMajority: proxy.reads_without_majority,
     /** If it is null, it depends on whether the node has a statement-aware port. */
     readOnlyFallback: proxy.ro_fallback ?? null,
     freshReads: proxy.fresh_reads,

@@ -14,6 +14,7 @@ import type { DumpServerOptions } from '../../binlogsvr/dump/dump-session.ts';
 import { CATCH_UP_MS } from '../../binlogsvr/dump/dumped-log.ts';
 import { SnapshotHold } from '../../binlogsvr/dump/snapshot-hold.ts';
 import type { LogSource } from '../../binlogsvr/log/log-source.ts';
+import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
 import { electionOf, isElectable, kindOf } from '../../binlogsvr/state/membership.ts';
 import type { Member } from '../../binlogsvr/state/values.ts';
 import type { SnapshotHoldRequest } from '../../mysql/source/relay-interface.ts';
@@ -27,7 +28,10 @@ import { splitOptions } from './proxy.ts';
 
 const HOLD_CALL_MS = CATCH_UP_MS + 1000;
 
-type SourceOptions = Pick<DumpServerOptions, 'serverId' | 'hostname' | 'retention' | 'relay' | 'ownSource' | 'barrier'>;
+type SourceOptions = Pick<
+  DumpServerOptions,
+  'serverId' | 'hostname' | 'retention' | 'relay' | 'ownSource' | 'barrier' | 'isCurrent'
+>;
 
 /** Create it before the log opens, because the supervisor sends its first view at once. */
 export class DumpSource {
@@ -61,7 +65,7 @@ export class DumpSource {
     });
   }
 
-  dumpOptions(source: LogSource, log: Readonly<{ barrier: (timeoutMs: number) => Promise<void> }>): SourceOptions {
+  dumpOptions(source: LogSource, log: Pick<ReplicatedLog, 'barrier' | 'contact' | 'state'>): SourceOptions {
     const { cluster, node, flow } = this.#live.now;
     this.#hold = new SnapshotHold({
       self: node,
@@ -82,6 +86,7 @@ export class DumpSource {
       relay: this.#relay,
       ownSource: this.#hold.source,
       barrier: (timeoutMs) => log.barrier(timeoutMs),
+      isCurrent: () => log.contact.isCurrentAt(log.state.appliedIndex),
     };
   }
 

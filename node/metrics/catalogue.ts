@@ -51,7 +51,9 @@ export const METRICS = {
   phxsql_failover_paused: gauge('1 while an operator has paused automatic failover'),
   phxsql_overloaded: gauge('1 while the host is so busy that the agent extends its time limits'),
   phxsql_standby_following: gauge('1 while the master of a standby cluster follows its source, and 0 while it cannot'),
-  phxsql_standby_lag_seconds: gauge("Age of the source's transaction that the master of a standby cluster is applying"),
+  phxsql_standby_lag_seconds: gauge(
+    'How far a standby cluster may be behind its source. It grows while the standby does not follow',
+  ),
   phxsql_applier_error: gauge(
     '1 while replication has stopped at an error; absent otherwise',
     'gtid',
@@ -117,9 +119,10 @@ export const METRICS = {
   phxsql_log_transactions: gauge('Transactions in the log'),
   phxsql_transactions_applied_total: counter('Transactions applied from the log since the process started'),
   phxsql_replication_lag_seconds: gauge(
-    'How long the oldest transaction in the local log has waited for the local MySQL to execute it',
+    'How long the local MySQL may have lacked a committed transaction. It grows while the node is cut off',
   ),
-  phxsql_replication_lag_transactions: gauge('Transactions of the log that MySQL of this node has not executed'),
+  phxsql_replication_lag_known: gauge('1 unless the node is cut off, or has not caught up since it started'),
+  phxsql_replication_lag_transactions: gauge('Transactions of the local log that MySQL of this node has not executed'),
   phxsql_replication_receiver_running: gauge("1 while the replica's receiver thread runs"),
   phxsql_replication_applier_running: gauge("1 while the replica's applier threads run"),
   phxsql_needs_clone: gauge('1 while the MySQL of this node must be cloned from another node'),

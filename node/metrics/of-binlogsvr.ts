@@ -2,6 +2,7 @@ import type { Binlogsvr } from '../../binlogsvr/binlogsvr.ts';
 import type { LogMeters } from '../../binlogsvr/meters.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+import { behindMsOf, knownLagOf } from '../../proto/view-lag.ts';
 import type { Sync } from '../../sync/sync.ts';
 import { flag, type Sample } from './measures.ts';
 import { checkSamples } from './of-check.ts';
@@ -71,7 +72,8 @@ function replicationSamples({ view, lagMs }: NodeStatus): readonly Sample[] {
   if (agent === null) return samples;
   const lacks = log.subtract(GtidSet.parse(agent.gtidExecuted)).count();
   samples.push(
-    { name: 'phxsql_replication_lag_seconds', value: lagMs / 1000 },
+    { name: 'phxsql_replication_lag_seconds', value: behindMsOf({ ...view, lagMs }) / 1000 },
+    { name: 'phxsql_replication_lag_known', value: flag(knownLagOf(view) !== null) },
     { name: 'phxsql_replication_lag_transactions', value: lacks },
   );
   if (agent.role === 'master') return samples;

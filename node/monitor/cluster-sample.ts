@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/ports.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { ClusterKnown } from '../../proxy/routing/cluster-knowledge.ts';
-import { isLeftBehind } from '../status/left-behind.ts';
+import { shownLagOf } from '../status/left-behind.ts';
 import type { Reply } from '../status/reply.ts';
 import type { ClusterStatus } from '../status/status.ts';
 
@@ -41,7 +41,7 @@ export function sampleOfViews({ nodes, epoch, elected, claimed }: ClusterKnown, 
     acks: acksOf(master.view),
     nodes: views.map((view) => ({
       id: view.node,
-      lagMs: view.agent?.silent || isLeftBehind(view, views) ? null : Math.round(view.lagMs),
+      lagMs: shownLagOf(view, views),
     })),
   };
 }

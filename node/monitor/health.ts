@@ -1,6 +1,7 @@
 // The health checks that load balancers call, as pure functions. routes.ts maps paths to them.
 import { ownSuspicion } from '../../base/check/trust.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+import { isCutOff, lagBoundOf } from '../../proto/view-lag.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { NodeNews } from './news.ts';
 
@@ -26,6 +27,9 @@ export const SILENT_MS_MAX = 5_000;
 /** This equals the proxies' default limit (proxy/net/limits.ts). */
 export const LAG_MS_DEFAULT = 10_000;
 
+const CUT_OFF = 'it is cut off from the majority';
+const NOT_CAUGHT_UP = 'its replication lag is unknown, because it has not caught up since it started';
+
 const PASSED: CheckResult = { passed: true, reason: '' };
 const failed = (reason: string): CheckResult => ({ passed: false, reason });
 
@@ -39,7 +43,13 @@ export function primary(facts: HealthFacts): CheckResult {
   return now <= view.readUntil && wall <= view.readUntilWall ? PASSED : failed('its lease is not confirmed');
 }
 
-/** Passes on a healthy replica that lags by at most `lagMsMax`. */
+/** Returns the most that the node can lag, or null if it cannot tell. */
+export function ownLagOf(status: NodeStatus | string): number | null {
+  const boundMs = typeof status === 'string' ? null : lagBoundOf({ ...status.view, lagMs: status.lagMs });
+  return boundMs === null ? null : Math.round(boundMs);
+}
+
+/** Passes on a healthy replica that lags by at most `lagMsMax`. The time for which it has been cut off counts as lag. */
 export function replica(facts: HealthFacts, lagMsMax: number): CheckResult {
   const { view, self, status } = facts;
   const fault = frozenSupervisor(facts) ?? stopping(facts);
@@ -49,8 +59,11 @@ export function replica(facts: HealthFacts, lagMsMax: number): CheckResult {
   if (listed === undefined) return failed(view?.master?.node === self ? 'it is the master' : whyNoReplica(status));
   // The view has the lag in whole seconds, while the node's own status is exact. An unknown lag fails the check.
   if (typeof status === 'string') return failed(`its replication lag is unknown: ${status}`);
-  const lagMs = Math.round(Math.max(status.lagMs, listed.lagMs >= 1000 ? listed.lagMs : 0));
-  return lagMs <= lagMsMax ? PASSED : failed(`${lagMs} ms behind, ${lagMsMax} allowed`);
+  const ownMs = ownLagOf(status);
+  if (ownMs === null) return failed(NOT_CAUGHT_UP);
+  const lagMs = Math.round(Math.max(ownMs, listed.lagMs >= 1000 ? listed.lagMs : 0));
+  if (lagMs <= lagMsMax) return PASSED;
+  return failed(`${isCutOff(status.view) ? `${CUT_OFF}, and may be ` : ''}${lagMs} ms behind, ${lagMsMax} allowed`);
 }
 
 /** Passes if reads may be sent to this node, as master or as replica. */
@@ -74,8 +87,11 @@ export function health(facts: HealthFacts): CheckResult {
   return failed(`${agent.role}${agent.reason === '' ? '' : `: ${agent.reason}`}`);
 }
 
-/** Passes if the node is healthy, votes (unless it is a learner), and its proxies have a server to send clients to. */
-export function ready(facts: HealthFacts): CheckResult {
+/**
+ * Passes if the node is healthy, votes (unless it is a learner), and its proxies have a server to send clients to. With
+ * `needsMajority` it must not be cut off, because clients may then be better served by any other node.
+ */
+export function ready(facts: HealthFacts, needsMajority = true): CheckResult {
   const healthy = stopping(facts) ?? health(facts);
   if (!healthy.passed) return healthy;
   const { status, view } = facts;
@@ -85,6 +101,15 @@ export function ready(facts: HealthFacts): CheckResult {
   // An empty mysqld counts as a replica for some seconds, until its agent begins the clone.
   if (status.view.needsClone) return failed(status.view.needsClone);
   if (view?.closed !== undefined) return failed(view.closed);
+  if (needsMajority && isCutOff(status.view)) return failed(CUT_OFF);
+  // A master that returns from a partition has a majority again a moment before it learns that it was replaced.
+  if (
+    status.view.agent?.role === 'master' &&
+    status.view.leaseRemainingMs <= 0 &&
+    !primary(facts).passed &&
+    needsMajority
+  )
+    return failed('its lease is not confirmed');
   const hasServer = view !== null && (view.master !== null || view.replicas.length > 0);
   return hasServer ? PASSED : failed(view?.reason ?? 'this node has no news of the cluster yet');
 }
@@ -112,5 +137,7 @@ function whyNoReplica(status: NodeStatus | string): string {
   if (suspicion !== '') return suspicion;
   if (status.view.needsClone) return status.view.needsClone;
   if (agent === null) return 'its agent has not reported yet';
+  if (agent.servingReads && isCutOff(status.view)) return CUT_OFF;
+  if (agent.servingReads && ownLagOf(status) === null) return NOT_CAUGHT_UP;
   return `${agent.role}${agent.reason === '' ? ', not serving reads' : `: ${agent.reason}`}`;
 }

@@ -9,6 +9,7 @@ import {
   type HealthFacts,
   health,
   LAG_MS_DEFAULT,
+  ownLagOf,
   primary,
   readOnly,
   ready,
@@ -77,7 +78,13 @@ export function routesOf(
     };
   const page = Object.fromEntries(Object.entries(pageFiles()).map(([path, file]) => [path, async () => file]));
   const toPrimary = check(primary);
-  const toReady = check(ready);
+  const toReady: Handler = async (request) => {
+    const majority = request.query.get('majority') ?? 'required';
+    if (majority !== 'required' && majority !== 'optional')
+      return json(400, { reason: `majority=${majority}: write majority=required or majority=optional` });
+    const facts = await monitor.facts();
+    return respond(request, facts, ready(facts, majority === 'required'));
+  };
   const toLive = check(({ silentMs }) => ({ passed: true, reason: silentMs > 5000 ? 'the supervisor is silent' : '' }));
   return {
     '/primary': toPrimary,
@@ -138,7 +145,7 @@ function checkResponse(facts: HealthFacts, { passed, reason }: CheckResult): Htt
     reason,
     epoch: view?.epoch ?? 0,
     master: view?.master?.node ?? null,
-    lag_ms: typeof status === 'string' ? null : Math.round(status.lagMs),
+    lag_ms: ownLagOf(status),
   });
 }
 

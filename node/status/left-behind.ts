@@ -1,6 +1,7 @@
 // Recognises a node that answers but no longer follows the log, because it is cut off or its disk hangs.
 
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { knownLagOf } from '../../proto/view-lag.ts';
 
 /** These take four seconds by default, which is more than the replies of one poll usually lie apart. */
 const MISSED_RENEWALS_MAX = 8;
@@ -12,7 +13,13 @@ export function isLeftBehind(view: View, all: readonly View[]): boolean {
   return master.renewal - (view.epoch === master.epoch ? view.renewal : 0) > MISSED_RENEWALS_MAX;
 }
 
-/** Such a node sees no lag of its own, so it would otherwise look healthy. */
+/** Returns the lag that people are shown for the node, or null if it is unknown. */
+export function shownLagOf(view: View, all: readonly View[]): number | null {
+  const lagMs = view.agent?.silent || isLeftBehind(view, all) ? null : knownLagOf(view);
+  return lagMs === null ? null : Math.round(lagMs);
+}
+
+/** Such a node is shown without a lag, so it would otherwise look healthy. */
 export function leftBehindWarnings(all: readonly View[]): readonly string[] {
   return all
     .filter((view) => view.membership?.kind !== 'removed' && isLeftBehind(view, all))

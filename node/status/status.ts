@@ -12,6 +12,7 @@ import type {
   PurgeStatus,
   View,
 } from '../../proto/binlogsvr-types.ts';
+import { knownLagOf } from '../../proto/view-lag.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
 import { addressNote } from './address-status.ts';
 import { applierWarnings, describeDdl } from './applier-status.ts';
@@ -20,7 +21,7 @@ import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type DamageStatus, damageStatusOf } from './damage-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
-import { isLeftBehind, leftBehindWarnings } from './left-behind.ts';
+import { leftBehindWarnings, shownLagOf } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import type { Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
@@ -142,6 +143,8 @@ export type NodeState = Readonly<{
   executedIndex: number | null;
   chosenIndex: number | null;
   lagMs: number | null;
+  /** It is present if a replica cannot know its lag, and its MySQL is behind even its own log. */
+  lagAtLeastMs?: number;
   /** How much of the log it keeps on disk, and for whom. */
   log: PurgeStatus | null;
   pids: NodePids;
@@ -435,7 +438,8 @@ function nodeState(
     gtidExecuted: view.agent?.gtidExecuted ?? null,
     executedIndex,
     chosenIndex: view.chosenIndex,
-    lagMs: view.agent?.silent || (newest !== null && isLeftBehind(view, [newest])) ? null : Math.round(lagMs),
+    lagMs: shownLagOf({ ...view, lagMs }, newest === null ? [] : [newest]),
+    ...(knownLagOf(view) === null && lagMs > 0 && view.agent?.servingReads ? { lagAtLeastMs: Math.round(lagMs) } : {}),
     log: purge,
     pids: parsePids(pidsJson) ?? livePids,
   };

@@ -220,12 +220,15 @@ function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: strin
   return [{ level: about === 'settings' ? 'error' : 'warning', check: about, node: id, what: text, next: next[about] }];
 }
 
-function lagProblems({ id, state, serving, lagMs }: NodeState, { warnings }: ClusterStatus): readonly Problem[] {
-  if (state !== 'slave' || !serving || lagMs === null || lagMs <= LAG_MS_MAX) return [];
+function lagProblems(node: NodeState, { warnings }: ClusterStatus): readonly Problem[] {
+  const { id, state, serving } = node;
+  const lagMs = node.lagMs ?? node.lagAtLeastMs ?? 0;
+  if (state !== 'slave' || !serving || lagMs <= LAG_MS_MAX) return [];
   const next = warnings.includes(`node ${id}: ${ONE_WORKER_TEXT}`)
     ? 'Its applier uses one worker after deadlocks. If the lag grows, avoid REPLACE and changes of primary keys.'
     : 'Look for a long transaction, a table without a primary key, or a session that holds locks there.';
-  return [{ level: 'warning', check: 'lag', node: id, what: `lags ${durationText(lagMs)} behind the master`, next }];
+  const what = `lags ${node.lagMs === null ? 'at least ' : ''}${durationText(lagMs)} behind the master`;
+  return [{ level: 'warning', check: 'lag', node: id, what, next }];
 }
 
 const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(bytes < 1024 ** 3 ? 2 : 0)} GiB`;

@@ -30,6 +30,8 @@ export type ClusterKnown = Readonly<{
   times: MasterViewTimes;
   /** Suspect replicas serve reads while no trusted one does, because the read-only port has nothing else to offer. */
   fallsBackToSuspects: boolean;
+  /** While no node is known to have a majority, replicas serve reads however old their data may be. */
+  readsWithoutMajority: boolean;
   nodes: readonly NodeKnown[];
   epoch: number;
   elected: number;

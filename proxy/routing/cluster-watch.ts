@@ -41,6 +41,7 @@ export type ClusterWatchOptions = Readonly<{
   connect: (node: NodeAddress) => BinlogsvrClient;
   /** See ClusterKnown. */
   fallsBackToSuspects?: boolean;
+  readsWithoutMajority?: boolean;
   /** The number of proxy workers. A master waits for them in a drain, unless there are none. */
   workers?: number;
   lease: LeaseTimes;
@@ -79,8 +80,8 @@ export class ClusterWatch implements AsyncDisposable {
     this.#workers = options.workers ?? 0;
     // The clock rates of two hosts differ by far less than 1 %, and a takeover waits at least 10 % longer.
     const times = { ...MASTER_VIEW_TIMES, leaseMarginMs: options.lease.leaseMs / 100 };
-    const { fallsBackToSuspects = false } = options;
-    this.#known = { ...initialKnown(options.nodes, options.self.id, times), fallsBackToSuspects };
+    const { fallsBackToSuspects = false, readsWithoutMajority = true } = options;
+    this.#known = { ...initialKnown(options.nodes, options.self.id, times), fallsBackToSuspects, readsWithoutMajority };
     this.#connect = options.connect;
     this.#watchAll();
     this.#publish();

@@ -35,6 +35,7 @@ export function initialKnown(
     configVersion: 0,
     times,
     fallsBackToSuspects: false,
+    readsWithoutMajority: true,
     nodes: nodes.map(unheard),
     epoch: 0,
     elected: 0,
@@ -110,7 +111,7 @@ function learnMembers(known: ClusterKnown, { members, configVersion = 0 }: View)
   return { ...known, configVersion, nodes: [...nodes, ...stays] };
 }
 
-/** A node that is cut off from its peers sees no lag of its own, so each node is compared with the furthest one. */
+/** A node needs some seconds to notice that it is cut off, and an older build never does. So the nodes are compared. */
 function measureBehind(nodes: readonly NodeKnown[], at: MonoMs): readonly NodeKnown[] {
   let furthest = 0;
   for (const node of nodes) furthest = Math.max(furthest, node.view?.appendSeq ?? 0);

@@ -3,6 +3,7 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { ownSuspicion } from '../../base/check/trust.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { behindMsOf, isCutOff, lagBoundOf } from '../../proto/view-lag.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import type { LostReplica, ReplicaBackend } from './view.ts';
 
@@ -38,17 +39,45 @@ function whyAvoided(known: ClusterKnown, view: View, now: MonoMs): string {
   return known.nodes.some(isTrustedReplica) ? why : '';
 }
 
+/**
+ * Returns the lag by which readers are routed, or null if it has no bound. A proxy that hears of no majority cannot
+ * tell whether there is none, or whether it is cut off itself. It has nothing better to offer then, so only the lag
+ * behind the node's own log counts.
+ */
+function routedLagOf(known: ClusterKnown, view: View, now: MonoMs): number | null {
+  if (!view.staleness) return view.lagMs;
+  const hasMajority = (node: NodeKnown): boolean =>
+    node.view?.quorum === true && !isCutOff(node.view) && isFresh(known.times, node, now);
+  const isLastResort = known.readsWithoutMajority && isCutOff(view) && !known.nodes.some(hasMajority);
+  return isLastResort ? view.lagMs : lagBoundOf(view);
+}
+
+/** A node that is cut off, or whose lag has no bound, keeps its readers for this long. */
+const UNKNOWN_LAG_MS_MAX = 10_000;
+
+/** Returns why the sessions on the node must end although it serves reads, or null. */
+function whyTooOld(known: ClusterKnown, view: View, now: MonoMs): string | null {
+  if (behindMsOf(view) <= UNKNOWN_LAG_MS_MAX) return null;
+  if (isCutOff(view) && !known.readsWithoutMajority) return 'it is cut off from the majority';
+  const isKnownReplica = (node: NodeKnown): boolean =>
+    node.view !== null && !node.view.staleness && isReadable(known, node, now);
+  const hasBetter = routedLagOf(known, view, now) === null && known.nodes.some(isKnownReplica);
+  return hasBetter ? 'it has not caught up since it started' : null;
+}
+
 export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBackend[] {
   const replicas: ReplicaBackend[] = [];
   for (const node of known.nodes) {
     const { address, view } = node;
     if (view === null || !isReadable(known, node, now) || whyAvoided(known, view, now) !== '') continue;
+    const lagMs = routedLagOf(known, view, now);
+    if (lagMs === null || whyTooOld(known, view, now) !== null) continue;
     const behindMs = node.behind === null ? 0 : now - node.behind.since;
     replicas.push({
       node: address.id,
       host: address.host,
       port: address.mysql,
-      lagMs: Math.max(view.lagMs, behindMs),
+      lagMs: Math.max(lagMs, behindMs),
       local: address.id === known.self,
     });
   }
@@ -64,8 +93,8 @@ export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostR
   const lost: LostReplica[] = [];
   for (const node of known.nodes) {
     if (node.view === null || node.servedAt === null || isElected(known, node)) continue;
-    const suspicion = whyAvoided(known, node.view, now);
-    if (suspicion !== '') lost.push({ node: node.address.id, reason: suspicion });
+    const reason = whyAvoided(known, node.view, now) || whyTooOld(known, node.view, now);
+    if (reason !== null) lost.push({ node: node.address.id, reason });
     else if (now - healthyUntil(times, node) > times.replicaLostMs)
       lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
   }

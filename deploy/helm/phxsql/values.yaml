@@ -100,6 +100,10 @@ networkPolicy: true
 # A rolling upgrade waits this long after each pod. It must cover the time for which DNS caches a pod's old address.
 minReadySeconds: 30
 
+# With true, a pod that hears of no majority stays in the Services. The read-only Service then outlasts the loss of the
+# majority, but a pod that is only cut off keeps getting clients, whose writes fail and whose reads are old.
+readyWithoutMajority: false
+
 clusterDomain: cluster.local
 # The name of the cluster and its objects, in place of the release's. It cannot change later.
 fullnameOverride: ""

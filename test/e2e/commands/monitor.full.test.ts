@@ -110,6 +110,23 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     await cluster.healthy();
   });
 
+  test.skipIf(HAPROXY === null)('the HAProxy example still serves reads without a majority', async () => {
+    const { nodes, master } = await cluster.healthy();
+    const ports = { rw: 3306 + cluster.offset, ro: 3307 + cluster.offset };
+    await using _haproxy = Haproxy.start(nodes, ports);
+    const left = nodes.find(({ id }) => id !== master)!;
+    const frozen = nodes.filter((node) => node !== left).flatMap(({ pids }) => allPids(pids));
+    for (const pid of frozen) kill(pid, 'SIGSTOP');
+    try {
+      await eventually('a lag beyond all limits', 60_000, async () => (await codeOf(left, '/replica?lag=15s')) === 503);
+      const read = () => cluster.sql({ host: '127.0.0.1', port: ports.ro }, 'SELECT 1 AS one');
+      expect(await eventually('a read through HAProxy', 60_000, read)).toEqual([{ one: 1 }]);
+    } finally {
+      for (const pid of frozen) kill(pid, 'SIGCONT');
+    }
+    await cluster.healthy();
+  });
+
   test('when the master freezes, hooks run on the next master, and on the frozen node once it resumes', async () => {
     const before = await cluster.healthy();
     const former = before.nodes.find(({ id }) => id === before.master)!;

@@ -85,6 +85,14 @@ describe.runIf(FULL)('the Helm chart', () => {
   });
 
   test.each([
+    [{}, '/ready'],
+    [{ readyWithoutMajority: true }, '/ready?majority=optional'],
+  ])('with %o, the readiness probe asks for %s', (values, path) => {
+    const [container] = specOf(render(values), 'StatefulSet').template.spec.containers;
+    expect(container).toMatchObject({ readinessProbe: { httpGet: { path } } });
+  });
+
+  test.each([
     ['its defaults', {}, []],
     ['every feature', EVERYTHING, ['Certificate', 'PrometheusRule', 'ServiceMonitor']],
   ])('passes the linter and the schemas of Kubernetes with %s', (_, values, ofOperators) => {

@@ -1,5 +1,6 @@
 {{- /* The Services, and who may reach which port. */ -}}
 # The nodes find each other through this Service. It must list them before they are ready, or none would get ready.
+# So it also leads readers to the pods that are left when there is no majority.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,6 +13,7 @@ spec:
     {{- include "phxsql.nodeLabels" . | nindent 4 }}
   ports:
     - { name: rpc, port: 17000 }
+    - { name: ro, port: 54322 }
     - { name: dump, port: 6000 }
     - { name: mysqld, port: 11111 }
     - { name: http, port: 18080 }

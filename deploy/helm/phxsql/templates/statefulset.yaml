@@ -122,7 +122,7 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 43200
           readinessProbe:
-            httpGet: { path: /ready, port: http }
+            httpGet: { path: "/ready{{ if .Values.readyWithoutMajority }}?majority=optional{{ end }}", port: http }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2

@@ -133,6 +133,11 @@ describe('/health and /ready', () => {
     }
   });
 
+  it('a master that has its majority back is not ready without its lease', () => {
+    const deposed = status({ role: 'master', servingWrites: true }, { leaseRemainingMs: 0 });
+    expect(ready(facts({ status: deposed, view: masterView(2) })).reason).toBe('its lease is not confirmed');
+  });
+
   it('name the processes that are not running', () => {
     expect(health(facts({ news: running(['mysqld', 'agent']) })).reason).toBe('not running: agent, mysqld');
     expect(health(facts({ news: null })).passed).toBe(false);
