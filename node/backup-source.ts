@@ -35,6 +35,6 @@ function candidatesOf({ nodes, replies }: Collected): readonly DonorCandidate[] 
     const agent = view.agentAlive ? view.agent : null;
     const maintenance = view.membership?.maintenance === true;
     const answer = { agent, logSet: view.gtidSet, executedIndex, maintenance };
-    return { node, host, port, answer, error: '', suspicion: ownSuspicion(view) };
+    return { node, host, port, answer, error: '', suspicion: ownSuspicion(view), isStale: Boolean(view.staleness) };
   });
 }

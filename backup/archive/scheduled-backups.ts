@@ -100,7 +100,8 @@ export class ScheduledBackups {
     try {
       const listEveryMs = this.#dueSince === null && !this.#isUpgraded ? LIST_EVERY_MS : RENEW_MS;
       if (clock.now() - this.#listedAt >= listEveryMs) await this.#list(limit.signal);
-      const canBackUp = view.open && view.quorum && (view.agent?.servingReads || view.agent?.servingWrites);
+      const canBackUp =
+        view.open && view.quorum && !view.staleness && (view.agent?.servingReads || view.agent?.servingWrites);
       this.#dueSince = this.#isDue() && canBackUp ? (this.#dueSince ?? clock.now()) : null;
       if (this.#dueSince === null) return;
       const turn = this.#isUpgraded ? 0 : rankOf(view);

@@ -67,6 +67,8 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   const datadir = join(await makeScratchFolder(source, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
+    if (donor.node === before.node && before.staleness)
+      say?.(`warning: node ${donor.node} is cut off or still catching up, so this backup may lack the newest commits.`);
     const { settings, needsKeyring, ...replaySettings } = await cloneData({ ...options, datadir });
     const { disabledEvents = [], gtidSet: disabledEventsAt } = await readView();
     say?.('Reading the log position from the copy.');

@@ -3,8 +3,13 @@
 import { PhxError } from '../../base/errors.ts';
 import { chooseDonor, type Donor, type DonorChoice, type PolledNode } from '../../mysqld/clone/clone-donor.ts';
 
-/** `suspicion` says why the node's data is not trusted (base/check/trust.ts). It is '' or absent for a trusted node. */
-export type DonorCandidate = PolledNode & Readonly<{ suspicion?: string }>;
+export type DonorCandidate = PolledNode &
+  Readonly<{
+    /** Why the node's data is not trusted (base/check/trust.ts). It is '' or absent for a trusted node. */
+    suspicion?: string;
+    /** The node is cut off, or has not made up for an absence yet. */
+    isStale?: boolean;
+  }>;
 
 /** A node in maintenance is never used, because `phxsql verify` may have found its data wrong. */
 function judge(candidate: PolledNode): Pick<DonorChoice, 'donor' | 'refusal'> {
@@ -23,14 +28,15 @@ const versionOf = ({ answer }: PolledNode): string => answer?.agent?.mysqlVersio
 
 /**
  * Returns the trusted replicas, with the freshest in front, and then the master. A suspect master counts too, because a
- * backup of the data that clients use is better than none.
+ * backup of the data that clients use is better than none. Stale nodes come last.
  */
 function fitDonors(candidates: readonly DonorCandidate[]): readonly Donor[] {
+  const stale = new Set(candidates.filter(({ isStale }) => isStale).map(({ node }) => node));
   return candidates
     .filter(({ suspicion, answer }) => !suspicion || answer?.agent?.role === 'master')
     .toSorted((a, b) => (b.answer?.executedIndex ?? 0) - (a.answer?.executedIndex ?? 0))
     .flatMap((candidate) => judge(candidate).donor ?? [])
-    .toSorted((a, b) => Number(a.master) - Number(b.master));
+    .toSorted((a, b) => Number(stale.has(a.node)) - Number(stale.has(b.node)) || Number(a.master) - Number(b.master));
 }
 
 /** Chooses the node to run a backup on, where any of them could. @throws PhxError UNAVAILABLE */

@@ -25,6 +25,12 @@ it('copies the master only if no replica is fit', () => {
   expect(() => chooseBackupNode(unfit)).toThrow('node 2 is not healthy (recovering); node 3 is in maintenance');
 });
 
+it('copies a replica that is cut off only if nothing else serves', () => {
+  const stale = { ...polledNode(2, 'replica'), isStale: true };
+  expect([chooseBackupNode([MASTER, stale]), chooseBackupDonor([MASTER, stale], 1).node]).toEqual([1, 1]);
+  expect(chooseBackupNode([stale])).toBe(2);
+});
+
 it('never copies a suspect replica, and a suspect master only if no trusted node serves', () => {
   const wrong = { ...polledNode(2, 'replica', { executedIndex: 11 }), suspicion: 'its data differs' };
   expect(chooseBackupNode([MASTER, wrong, polledNode(3, 'replica')])).toBe(3);
