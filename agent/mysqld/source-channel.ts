@@ -31,12 +31,17 @@ export type SourceChannel = Readonly<{
   heardAt: number;
   /** How long ago the source committed the oldest transaction that is being applied. It is 0 if none is. */
   lagMs: number;
+  /** How old the last transaction was when it arrived. It is 0 if a heartbeat has followed it. */
+  receiverLagMs: number;
+  /** A transaction has begun to arrive, and is not complete yet. */
+  isReceiving: boolean;
 }>;
 
 export const SOURCE_CHANNEL_SQL: readonly string[] = [
   `SELECT SERVICE_STATE AS state, LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message,
           RECEIVED_TRANSACTION_SET AS received, UNIX_TIMESTAMP(LAST_HEARTBEAT_TIMESTAMP) AS heartbeat,
-          UNIX_TIMESTAMP(LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP) AS queued, AUTO_POSITION AS auto_position
+          UNIX_TIMESTAMP(LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP) AS queued, AUTO_POSITION AS auto_position,
+          UNIX_TIMESTAMP(LAST_QUEUED_TRANSACTION_IMMEDIATE_COMMIT_TIMESTAMP) AS committed, QUEUEING_TRANSACTION AS queueing
      FROM performance_schema.replication_connection_status
      JOIN performance_schema.replication_connection_configuration USING (CHANNEL_NAME) ${OF_CHANNEL}`,
   `SELECT SERVICE_STATE AS state FROM performance_schema.replication_applier_status ${OF_CHANNEL}`,
@@ -58,6 +63,8 @@ export function sourceChannelIn(results: readonly (readonly Row[])[]): SourceCha
   if (receiver === undefined) return null;
   const state = receiver['state'];
   const failure = failed === undefined ? null : parseApplierError(failed);
+  const timeOf = (column: string): number => Math.round(1000 * Number(receiver[column] ?? 0));
+  const [heartbeatAt, queuedAt, committedAt] = [timeOf('heartbeat'), timeOf('queued'), timeOf('committed')];
   return {
     receiver: state === 'ON' || state === 'CONNECTING' ? state : 'OFF',
     applier: applier?.['state'] === 'ON',
@@ -66,7 +73,9 @@ export function sourceChannelIn(results: readonly (readonly Row[])[]): SourceCha
     failure,
     appliesFile: String(receiver['auto_position']) === '0',
     received: GtidSet.parse(String(receiver['received'] ?? '').replaceAll(/\s/g, '')),
-    heardAt: Math.round(1000 * Math.max(Number(receiver['heartbeat'] ?? 0), Number(receiver['queued'] ?? 0))),
+    heardAt: Math.max(heartbeatAt, queuedAt),
+    receiverLagMs: queuedAt > heartbeatAt && committedAt > 0 ? Math.max(0, queuedAt - committedAt) : 0,
+    isReceiving: Boolean(receiver['queueing']),
     // The source's clock may be ahead of ours.
     lagMs: (applying?.['ms'] ?? null) === null ? 0 : Math.max(1, Number(applying?.['ms'])),
   };

@@ -40,6 +40,7 @@ import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import { openStatements } from '../roles/promotion.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
+import { SourceLag } from './source-lag.ts';
 import { SourceRepair } from './source-repair.ts';
 import { StandbyAccounts } from './standby-accounts.ts';
 
@@ -50,6 +51,9 @@ const STATEMENT_MS_MAX = 5_000;
 const STOP_MS_MAX = 15_000;
 /** A source with several addresses is tried at the next one after this time without a connection. */
 const NEXT_ADDRESS_MS = 3_000;
+/** An address that takes the connection gets longer, because it first has to find the standby's position in its log. */
+const SILENT_ADDRESS_MS = 8_000;
+const SILENT = 'the source sends neither transactions nor heartbeats, so it may be frozen or cut off';
 /** A channel that an error has stopped is started again after this time. */
 const RETRY_MS = 10_000;
 
@@ -65,6 +69,8 @@ export class SourceFollower {
   readonly #accounts: StandbyAccounts;
   readonly #repair: SourceRepair;
   readonly #fallback: SerialFallback;
+  readonly #lag: SourceLag;
+  #behindMs = 0;
   #pollDue = Number.NEGATIVE_INFINITY;
   /** The source as the log had it at the last step. A change is acted on at once. */
   #seen = '';
@@ -85,6 +91,7 @@ export class SourceFollower {
   constructor(context: AgentContext) {
     this.#context = context;
     this.#accounts = new StandbyAccounts(context.options.security, context.log);
+    this.#lag = new SourceLag(context.clock);
     this.#repair = new SourceRepair(context.log);
     this.#fallback = new SerialFallback(SOURCE_CHANNEL, context.clock, context.log);
   }
@@ -108,6 +115,7 @@ export class SourceFollower {
       received: this.#received.toString(),
       heardAt: this.#heardAt,
       lagMs: this.#channel?.lagMs ?? 0,
+      behindMs: this.#behindMs,
     };
   }
 
@@ -138,6 +146,7 @@ export class SourceFollower {
       else if (watch.standby) this.#setError(reasonOf(error));
       else log.warn('this master keeps syncing each commit', { reason: reasonOf(error) });
     }
+    this.#behindMs = this.#lag.behindMs;
     this.#pollDue = clock.now() + POLL_EVERY_MS;
   }
 
@@ -155,6 +164,7 @@ export class SourceFollower {
     const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, POLL_MS_MAX, signal));
     const before = this.#channel;
     this.#channel = channel;
+    this.#lag.polled(channel);
     const query: Query = async (sql) => (await this.#run([sql], STOP_MS_MAX, signal))[0] ?? [];
     // The statement may come from the source or from a repaired file.
     const leftOut = channel?.applier && channel.lagMs >= POLL_EVERY_MS ? await cancelBlockedMaintenance(query) : null;
@@ -174,6 +184,12 @@ export class SourceFollower {
     this.#received = this.#received.union(channel.received);
     this.#heardAt = Math.max(this.#heardAt, channel.heardAt);
     const waitedMs = clock.now() - this.#workedAt;
+    const hasOthers = source.addresses.length > 1;
+    if (works(channel) && this.#lag.isSilent && !channel.isReceiving) {
+      this.#setError(SILENT);
+      if (hasOthers && waitedMs >= SILENT_ADDRESS_MS) await this.#connect(source, 1, signal);
+      return;
+    }
     if (works(channel)) {
       // A retry works for a moment before it fails again.
       if (works(before)) this.#setError('');
@@ -194,7 +210,6 @@ export class SourceFollower {
       if (channel.receiver !== 'OFF') await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
       return;
     }
-    const hasOthers = source.addresses.length > 1;
     const isStopped = !channel.applier || channel.receiver === 'OFF';
     // A switchover that was undone leaves the channel stopped without an error.
     if (isStopped && (error === '' || waitedMs >= RETRY_MS)) await this.#connect(source, error === '' ? 0 : 1, signal);
@@ -245,6 +260,7 @@ export class SourceFollower {
     this.#workedAt = clock.now();
     await this.#run(connectStatements(source, address, password, this.#channel !== null), STOP_MS_MAX, signal);
     this.#connectedTo = withoutResults(source);
+    if (this.#error !== SILENT) this.#lag.connected();
     log.info('connecting to the source', { address: addressText(address) });
   }
 

@@ -74,7 +74,16 @@ groups:
           severity: warning
         annotations:
           summary: "MySQL of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
-          description: "Above [proxy] ro_max_lag_ms it gets no new readers. Run phxsql status, and look for a long transaction, a table without a primary key, or a session that holds locks."
+          description: "Above [proxy] ro_max_lag_ms it gets no new readers. Run phxsql status. Unless the node is cut off or has just returned, look for a long transaction, a table without a primary key, or a session that holds locks."
+      - alert: PhxsqlStandbyBehind
+        # The lag also grows while the source is silent or replication has stopped.
+        expr: max by (cluster) (phxsql_standby_lag_seconds) > 30
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "standby cluster {{ $labels.cluster }} may be {{ $value | humanizeDuration }} behind its source"
+          description: "Run phxsql status, which says whether it still follows the source."
       - alert: PhxsqlFailoverWouldTakeLong
         expr: phxsql_failover_predicted_seconds > 30
         for: 2m

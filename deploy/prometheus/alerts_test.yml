@@ -152,7 +152,7 @@ tests:
           - exp_labels: {cluster: c, instance: a, severity: warning}
             exp_annotations:
               summary: "MySQL of a is 12s behind"
-              description: "Above [proxy] ro_max_lag_ms it gets no new readers. Run phxsql status, and look for a long transaction, a table without a primary key, or a session that holds locks."
+              description: "Above [proxy] ro_max_lag_ms it gets no new readers. Run phxsql status. Unless the node is cut off or has just returned, look for a long transaction, a table without a primary key, or a session that holds locks."
       - eval_time: 6m
         alertname: PhxsqlNotVoting
         exp_alerts:
@@ -447,3 +447,17 @@ tests:
             exp_annotations:
               summary: "agent of a was started 4 times within an hour"
               description: "Read its log, DATA_DIR/log/agent.log."
+  - name: the source of a standby falls silent
+    interval: 15s
+    input_series:
+      - series: 'phxsql_standby_lag_seconds{cluster="c", instance="a"}'
+        values: "0+15x20"
+    alert_rule_test:
+      - {eval_time: 1m, alertname: PhxsqlStandbyBehind}
+      - eval_time: 2m
+        alertname: PhxsqlStandbyBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c}
+            exp_annotations:
+              summary: "standby cluster c may be 2m 0s behind its source"
+              description: "Run phxsql status, which says whether it still follows the source."

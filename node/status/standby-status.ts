@@ -12,7 +12,7 @@ export type StandbyStatus = Readonly<{
   error: string | null;
   /** The number of transactions that the master has received and the log does not have yet. Null without a master. */
   pending: number | null;
-  /** How long ago the source committed the transaction that is being applied. Null unless it follows. */
+  /** How far it may be behind the source. Null unless it follows. */
   lagMs: number | null;
   /** When the source last sent anything. */
   lastContact: string | null;
@@ -29,7 +29,7 @@ export function standbyStatusOf(newest: View | null, master: View | undefined): 
     state: following?.state ?? (source.promoting ? 'promoting' : 'connecting'),
     error: following?.error || null,
     pending: following === null ? null : GtidSet.parse(following.received).subtract(logged).count(),
-    lagMs: following?.state === 'following' ? following.lagMs : null,
+    lagMs: following?.state === 'following' ? Math.max(following.lagMs, following.behindMs ?? 0) : null,
     lastContact: following?.heardAt ? new Date(following.heardAt).toISOString() : null,
   };
 }
