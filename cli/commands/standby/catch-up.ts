@@ -4,11 +4,12 @@ import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { Obstacle } from './source-upstream.ts';
 import type { Position, SourceWatch } from './source-watch.ts';
 import type { StandbyState } from './standby-client.ts';
 
 const POLL_MS = 20;
-/** A source that could take writes counts as finished once it has committed nothing for this long. */
+/** A source that could take writes counts as finished once it has committed nothing for this long, or longer if it is a replica. */
 const QUIET_MS = 10_000;
 /** Writes on the source are stopped only when the standby needs less than this to catch up. */
 const CLOSE_MS = 300;
@@ -19,7 +20,15 @@ const SAY_EVERY_MS = 3_000;
 /** Why a promotion waits for the source, and what to do if that does not end. */
 const NOT_READ_ONLY = [
   'the source is not read-only yet',
-  'Set read_only = ON on the source, and stop its replication if it is a replica. Then run the command again.',
+  'Set read_only = ON on the source. Then run the command again.',
+] as const;
+const NOT_DETACHED = [
+  'the source still replicates from another server',
+  'Point the standby at the primary with `phxsql follow`. Or stop the writes there, and run the command without --when-read-only.',
+] as const;
+const PRIMARY_WRITES = [
+  'the source replicates from a server that may still take writes',
+  'Stop the writes on the primary, or point the standby at it with `phxsql follow`. --force leaves later writes behind.',
 ] as const;
 const ADMINISTRATOR_WRITES = [
   'the source still takes writes in spite of read_only',
@@ -45,6 +54,11 @@ const behindText = (lacks: GtidSet): string =>
 const tooLate = (why: string, hint: string): PhxError =>
   new PhxError('TIMEOUT', `Nothing was promoted: ${why}.`, { hint });
 
+/** @throws PhxError UNAVAILABLE if the source cannot know that it has every transaction itself */
+function refuseDoubt({ upstream: { doubt } }: Position): void {
+  if (doubt !== null) throw new PhxError('UNAVAILABLE', `Nothing was promoted: ${doubt[0]}.`, { hint: doubt[1] });
+}
+
 /** All waits share one deadline. */
 export class CatchUp {
   readonly #options: CatchUpOptions;
@@ -62,7 +76,9 @@ export class CatchUp {
     const { clock } = this.#options;
     for (;;) {
       const began = clock.now();
-      await this.#untilLogged((await source.position()).executed);
+      const position = await source.position();
+      refuseDoubt(position);
+      await this.#untilLogged(position.executed);
       if (clock.now() - began < CLOSE_MS) return;
       await this.#pause('the standby does not keep up with the source');
     }
@@ -80,23 +96,37 @@ export class CatchUp {
     for (;;) {
       const askedAt = clock.now();
       const position = await source.position();
-      const { executed, isReadOnly, isFinal } = position;
+      const { executed, isReadOnly, isFinal, pending, upstream } = position;
       // read_only does not stop an administrator, so it counts only if a second look finds nothing new.
       const staysReadOnly = isReadOnly && last?.isReadOnly === true;
-      if (last === undefined || !last.executed.equals(executed)) {
+      const hasReceived = upstream.isReplica && last?.upstream.readPositions !== upstream.readPositions;
+      if (last === undefined || !last.executed.equals(executed) || hasReceived) {
         movedAt = clock.now();
         movedWhileReadOnly = staysReadOnly;
       }
       last = position;
       if (needsReadOnly && !isReadOnly) {
-        const [why, hint] = NOT_READ_ONLY;
+        const [why, hint] = upstream.doubt ?? (upstream.isReplica ? NOT_DETACHED : NOT_READ_ONLY);
         const { lacks } = await this.#lacking(executed);
         await this.#pause(`${why}, and ${lacks.isEmpty ? 'the standby has caught up' : behindText(lacks)}`, hint);
         continue;
       }
+      if (upstream.doubt !== null) {
+        // The doubt may pass, as when a receiver reconnects. The quiet period begins only then.
+        movedAt = clock.now();
+        await this.#pause(...upstream.doubt);
+        continue;
+      }
+      if (!pending.isEmpty && clock.now() - movedAt >= IDLE_MS) {
+        await this.#pause(`the source has yet to apply ${countOf(pending.count(), 'transaction')} from its primary`);
+        continue;
+      }
       await this.#untilLogged(executed);
-      if (isFinal || (staysReadOnly && !movedWhileReadOnly) || askedAt - movedAt >= QUIET_MS) return;
-      await this.#pauseForQuiet(movedAt, movedWhileReadOnly ? ADMINISTRATOR_WRITES : STILL_WRITES);
+      const quietMs = Math.max(QUIET_MS, upstream.noticeMs);
+      const hasEnded = isFinal || (staysReadOnly && !movedWhileReadOnly) || askedAt - movedAt >= quietMs;
+      if (hasEnded && pending.isEmpty) return;
+      const writes = upstream.isReplica ? PRIMARY_WRITES : STILL_WRITES;
+      await this.#pauseForQuiet(movedAt, quietMs, movedWhileReadOnly ? ADMINISTRATOR_WRITES : writes);
     }
   }
 
@@ -139,9 +169,9 @@ export class CatchUp {
     throw new PhxError('UNAVAILABLE', message, { hint });
   }
 
-  async #pauseForQuiet(movedAt: number, [why, hint]: readonly [string, string]): Promise<void> {
+  async #pauseForQuiet(movedAt: number, quietMs: number, [why, hint]: Obstacle): Promise<void> {
     if (movedAt >= this.#deadline) throw tooLate(why, hint);
-    this.#say(`${why}, and has not been quiet for ${QUIET_MS / 1000} s`);
+    this.#say(`${why}, and has not been quiet for ${quietMs / 1000} s`);
     await delay(this.#options.clock, POLL_MS);
   }
 

@@ -27,6 +27,9 @@ CONNECTION_ADMIN, so set super_read_only if an application or a scheduled event 
 Without --when-read-only, a writable source counts as finished once it has committed nothing for 10 s, and whatever it
 commits later is lost. Those 10 s must begin within the timeout.
 
+A source that is a replica must be connected to its primary, have applied all that it has received, and be quiet for its
+replica_net_timeout. A member of Group Replication or a PhxSQL node must be in contact with its majority.
+
 If the time runs out, nothing is changed. A promotion cannot be undone. The exit code is 3 if the cluster was promoted
 without --force, but the source committed more in the last moment or could no longer be asked.
 

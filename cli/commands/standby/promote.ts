@@ -101,8 +101,12 @@ export type Outcome = Readonly<{
   source: string;
   /** The transactions in the cluster's log. */
   gtidSet: string;
-  /** The source's transactions that the cluster lacks, or null if the source could not be asked. */
+  /** The source's transactions that the cluster lacks, or null if the source could not be asked or cannot tell. */
   missing: string | null;
+  /** Why the source itself may lack transactions, so that more than `missing` may be lost. Otherwise it is null. */
+  sourceDoubt: string | null;
+  /** The source gets its transactions from a primary, which was not asked. */
+  sourceIsReplica: boolean;
   /** Those that the master had received but could not apply. */
   unapplied: string;
   /** Those that the cluster has as empty transactions, because an operator skipped them. */
@@ -116,11 +120,15 @@ export type Outcome = Readonly<{
 
 function outcomeOf(source: Source, end: StandbyState, last: Following | null, position: Position | null): Outcome {
   const { view, logged } = end;
+  const missing = position?.executed.union(position.pending).subtract(logged).toString() ?? null;
+  const sourceDoubt = position?.upstream.doubt?.[0] ?? null;
   return {
     master: view.node,
     source: sourceName(source),
     gtidSet: logged.toString(),
-    missing: position?.executed.subtract(logged).toString() ?? null,
+    missing: missing === '' && sourceDoubt !== null ? null : missing,
+    sourceDoubt,
+    sourceIsReplica: position?.upstream.isReplica === true,
     unapplied: GtidSet.parse(last?.received ?? '')
       .subtract(logged)
       .toString(),
@@ -135,9 +143,22 @@ export function outcomeText(outcome: Outcome): string {
   const { master, source, missing, skipped } = outcome;
   const done = `The cluster accepts writes now, with node ${master} as the master. It no longer follows ${source}.`;
   const skips = skipped === '' ? [] : [`It was told to skip ${transactionsText(skipped)}`];
+  if (outcome.sourceIsReplica || outcome.sourceDoubt !== null)
+    return [done, ...skips, ...unaskedPrimaryText(outcome)].join('\n');
   return [done, ...skips, ...(missing === null ? unknownLossText(outcome) : knownLossText(outcome, missing))].join(
     '\n',
   );
+}
+
+function unaskedPrimaryText({ gtidSet, missing, sourceDoubt }: Outcome): readonly string[] {
+  return [
+    ...(missing ? [`It lacks ${transactionsText(missing)}`] : []),
+    sourceDoubt === null
+      ? 'The source is a replica. Its primary may still take writes, and they will not reach this cluster.'
+      : `It is not known which transactions it lacks${missing ? ' besides' : ''}, because ${sourceDoubt}.`,
+    "Keep applications away from the source's primary. This query there lists what is missing here:",
+    missingQuery(gtidSet),
+  ];
 }
 
 function knownLossText(outcome: Outcome, missing: string): readonly string[] {

@@ -8,6 +8,7 @@ import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import type { Source } from '../../../mysqld/standby-source.ts';
 import { ProviderWrites } from './provider-writes.ts';
 import { SourceSession } from './source-session.ts';
+import { mergeUpstreams, type Upstream, upstreamOfCluster, upstreamOfServer } from './source-upstream.ts';
 
 const ER_SPECIFIC_ACCESS_DENIED = 1227;
 /** New writes on the source wait while super_read_only waits for running ones, so that wait is kept short. */
@@ -21,6 +22,9 @@ export type Position = Readonly<{
   isReadOnly: boolean;
   /** It has super_read_only = ON as well, so it cannot commit anything more. */
   isFinal: boolean;
+  /** The transactions that the source has received from other servers, and has not applied yet. */
+  pending: GtidSet;
+  upstream: Upstream;
 }>;
 
 const WRITABLE = { isReadOnly: false, isFinal: false } as const;
@@ -46,15 +50,18 @@ export class SourceWatch implements Disposable {
   }
 
   async position(): Promise<Position> {
-    // The GTIDs are read second, so that they include whatever was committed before the source became read-only.
+    // The GTIDs are read last, so that they include whatever was committed before the source became read-only.
     const modes = await Promise.all(this.#sessions.map((session) => this.#modeOf(session)));
+    const upstream = await this.#upstream();
     const sets = await Promise.all(this.#sessions.map((session) => session.gtids('executed')));
     const ignored = await Promise.all(this.#provider.map((writes) => writes.poll()));
     const union = (some: readonly GtidSet[]): GtidSet => some.reduce((all, set) => all.union(set), GtidSet.EMPTY);
     return {
       executed: union(sets).subtract(union(ignored)),
-      isReadOnly: modes.every(({ isReadOnly }) => isReadOnly),
-      isFinal: modes.every(({ isFinal }) => isFinal),
+      pending: upstream.received.subtract(union(sets)),
+      upstream,
+      isReadOnly: !upstream.isReplica && modes.every(({ isReadOnly }) => isReadOnly),
+      isFinal: !upstream.isReplica && modes.every(({ isFinal }) => isFinal),
     };
   }
 
@@ -83,13 +90,18 @@ export class SourceWatch implements Disposable {
     return steps.length > 0;
   }
 
-  /** A dump port always calls itself read-only, and a read-only replica still applies what its own source sends. */
-  async #modeOf(session: SourceSession): Promise<Omit<Position, 'executed'>> {
+  async #upstream(): Promise<Upstream> {
+    if (this.#kind === 'phxsql') return await upstreamOfCluster(this.#sessions);
+    const upstream = mergeUpstreams(await Promise.all(this.#sessions.map(upstreamOfServer)));
+    // A hosted service's own writes would keep the positions moving for ever.
+    return this.#provider.length === 0 ? upstream : { ...upstream, readPositions: '' };
+  }
+
+  /** A dump port always calls itself read-only. */
+  async #modeOf(session: SourceSession): Promise<Pick<Position, 'isReadOnly' | 'isFinal'>> {
     if (this.#kind === 'phxsql') return WRITABLE;
     const [row] = await session.query(READ_ONLY_SQL);
     if (Number(row?.['plain']) !== 1) return WRITABLE;
-    const channels = await session.query('SHOW REPLICA STATUS');
-    if (channels.some((channel) => channel['Replica_SQL_Running'] !== 'No')) return WRITABLE;
     return { isReadOnly: true, isFinal: Number(row?.['super']) === 1 };
   }
 

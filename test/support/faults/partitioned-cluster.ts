@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import type { Cut } from '../../../chaos/run/target.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { BIN } from '../cluster.ts';
-import { Hosts, type RunOptions } from '../hosts.ts';
+import { Hosts, type RunOptions, type Said } from '../hosts.ts';
 import { eventually } from '../wait.ts';
 
 const WRITER = fileURLToPath(new URL('../workloads/timed-writer.ts', import.meta.url));
@@ -28,12 +28,13 @@ export class PartitionedCluster implements Disposable {
     this.#record = join(hosts.dir, 'writes');
   }
 
-  static async start(size: number): Promise<PartitionedCluster> {
+  /** `env` holds more variables for each node, in the order of their ids. */
+  static async start(size: number, env: NodeJS.ProcessEnv[] = []): Promise<PartitionedCluster> {
     const ids = Array.from({ length: size }, (_, i) => i + 1);
     const addresses = Object.fromEntries(ids.map((id) => [hostOf(id), addressOf(id)]));
     const cluster = new PartitionedCluster(ids, await Hosts.start({ ...addresses, [CLIENT]: addressOf(100) }));
     try {
-      await cluster.#launch();
+      await cluster.#launch(env);
       return cluster;
     } catch (error) {
       cluster[Symbol.dispose]();
@@ -41,11 +42,13 @@ export class PartitionedCluster implements Disposable {
     }
   }
 
-  async #launch(): Promise<void> {
+  async #launch(env: readonly NodeJS.ProcessEnv[]): Promise<void> {
     const names = this.ids.map(hostOf);
     await this.#run(CLIENT, `${PHXSQL} init --hosts ${names.join(',')} --out prod`);
     for (const id of this.ids) {
-      await this.#run(hostOf(id), `(${PHXSQL} node --config prod/node-${id}/node.toml > node-${id}.log 2>&1 &)`);
+      await this.#run(hostOf(id), `(${PHXSQL} node --config prod/node-${id}/node.toml > node-${id}.log 2>&1 &)`, {
+        env: env[id - 1] ?? {},
+      });
     }
     writeFileSync(this.#record, '');
     const writer = `${process.execPath} ${WRITER} ${this.#record} prod/node-1/root.password ${names.join(' ')}`;
@@ -80,10 +83,28 @@ export class PartitionedCluster implements Disposable {
       .filter(({ at }) => at >= time);
   }
 
+  /** Runs a shell command on a node's host, or with null on the client's. It resolves whatever the exit code is. */
+  shell(id: number | null, command: string): Promise<Said> {
+    const options = { timeoutMs: 200_000, env: { PHXSQL_CACHE: defaultCacheDir(process.env) } };
+    return this.#hosts.run(id === null ? CLIENT : hostOf(id), this.#hosts.dir, command, options);
+  }
+
+  /** Runs a command of phxsql with a node's configuration on its host, or with null on the client's host. */
+  phxsql(id: number | null, args: string): Promise<Said> {
+    return this.shell(id, `${PHXSQL} ${args}${id === null ? '' : ` --config prod/node-${id}/node.toml`}`);
+  }
+
+  /** Asks a node's HTTP port from the client's host. Only the lines that match `only` are kept of a long answer. */
+  async http(id: number, path: string, only = '.'): Promise<Readonly<{ code: number; body: string }>> {
+    const ask = `exec 4<>/dev/tcp/${hostOf(id)}/18080 && printf 'GET %s HTTP/1.0\\r\\n\\r\\n' '${path}' >&4`;
+    const answer = await this.#run(CLIENT, `${ask} && grep -E '^HTTP|${only}' <&4`);
+    return { code: Number(answer.split(' ')[1]), body: answer.split('\r\n').at(-1) ?? '' };
+  }
+
   async #run(host: string, command: string, options: Partial<RunOptions> = {}): Promise<string> {
     // The hosts have homes of their own, and would each download MySQL.
-    const env = { PHXSQL_CACHE: defaultCacheDir(process.env) };
-    const said = await this.#hosts.run(host, this.#hosts.dir, command, { timeoutMs: 60_000, env, ...options });
+    const env = { PHXSQL_CACHE: defaultCacheDir(process.env), ...options.env };
+    const said = await this.#hosts.run(host, this.#hosts.dir, command, { timeoutMs: 60_000, ...options, env });
     if (said.code) throw new Error(`${host}: ${command}: ${said.output}`);
     return said.output;
   }

@@ -3,12 +3,15 @@ import type { MonoMs } from '../../../../base/brands.ts';
 import type { Clock } from '../../../../base/ports.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import { CatchUp } from '../../../../cli/commands/standby/catch-up.ts';
+import { mergeUpstreams } from '../../../../cli/commands/standby/source-upstream.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { Following } from '../../../../proto/binlogsvr-types.ts';
 
 /** One transaction is committed every 100 ms. */
 const upTo = (ms: number): GtidSet =>
   GtidSet.parse(`3e11fa47-71ca-11e1-9e33-c80aa9429562:1-${1 + Math.floor(ms / 100)}`);
+
+const NO_REPLICA = { pending: GtidSet.EMPTY, upstream: mergeUpstreams([]) };
 
 /** The source writes until `endMs`, and the standby is `lagMs` behind. Every wait moves the time on at once. */
 function site(endMs: number, lagMs: number, isFinal: boolean, change: Partial<Following> = {}) {
@@ -34,7 +37,7 @@ function site(endMs: number, lagMs: number, isFinal: boolean, change: Partial<Fo
   const poll = async () => ({ following, logged: upTo(Math.max(0, Math.min(endMs, now - lagMs))) });
   const position = async () => {
     const hasEnded = isFinal && now >= endMs;
-    return { executed: upTo(Math.min(endMs, now)), isReadOnly: hasEnded, isFinal: hasEnded };
+    return { executed: upTo(Math.min(endMs, now)), isReadOnly: hasEnded, isFinal: hasEnded, ...NO_REPLICA };
   };
   const source = { position };
   return { waits: new CatchUp({ poll, clock, timeoutMs: 10_000, say: () => {} }), source, now: () => now };
@@ -60,6 +63,7 @@ function hostedSite(commits: readonly number[], readOnlyAt: number) {
     executed: upTo(100 * commits.filter((at) => at <= now()).length),
     isReadOnly: now() >= readOnlyAt,
     isFinal: false,
+    ...NO_REPLICA,
   });
   return { waits, source: { position }, now };
 }
@@ -84,6 +88,16 @@ test('a source that is seen to commit in spite of read_only must be quiet as wel
   const { waits, source, now } = hostedSite([1_010, 4_000], 1_000);
   await waits.untilComplete(source, true);
   expect(now()).toBe(14_000);
+});
+
+test('a replica must receive nothing for as long as it needs to notice a lost primary', async () => {
+  const { waits, source, now } = site(0, 0, false);
+  const position = async () => ({
+    ...(await source.position()),
+    upstream: { ...NO_REPLICA.upstream, isReplica: true, noticeMs: 62_000, readPositions: `${Math.min(now(), 5_000)}` },
+  });
+  await waits.untilComplete({ position });
+  expect(now()).toBe(67_000);
 });
 
 test('nothing is promoted while the source writes, or while the standby lags', async () => {
