@@ -239,7 +239,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 }
 
-function factsOf({ id, kind, reachable, serving, elected, notes, executedIndex, lagMs }: NodeState): NodeFacts {
+function factsOf({ id, kind, reachable, serving, elected, notes, executedIndex, ...lag }: NodeState): NodeFacts {
   const noted = notes.map(({ about }) => about);
   return {
     id,
@@ -247,7 +247,7 @@ function factsOf({ id, kind, reachable, serving, elected, notes, executedIndex, 
     serves: serving && kind === 'voter' && !noted.includes('maintenance'),
     elected,
     executedIndex: executedIndex ?? 0,
-    lagMs: lagMs ?? 0,
+    lagMs: lag.lagMs ?? lag.lagAtLeastMs ?? 0,
   };
 }
 

@@ -171,6 +171,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): Prox
       return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id, 'seldom');
     },
     fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
+    readsWithoutMajority: config.proxy.readsWithoutMajority,
     workers: config.proxy.workers,
     lease: config.lease,
     clock: systemClock,

@@ -134,6 +134,15 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     ).toEqual(['200 replica']);
   });
 
+  test('without any majority a replica serves reads, unless reads_without_majority is off', async () => {
+    if ((await healed())[0] === 3) await succeed(3, 'switchover 1 --yes');
+    const [, replica] = await healed();
+    await cluster.cut([...linksOf(replica), ...linksOf(3)]);
+    await until('node 3 refuses', async () => (await read(3)).output.includes('1053'));
+    await until('a lag beyond the limit', async () => (await codeOf(replica, '/replica?lag=11s')) === 503);
+    expect((await read(replica)).output).toContain(`db${replica}`);
+  });
+
   test('a standby leaves a node of its source that is cut off, and promote does not believe that node', async () => {
     const [master, replica] = await healed();
     const url = (...ids: number[]): string =>
