@@ -1,7 +1,8 @@
 // Lints and renders the Helm chart. `npm run test:kubernetes` runs it on a real Kubernetes.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StatefulSet } from 'kubernetes-models/apps/v1';
 import { CronJob, Job } from 'kubernetes-models/batch/v1';
@@ -90,6 +91,36 @@ describe.runIf(FULL)('the Helm chart', () => {
   ])('with %o, the readiness probe asks for %s', (values, path) => {
     const [container] = specOf(render(values), 'StatefulSet').template.spec.containers;
     expect(container).toMatchObject({ readinessProbe: { httpGet: { path } } });
+  });
+
+  test.each([
+    [{ target: 's3://b/p' }, { retention_days: 30 }],
+    [{ target: 's3://b/p', retentionDays: 30 }, { retention_days: 3 }],
+    [{ retentionDays: 30 }, { target: 's3://b/p' }],
+  ])('keeps backups for the longest time that is given: %j and %j', (backup, table) => {
+    const { template } = specOf(render({ backup, settings: { backup: table } }), 'StatefulSet');
+    expect(readRelease(envOf(template)).settings['backup']).toMatchObject({ target: 's3://b/p', retention_days: 30 });
+  });
+
+  test.each<[object, ...string[]]>([
+    [{}],
+    [EVERYTHING],
+    [{ backup: { schedule: '03:00' } }, 'until backup.target is set'],
+    [{ backup: { target: 's3://b/p' }, settings: { backup: { schedule: '03:00' } } }, 'schedule. The nodes use 02:00'],
+    [{ auth: { userSecret: 's' }, monitoring: { labels: { a: 'b' } } }, 'auth.userSecret', 'monitoring.labels'],
+    [{ tls: { existingSecret: 's', extraNames: ['db'] } }, 'tls.extraNames'],
+    [{ podLabels: { 'app.kubernetes.io/name': 'db' } }, 'in podLabels'],
+  ])('names the values that have no effect in its notes (%#)', (values, ...warnings) => {
+    // `helm template` does not print the notes, and `helm install` may ask a cluster. So a manifest includes them.
+    using copy = mkdtempDisposableSync(join(tmpdir(), 'phxsql-chart-'));
+    cpSync(CHART, copy.path, { recursive: true });
+    writeFileSync(
+      join(copy.path, 'templates/notes.yaml'),
+      'notes: {{ include "phxsql/templates/NOTES.txt" . | toJson }}',
+    );
+    const args = ['template', 'db', copy.path, '--show-only', 'templates/notes.yaml', '--values', '-'];
+    const { notes } = parse(execFileSync(program, args, { input: JSON.stringify(values) }).toString());
+    expect(notes.match(/^WARNING.*/gm) ?? []).toEqual(warnings.map((text) => expect.stringContaining(text)));
   });
 
   test.each([
