@@ -972,6 +972,7 @@ export interface SettingsReport {
   'pendingRestart': (string)[];
   'failures': (SettingFailure)[];
   'rollback': (string);
+  'overridden': (SettingFailure)[];
 }
 
 export interface SignOfLife {

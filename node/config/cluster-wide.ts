@@ -71,7 +71,11 @@ export function configWithClusterSettings(settings: Settings, file: string, clus
       else failures.push({ name: setting.name, reason });
     }
   }
-  return { ...configWith(taken), clusterWide: { version: cluster.version, mysqld: mysqldOptionsOf(taken), failures } };
+  const overridden = overriddenByEnvironment(taken, process.env);
+  return {
+    ...configWith(taken),
+    clusterWide: { version: cluster.version, mysqld: mysqldOptionsOf(taken), failures, overridden },
+  };
 }
 
 /** Returns the cluster-wide settings to which the environment gives another value. */

@@ -122,11 +122,12 @@ function configOf(raw: DerivedConfig, { file, self, nodes, lease }: Identity, fi
     tls: tlsFiles(raw, at, files),
   };
   const admin = raw.tls?.admin === undefined ? null : at(raw.tls.admin);
-  const clusterWide: Pick<SettingsReport, 'version' | 'failures'> & Readonly<{ mysqld: UserSettings }> = {
-    version: 0,
-    mysqld: {},
-    failures: [],
-  };
+  const clusterWide: Pick<SettingsReport, 'version' | 'failures' | 'overridden'> & Readonly<{ mysqld: UserSettings }> =
+    {
+      version: 0,
+      mysqld: {},
+      failures: [],
+    };
   return {
     file,
     cluster: raw.cluster,

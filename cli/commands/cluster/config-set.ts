@@ -160,14 +160,15 @@ function outcomeOf(
   const agent = status?.view.agentAlive ? status.view.agent : null;
   if (agent?.role !== 'master' && agent?.role !== 'replica') return bare('down');
   if (!agent.settings || agent.settings.version < version) return bare('waiting');
-  return { node, state: 'applied', pendingRestart: agent.settings.pendingRestart, failures: agent.settings.failures };
+  const { pendingRestart, failures, overridden = [] } = agent.settings;
+  return { node, state: 'applied', pendingRestart, failures, ...(overridden.length === 0 ? {} : { overridden }) };
 }
 
-function outcomeText({ node, state, pendingRestart, failures }: NodeOutcome): string {
+function outcomeText({ node, state, pendingRestart, failures, overridden = [] }: NodeOutcome): string {
   if (state === 'down') return `node ${node}: not serving; it gets the settings when it is back`;
   if (state === 'waiting') return `node ${node}: has not applied the settings yet`;
   const notes = [
-    ...failures.map(({ name, reason }) => `${name} is not in effect: ${reason}`),
+    ...[...failures, ...overridden].map(({ name, reason }) => `${name} is not in effect: ${reason}`),
     ...(pendingRestart.length === 0 ? [] : [`needs a restart for ${pendingRestart.join(', ')}`]),
   ];
   return `node ${node}: ${notes.length === 0 ? 'in effect' : notes.join('; ')}`;

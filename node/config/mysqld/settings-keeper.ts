@@ -194,6 +194,7 @@ export class SettingsKeeper {
     }));
     this.#report = {
       version: config.clusterWide.version,
+      overridden: config.clusterWide.overridden ?? [],
       pendingRestart: refused.filter(({ reason }) => reason === null).map(({ name }) => name),
       failures: [
         ...config.clusterWide.failures,

@@ -42,7 +42,7 @@ describe.runIf(canRun(await dockerMissing()))('the options of a container', () =
   test('the log names what is ignored, and a node that has data still starts', async () => {
     const mounts = '-v "$PWD/other.cnf:/etc/mysql/my.cnf" -v "$PWD/other.cnf:/etc/mysql/conf.d/other.conf"';
     const options = '--datadir=/var/lib/mysql --init-file=/a.sql --port=3307 --max-connections=66 --max_connections=77';
-    await start(`${mounts} -e PHXSQL_PROXY_WORKER=2 ${IMAGE} ${options}`);
+    await start(`${mounts} -e PHXSQL_PROXY_WORKER=2 -e PHXSQL_LOG_KEEP_HOURS=3 ${IMAGE} ${options}`);
     const first = await logs();
     for (const name of ['datadir', 'init-file', 'port', '/etc/mysql/my.cnf', 'other.conf'])
       expect(first).toContain(`${name} is ignored`);
@@ -50,6 +50,9 @@ describe.runIf(canRun(await dockerMissing()))('the options of a container', () =
     expect(first).toContain('PHXSQL_PROXY_WORKER in the environment is not a setting');
     expect(first).not.toContain('/etc/my.cnf');
     await sql('CREATE DATABASE kept');
+    expect(await user.type(`docker exec ${user.project} phxsql config set log.keep_hours=5`)).toContain(
+      'log.keep_hours is not in effect: PHXSQL_LOG_KEEP_HOURS',
+    );
     const record = `docker exec ${user.project} cat run/mysqld-settings.json`;
     await eventually(
       'the settings count as good',
