@@ -119,6 +119,8 @@ export interface StandbyHost {
   fromLog(): Promise<GtidSet | null>;
   noteFromLog(gtids: string): Promise<void>;
   forgetFromLog(): Promise<void>;
+  /** Returns the newest file of the source's relay log, or null if files were deleted. */
+  inspectRelayLog(): Promise<string | null>;
   /** Copies the first of the `wanted` transactions from the source's relay log (standby/source-repair.ts). */
   copyRelayLog(wanted: GtidSet, edit: (events: readonly Buffer[]) => readonly Buffer[]): Promise<RelayLogCopy>;
 }

@@ -7,7 +7,7 @@
  */
 
 import { reasonOf } from '../../base/errors.ts';
-import { numbersGoBack } from '../mysqld/binlog-numbers.ts';
+import { showsDeletion } from '../mysqld/binlog-numbers.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError, NeedsRepairError } from '../shared/errors.ts';
 
@@ -64,9 +64,7 @@ export class RelayLogWatch {
     this.#dueAt = Number.POSITIVE_INFINITY;
     try {
       const newest = await server.relayLog.inspect();
-      const before = seen.newest;
-      // If the index was deleted too, a rotation begins a new one, which does not show that the numbers went back.
-      seen.isDeleted ||= newest === null || (before !== null && before !== newest && numbersGoBack([before, newest]));
+      seen.isDeleted ||= showsDeletion(seen.newest, newest);
       seen.newest = newest;
     } catch (error) {
       log.debug('cannot check whether the relay log was deleted', { reason: reasonOf(error) });

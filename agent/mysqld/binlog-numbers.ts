@@ -36,3 +36,10 @@ export function numbersGoBack(lines: readonly string[]): boolean {
   const numbers = lines.map((line) => Number(digitsOf(line)));
   return numbers.some((number, i) => number <= (numbers[i - 1] ?? -1));
 }
+
+/**
+ * Compares the newest relay log of two checks, which is null if it was missing. If the index was deleted too, a rotation
+ * begins a new one, which does not show that the numbers went back.
+ */
+export const showsDeletion = (before: string | null, newest: string | null): boolean =>
+  newest === null || (before !== null && before !== newest && numbersGoBack([before, newest]));

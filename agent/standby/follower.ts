@@ -26,9 +26,11 @@ import {
   withoutResults,
 } from '../../mysqld/standby-source.ts';
 import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
+import { showsDeletion } from '../mysqld/binlog-numbers.ts';
 import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
 import {
   connectStatements,
+  REMOVE_SOURCE_CHANNEL,
   SOURCE_CHANNEL,
   SOURCE_CHANNEL_SQL,
   type SourceChannel,
@@ -87,6 +89,8 @@ export class SourceFollower {
   #stoppedAt = '';
   /** The promotion has opened this master for writes. */
   #isOpen = false;
+  /** The newest file of the relay log at the last poll. */
+  #relayLog: string | null = null;
 
   constructor(context: AgentContext) {
     this.#context = context;
@@ -181,6 +185,11 @@ export class SourceFollower {
       return await this.#connect(source, 0, signal);
     }
     if (channel === null || this.#connectedTo !== withoutResults(source)) return await this.#connect(source, 0, signal);
+    if (await this.#relayLogWasDeleted()) {
+      await this.#run([STOP_FOLLOWING, REMOVE_SOURCE_CHANNEL], STOP_MS_MAX, signal);
+      this.#channel = null;
+      return await this.#connect(source, 0, signal);
+    }
     this.#received = this.#received.union(channel.received);
     this.#heardAt = Math.max(this.#heardAt, channel.heardAt);
     const waitedMs = clock.now() - this.#workedAt;
@@ -214,6 +223,17 @@ export class SourceFollower {
     // A switchover that was undone leaves the channel stopped without an error.
     if (isStopped && (error === '' || waitedMs >= RETRY_MS)) await this.#connect(source, error === '' ? 0 : 1, signal);
     else if (hasOthers && waitedMs >= NEXT_ADDRESS_MS) await this.#connect(source, 1, signal);
+  }
+
+  /** The applier could skip transactions after a deletion (docs/SCHEDULES.md 9.22). */
+  async #relayLogWasDeleted(): Promise<boolean> {
+    const before = this.#relayLog;
+    this.#relayLog = await this.#host.inspectRelayLog();
+    if (!showsDeletion(before, this.#relayLog)) return false;
+    const what =
+      "the source's relay log was deleted and is fetched again; run phxsql verify --source before you promote";
+    this.#context.log.event('applier', what, {});
+    return true;
   }
 
   /** Commits an empty transaction under `gtid`. That goes through the log, so no later master asks the source for it. */
@@ -258,6 +278,7 @@ export class SourceFollower {
     this.#address = (this.#address + skip) % source.addresses.length;
     const address = source.addresses[this.#address] as Source['addresses'][number];
     this.#workedAt = clock.now();
+    this.#relayLog = null;
     await this.#run(connectStatements(source, address, password, this.#channel !== null), STOP_MS_MAX, signal);
     this.#connectedTo = withoutResults(source);
     if (this.#error !== SILENT) this.#lag.connected();

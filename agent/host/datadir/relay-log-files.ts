@@ -11,16 +11,20 @@ import { createIfMissing, stateOf } from './binlog-deletions.ts';
 const GAP_TEXT = 'mysqld used the number of a deleted relay log again, so this data may lack transactions.\n';
 
 export function relayLogFiles({ relayIndex, relayGap }: NodePaths): RelayLogFiles {
-  const cachedIndex = cachedUntilChanged(relayIndex, readBinlogIndex);
   return {
-    inspect: async () => {
-      // One read can miss the index while mysqld replaces it.
-      const index = await cachedIndex().then((first) => (first.lines.length > 0 ? first : readBinlogIndex(relayIndex)));
-      const [state, newest = null] = [await stateOf(index), index.lines.at(-1)];
-      if (state === 'renumbered') await writeDurably(relayGap, GAP_TEXT);
-      else if (state === 'deleted' && newest !== null) await createIfMissing(binlogPath(index, newest));
-      return state === 'present' ? newest : null;
-    },
+    inspect: relayLogInspector(relayIndex, () => writeDurably(relayGap, GAP_TEXT)),
     mayHaveGap: () => exists(relayGap),
+  };
+}
+
+export function relayLogInspector(indexFile: string, onRenumbered?: () => Promise<void>): RelayLogFiles['inspect'] {
+  const cachedIndex = cachedUntilChanged(indexFile, readBinlogIndex);
+  return async () => {
+    // One read can miss the index while mysqld replaces it.
+    const index = await cachedIndex().then((first) => (first.lines.length > 0 ? first : readBinlogIndex(indexFile)));
+    const [state, newest = null] = [await stateOf(index), index.lines.at(-1)];
+    if (state === 'renumbered') await onRenumbered?.();
+    else if (state === 'deleted' && newest !== null) await createIfMissing(binlogPath(index, newest));
+    return state === 'present' ? newest : null;
   };
 }

@@ -1,12 +1,14 @@
 /** What the master of a standby cluster needs from this machine: the source's password, a note on disk, and its relay log. */
 
+import { join } from 'node:path';
 import { exists, readIfThere, removeDurably, writeDurably } from '../../../base/system/durable-file.ts';
 import type { Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
 import { sealPassword, unsealPassword } from '../../../mysqld/host/sealed-password.ts';
 import type { StandbyHost } from '../../../mysqld/mysqld-server.ts';
-import { copyRelayLog } from './relay-log-copy.ts';
+import { relayLogInspector } from '../datadir/relay-log-files.ts';
+import { copyRelayLog, RELAY_NAME } from './relay-log-copy.ts';
 
 export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security: Security): StandbyHost {
   return {
@@ -17,6 +19,7 @@ export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security
       return text === null ? null : GtidSet.parse(text.trim());
     },
     copyRelayLog: (wanted, edit) => copyRelayLog(datadir, wanted, edit),
+    inspectRelayLog: relayLogInspector(join(datadir, `${RELAY_NAME}.index`)),
     noteFromLog: (gtids) => writeDurably(noteFile, `${gtids}\n`),
     forgetFromLog: async () => {
       if (await exists(noteFile)) await removeDurably(noteFile);

@@ -20,7 +20,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { RelayLogCopy } from '../../../mysqld/mysqld-server.ts';
 import { SOURCE_CHANNEL } from '../../mysqld/source-channel.ts';
 
-const RELAY_NAME = `relay-${SOURCE_CHANNEL}`;
+export const RELAY_NAME = `relay-${SOURCE_CHANNEL}`;
 /** The copy ends with the transaction that reaches this size. The source sends the rest again. */
 const COPY_BYTES_MAX = 64 * 1024 * 1024;
 /** mysqld sets this flag on the events that it adds to its relay log. */

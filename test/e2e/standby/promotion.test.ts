@@ -1,6 +1,6 @@
 // Makes a standby of a stock MySQL server under load, and promotes it. move.full.test.ts is the long form.
 
-import { mkdtempDisposableSync } from 'node:fs';
+import { globSync, mkdtempDisposableSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -37,8 +37,16 @@ test('a promoted standby has every row of its source, and runs only the events t
   await standby.resume();
   await eventually('the event has run', 30_000, async () => (await source.server.query('TABLE shop.runs')).length > 0);
   await untilItHas(standby, await source.executed());
-  const { rw } = await standby.master();
+  const { id: master, rw } = await standby.master();
   await expect(standby.sql(rw, 'INSERT INTO shop.orders VALUES (-1, 0)')).rejects.toMatchObject({ errno: 1290 });
+
+  const sawDeletion = async () => (await standby.cli(['events'])).includes('relay log was deleted');
+  expect(await sawDeletion()).toBe(false);
+  for (const file of globSync(`${standby.nodeDir(master)}/mysql/relay-*.0*`)) rmSync(file);
+  await eventually('the deletion is noticed', 30_000, sawDeletion);
+  const first = `${standby.nodeDir(master)}/mysql/relay-*.000001`;
+  await eventually('a new relay log', 30_000, () => globSync(first).length === 1);
+  await untilItHas(standby, await source.executed());
 
   expect(await standby.refused('verify', '--source')).toContain('GRANT SELECT, LOCK TABLES ON *.* TO `mover`@`%`');
   await source.server.query('GRANT SELECT, LOCK TABLES ON *.* TO mover');

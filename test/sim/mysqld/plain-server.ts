@@ -79,6 +79,7 @@ export abstract class PlainServer {
     seal: noStandby,
     unseal: noStandby,
     noteFromLog: noStandby,
+    inspectRelayLog: noStandby,
     copyRelayLog: noStandby,
   };
 
