@@ -246,12 +246,19 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.stopAgent('abandon');
     node.kill9();
     await eventually('reaped', 10_000, () => node.host.current() === null);
+    const { epoch } = node.store.log.state;
     const orphan = StrayMysqld.start(node.paths, SECRET);
     onTestFinished(() => orphan.kill());
     const release = stall();
     await orphan.write("INSERT INTO bank.t VALUES (9, 'never acked')");
     await node.startAgent();
     await eventually('the orphan is gone', 20_000, () => orphan.ended);
+    // sync has read the insert from the orphan, and the log would accept it for as long as the epoch is open.
+    await eventually(
+      'the epoch is over',
+      20_000,
+      () => !node.store.log.state.open || node.store.log.state.epoch > epoch,
+    );
     release();
     await node.isMaster();
     expect(node.said('killing mysqld').at(-1)?.fields).toEqual({ mysqld: orphan.pid, orphan: true });
