@@ -43,14 +43,12 @@ export const connectWith =
 
 /** Every method takes and returns the names that the origin has. */
 export class ProofReader extends NodeReader implements Disposable {
-  readonly server: string;
   readonly #side: Side;
   #serverUuid = '';
 
   private constructor(side: Side, connection: Connection) {
     const { node, connect, givesWay, chunkMs = ONE_WEEK_MS } = side;
     super(node, { clock: systemClock, chunkMs }, connection, givesWay ? connect : null);
-    this.server = side.server;
     this.#side = side;
   }
 
@@ -70,6 +68,10 @@ export class ProofReader extends NodeReader implements Disposable {
       reader?.close();
       throw new PhxError('UNAVAILABLE', `Cannot read ${side.server}: ${reasonOf(error)}`);
     }
+  }
+
+  override get server(): string {
+    return this.#side.server;
   }
 
   get serverUuid(): string {

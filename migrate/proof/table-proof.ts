@@ -48,7 +48,6 @@ class TableProof {
   readonly #name: string;
   readonly #findings: Finding[] = [];
   readonly #warnings = new Set<string>();
-  #readers: Pair | null = null;
   #hasOtherJsonTypes = false;
 
   constructor(subject: Subject, options: ProofOptions, withVirtual: boolean) {
@@ -83,7 +82,7 @@ class TableProof {
       tables: why === undefined ? 1 : 0,
       rows: comparison.rows,
       differences: this.#findings.map((finding) => ({ table: this.#name, ...finding })),
-      skipped: why === undefined ? {} : { [this.#name]: this.#withServerNames(why) },
+      skipped: why === undefined ? {} : { [this.#name]: why },
       warnings: [...this.#warnings],
     };
   }
@@ -94,7 +93,6 @@ class TableProof {
     for (let isSuspect = false; !comparison.isDone; ) {
       const snapshot = await this.#options.snapshot(isSuspect);
       const { readers } = snapshot;
-      this.#readers = readers;
       const { rows, mismatch, needsSnapshot = false } = await comparison.step(snapshot);
       isSuspect = needsSnapshot;
       if (rows === undefined) {
@@ -164,14 +162,7 @@ class TableProof {
   }
 
   #notCompared(what: string, why: string): void {
-    this.#warnings.add(`${what} of ${this.#name} could not be compared: ${this.#withServerNames(why)}.`);
-  }
-
-  #withServerNames(text: string): string {
-    return text.replace(
-      /\bnode (\d+)/,
-      (words, id) => this.#readers?.find(({ node }) => node === Number(id))?.server ?? words,
-    );
+    this.#warnings.add(`${what} of ${this.#name} could not be compared: ${why}.`);
   }
 }
 

@@ -82,8 +82,9 @@ export class Obstacle extends Error {
   readonly errno: number;
   readonly node: number;
 
-  constructor(node: number, errno: number, kind = OBSTACLES[errno] ?? 'refused') {
-    super(`${obstacleText(kind, errno)} on node ${node}`);
+  /** `server` is what the message calls the node. */
+  constructor(node: number, errno: number, kind = OBSTACLES[errno] ?? 'refused', server = `node ${node}`) {
+    super(`${obstacleText(kind, errno)} on ${server}`);
     this.kind = kind;
     this.errno = errno;
     this.node = node;
@@ -147,6 +148,15 @@ export class NodeReader {
     this.#options = options;
     this.#connection = connection;
     (connection as unknown as NodeJS.EventEmitter).on('error', () => this.close());
+  }
+
+  /** What messages call the server. */
+  get server(): string {
+    return `node ${this.node}`;
+  }
+
+  #obstacle(errno: number, kind?: Obstacle['kind']): Obstacle {
+    return new Obstacle(this.node, errno, kind, this.server);
   }
 
   /** @throws PhxError UNAVAILABLE, MYSQL_AUTH */
@@ -333,8 +343,7 @@ export class NodeReader {
 
   /** MySQL only warns when it replaces a long text with NULL, and two different texts would then look equal. */
   #requireWholeValues(warnings: readonly Row[] = []): void {
-    if (warnings.some((row) => row['Code'] === ER_PACKET_OVERFLOWED))
-      throw new Obstacle(this.node, ER_PACKET_OVERFLOWED);
+    if (warnings.some((row) => row['Code'] === ER_PACKET_OVERFLOWED)) throw this.#obstacle(ER_PACKET_OVERFLOWED);
   }
 
   /** The key of the last of the `rows` rows that follow `after`, or null if fewer are left. */
@@ -347,7 +356,7 @@ export class NodeReader {
   async checksum(table: Table, range: KeyRange): Promise<Readonly<{ rows: number; text: string }>> {
     const sql = checksumSql(table, range);
     const [[row] = []] = this.#ahead.get(sql) ?? (await this.read(table, [sql]));
-    if (Number(row?.['sum']) < 0) throw new Obstacle(this.node, ER_PACKET_OVERFLOWED);
+    if (Number(row?.['sum']) < 0) throw this.#obstacle(ER_PACKET_OVERFLOWED);
     return { rows: Number(row?.['n']), text: `${row?.['n']}:${row?.['sum']}` };
   }
 
@@ -456,10 +465,10 @@ export class NodeReader {
       serverMs = Number(results.at(-1)?.[0]?.['ms']) - Number(results[0]?.[0]?.['ms']);
       return results.slice(1, -1);
     } catch (error) {
-      if (this.#gaveWay) throw new Obstacle(this.node, 0, 'locked');
-      if (isAnswer(error)) throw new Obstacle(this.node, error.errno);
+      if (this.#gaveWay) throw this.#obstacle(0, 'locked');
+      if (isAnswer(error)) throw this.#obstacle(error.errno);
       this.close();
-      throw new PhxError('UNAVAILABLE', `read node ${this.node}: ${reasonOf(error)}`);
+      throw new PhxError('UNAVAILABLE', `read ${this.server}: ${reasonOf(error)}`);
     } finally {
       this.#running -= 1;
       this.#account(clock.now() - began, serverMs);
