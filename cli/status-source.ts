@@ -40,7 +40,7 @@ function warnOfCertificate({ security }: StatusSource): void {
   try {
     const fault = ownCertificateFault(security.tls, systemClock.wall());
     hasWarned = fault !== null;
-    if (fault !== null) say(`warning: ${sentence(fault)} ${certificateAdvice(fault)}`);
+    if (fault !== null) say(`warning: ${sentence(fault.words)} ${certificateAdvice(fault)}`);
   } catch {
     // The first call to a node reports files that cannot be read.
   }

@@ -35,7 +35,7 @@ import type {
 import { serviceClass } from './loader.ts';
 import { type Answered, type AskCall, type Asked, RequestStream } from './request-stream.ts';
 import { authMetadata, channelCredentials, clientOptions, type Pings } from './rpc-channel.ts';
-import { fromServiceError } from './rpc-errors.ts';
+import { fromServiceError, withOwnCertificate } from './rpc-errors.ts';
 import { ownCertificateFault } from './tls-files.ts';
 import { type ViewUpdate, withProgress } from './view-progress.ts';
 
@@ -354,7 +354,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
   /** A server that rejects the caller's certificate closes the connection without giving a reason. */
   #explained(error: PhxError): PhxError {
     const fault = error.code === 'UNAVAILABLE' ? ownCertificateFault(this.#security.tls, Date.now()) : null;
-    return fault === null ? error : new PhxError(error.code, `${error.message}; ${fault}`, { cause: error.cause });
+    return fault === null ? error : withOwnCertificate(error, fault);
   }
 
   #assertOpen(): void {

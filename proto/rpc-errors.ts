@@ -2,6 +2,7 @@
 
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { type ErrorCode, PhxError, reasonOf } from '../base/errors.ts';
+import { CallError, type CertificateFailure, callFailureOf, failureInDetails } from './call-failure.ts';
 
 /** The trailer that carries a PhxError's code, because gRPC has too few codes of its own. */
 const CODE_KEY = 'phx-code';
@@ -35,14 +36,22 @@ export function toServiceError(error: unknown): Partial<ServiceError> {
   };
 }
 
-/** Converts a failed call into a PhxError. `what` names the call and the address. */
+/** Converts a failed call into a PhxError that knows why it failed. `what` names the call and the address. */
 export function fromServiceError(error: unknown, what: string): PhxError {
   if (error instanceof PhxError) return error;
   const { code, details, metadata } = error as Partial<ServiceError>;
   const told = metadata?.get(CODE_KEY)[0];
-  const text = `${what}: ${details ?? reasonOf(error)}`;
-  if (typeof told === 'string') return new PhxError(told as ErrorCode, text, { cause: error });
-  return new PhxError((code === undefined ? undefined : CODE_OF.get(code)) ?? 'UNAVAILABLE', text, { cause: error });
+  const why = details ?? reasonOf(error);
+  const ofStatus = (code === undefined ? undefined : CODE_OF.get(code)) ?? 'UNAVAILABLE';
+  const ownCode = typeof told === 'string' ? (told as ErrorCode) : ofStatus;
+  return new CallError(ownCode, `${what}: ${why}`, failureInDetails(why), error);
+}
+
+/** Adds a fault of the caller's own certificate. It counts as the cause, unless the call did not get as far as TLS. */
+export function withOwnCertificate(error: PhxError, fault: CertificateFailure): PhxError {
+  const failure = callFailureOf(error);
+  const isBeforeTls = failure.kind === 'refused' || failure.kind === 'route' || failure.kind === 'name';
+  return new CallError(error.code, `${error.message}; ${fault.words}`, isBeforeTls ? failure : fault, error.cause);
 }
 
 export const UNAUTHENTICATED = new PhxError('PEER_REFUSED', 'the caller does not hold the secret of this cluster');

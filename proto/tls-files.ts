@@ -9,6 +9,7 @@ import { atEveryBeat } from '../base/heartbeat.ts';
 import type { Clock } from '../base/ports.ts';
 import type { TlsFiles } from '../base/topology.ts';
 import type { CertificateStatus } from './binlogsvr-types.ts';
+import { type CertificateFailure, certificateFailure } from './call-failure.ts';
 
 /** How often the files are checked for changes. */
 const POLL_EVERY_MS = 2_000;
@@ -212,15 +213,20 @@ function factsOf({ ca, cert }: Material): CertificateFacts {
 }
 
 /** Says why the nodes will reject the certificate that this process presents, or returns null. */
-export function ownCertificateFault(tls: TlsFiles | null, nowWallMs: number): string | null {
+export function ownCertificateFault(tls: TlsFiles | null, nowWallMs: number): CertificateFailure | null {
   if (tls === null) return null;
   const { isTrusted, notBeforeMs, notAfterMs, authorityEnds } = certificateFiles(tls).facts;
   const certificate = `this host's certificate ${tls.cert}`;
-  if (!isTrusted) return `${certificate} is from another authority than ${tls.ca}`;
-  if (nowWallMs < notBeforeMs)
-    return `${certificate} is not yet valid (it begins at ${new Date(notBeforeMs).toISOString()})`;
+  if (!isTrusted) return certificateFailure('foreign', `${certificate} is from another authority than ${tls.ca}`);
+  if (nowWallMs < notBeforeMs) {
+    const begin = new Date(notBeforeMs).toISOString();
+    return certificateFailure('notYetValid', `${certificate} is not yet valid (it begins at ${begin})`);
+  }
   if (nowWallMs <= notAfterMs) return null;
-  return `${certificate} has expired${authorityEnds ? ' with its authority' : ''} (at ${new Date(notAfterMs).toISOString()})`;
+  const end = new Date(notAfterMs).toISOString();
+  return authorityEnds
+    ? certificateFailure('authorityExpired', `${certificate} has expired with its authority (at ${end})`)
+    : certificateFailure('expired', `${certificate} has expired (at ${end})`);
 }
 
 /** Returns the status of every certificate that a process presents. */

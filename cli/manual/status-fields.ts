@@ -46,6 +46,8 @@ function fieldsIn(checker: Checker, type: Type, path: string): readonly Field[] 
     if (checker.isArrayType(each)) return fieldsIn(checker, elementOf(checker, each), `${path}[]`);
     if (wordFor(checker, each) !== 'object') return [];
     return checker.getPropertiesOfType(each).flatMap((property) => {
+      // The compiler names a symbol key like this, and JSON leaves it out.
+      if (property.name.startsWith('__@')) return [];
       const inner = checker.getTypeOfSymbol(property) as Type;
       const isOptional = (property.flags & SymbolFlags.Optional) !== 0;
       const field: Field = {

@@ -1,6 +1,5 @@
 import { nodeList } from '../../base/text/wording.ts';
-import { callFailureOf } from '../status/plain-words.ts';
-import { type ClusterStatus, hasMajority, tooFewVoters } from '../status/status.ts';
+import { type ClusterStatus, hasMajority, nodeFailureOf, tooFewVoters } from '../status/status.ts';
 import type { JournalEntry } from './entry.ts';
 
 /** Works out why writes stopped, from the status and the journals shortly afterwards. */
@@ -17,7 +16,7 @@ export type OutageCause = Readonly<{
 
 /** Names the nodes that timed out, because they may be only slow. */
 export function lostMajorityText({ voters, nodes }: ClusterStatus): string {
-  const late = nodes.filter(({ reachable, reason }) => !reachable && callFailureOf(reason).kind === 'timeout');
+  const late = nodes.filter((node) => !node.reachable && nodeFailureOf(node).kind === 'timeout');
   if (late.length === 0) return tooFewVoters(voters);
   return `${tooFewVoters(voters)}; ${nodeList(late.map(({ id }) => id))} did not answer in time`;
 }

@@ -8,8 +8,8 @@ import type { MergedEntry } from '../journal/merge.ts';
 import { backupText } from '../status/backup-status.ts';
 import { checkText } from '../status/check-status.ts';
 import { readerTable } from '../status/consumer-status.ts';
-import { callFailureOf, plainWords } from '../status/plain-words.ts';
-import type { ClusterStatus, NodeState } from '../status/status.ts';
+import { plainWords } from '../status/plain-words.ts';
+import { type ClusterStatus, type NodeState, nodeFailureOf } from '../status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../status/verdict.ts';
 
 type NodeView = Readonly<{ role: string; severity: Verdict['severity']; reason: string }>;
@@ -68,8 +68,9 @@ function nodeViewOf(node: NodeState, status: ClusterStatus, problems: readonly P
 }
 
 /** What a node's card says under its facts. It is empty for a healthy node. */
-function causeOf({ reachable, serving, elected, reason, notes }: NodeState, { writesStopped }: ClusterStatus): string {
-  if (!reachable) return callFailureOf(reason).words;
+function causeOf(node: NodeState, { writesStopped }: ClusterStatus): string {
+  const { reachable, serving, elected, reason, notes } = node;
+  if (!reachable) return nodeFailureOf(node).words;
   if (serving) return notes.map(({ text }) => text).join('; ');
   return elected && writesStopped !== null
     ? `it was elected master, but cannot accept writes: ${writesStopped}`

@@ -2,6 +2,7 @@
 
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { knownLagOf } from '../../proto/view-lag.ts';
+import type { Warning } from './warning.ts';
 
 /** These take four seconds by default, which is more than the replies of one poll usually lie apart. */
 const MISSED_RENEWALS_MAX = 8;
@@ -20,11 +21,11 @@ export function shownLagOf(view: View, all: readonly View[]): number | null {
 }
 
 /** Such a node is shown without a lag, so it would otherwise look healthy. */
-export function leftBehindWarnings(all: readonly View[]): readonly string[] {
+export function leftBehindWarnings(all: readonly View[]): readonly Warning[] {
   return all
     .filter((view) => view.membership?.kind !== 'removed' && isLeftBehind(view, all))
-    .map(
-      ({ node }) =>
-        `node ${node}: has not stored the last seconds of the log; if this lasts, check its network and its disk`,
-    );
+    .map(({ node }) => ({
+      node,
+      text: 'has not stored the last seconds of the log; if this lasts, check its network and its disk',
+    }));
 }

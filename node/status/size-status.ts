@@ -1,7 +1,6 @@
 /** Compares a cluster with the size that its Helm chart has stored in the log, and says how to make them agree. */
 import { countOf, nodeList } from '../../base/text/wording.ts';
-import { callFailureOf } from './plain-words.ts';
-import type { ClusterStatus, NodeState } from './status.ts';
+import { type ClusterStatus, type NodeState, nodeFailureOf } from './status.ts';
 
 /** The chart has pods for this many nodes. Members with higher ids run elsewhere. */
 export const POD_NODES_MAX = 5;
@@ -11,7 +10,7 @@ const podOf = ({ rpc }: NodeState): string => rpc.host.split('.')[0] ?? '';
 /** A StatefulSet drops its last pods first, and a pod that does not exist has no name in DNS. */
 export function scaledDownAdvice({ wantedVoters, nodes }: ClusterStatus): string | null {
   const last = nodes.find(({ id }) => id === wantedVoters);
-  if (last === undefined || last.reachable || callFailureOf(last.reason).kind !== 'name') return null;
+  if (last === undefined || last.reachable || nodeFailureOf(last).kind !== 'name') return null;
   // If an earlier pod is missing while a later one runs, scaling is not the cause.
   if (nodes.some(({ id, reachable }) => !reachable && nodes.some((later) => later.id > id && later.reachable)))
     return null;

@@ -1,6 +1,6 @@
 import { delay, withDeadline } from '../../base/async.ts';
 import type { NodeId } from '../../base/brands.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { NodePids } from '../../base/messages/ipc.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
@@ -8,7 +8,7 @@ import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../process/pids-file.ts';
 import { atOwnAddresses, withOwnSplitPort } from './address-status.ts';
-import type { Reply } from './reply.ts';
+import { failedReply, type Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
 import { distantAnswerMs, isLate, isWorthRepeating } from './unasked.ts';
 
@@ -154,7 +154,7 @@ export class StatusCollector {
       } catch (error) {
         const timedOut = error instanceof PhxError && error.code === 'TIMEOUT';
         ms = timedOut && client ? Math.floor(Math.min(timeoutMs, STATUS_TIMEOUT_MS) - client.msSinceProgress) : 0;
-        if (ms < ROUND_MS_MIN || steps === CONNECT_STEPS) return { error: reasonOf(error) };
+        if (ms < ROUND_MS_MIN || steps === CONNECT_STEPS) return failedReply(error);
       }
     }
   }

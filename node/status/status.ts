@@ -12,6 +12,7 @@ import type {
   PurgeStatus,
   View,
 } from '../../proto/binlogsvr-types.ts';
+import type { CallFailure } from '../../proto/call-failure.ts';
 import { knownLagOf } from '../../proto/view-lag.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
 import { addressNote } from './address-status.ts';
@@ -23,10 +24,15 @@ import { type DamageStatus, damageStatusOf } from './damage-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import { leftBehindWarnings, shownLagOf } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
-import type { Reply } from './reply.ts';
+import { failureOf, type Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
 import { isLate, type Trouble, whyUnknown } from './unasked.ts';
 import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
+import { type Warning, warningText } from './warning.ts';
+
+/** These keys hold the values behind a status's sentences. They are symbols, so that they stay out of its JSON. */
+export const WARNINGS: unique symbol = Symbol('warnings');
+export const FAILURE: unique symbol = Symbol('failure');
 
 /**
  * The state of the cluster, merged from the nodes' replies, as `phxsql status --json` prints it. Scripts depend on the
@@ -72,6 +78,7 @@ export type ClusterStatus = Readonly<{
   check?: CheckStatus;
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
   warnings: readonly string[];
+  [WARNINGS]: readonly Warning[];
   nodes: readonly NodeState[];
 }> &
   Readers;
@@ -105,6 +112,7 @@ export type NodeState = Readonly<{
   /** Why it is in that state, or ''. */
   reason: string;
   reachable: boolean;
+  [FAILURE]?: CallFailure;
   kind: MemberKind;
   /** It does the job of its role: a master accepts writes, a replica serves reads, a witness answers. */
   serving: boolean;
@@ -149,6 +157,9 @@ export type NodeState = Readonly<{
   log: PurgeStatus | null;
   pids: NodePids;
 }>;
+
+/** Returns why a node did not answer. */
+export const nodeFailureOf = (node: NodeState): CallFailure => node[FAILURE] ?? failureOf({ error: node.reason });
 
 export type ClusterNodes = Readonly<{ cluster: string; nodes: readonly NodeAddress[] }>;
 
@@ -203,6 +214,15 @@ export function mergeStatus(
   const activity = views.get(newest?.master as NodeId)?.agent?.activity ?? [];
   const pause = pauseStatusOf(newest?.pause);
   const wantedVoters = wantedVotersIn(replies);
+  const ofCluster = (text: string): Warning => ({ node: null, text });
+  const warnings = [
+    ...(backup?.warnings ?? []).map(ofCluster),
+    ...leftBehindWarnings([...views.values()]),
+    ...applierWarnings([...views.values()]).map(ofCluster),
+    ...[...views.values()].flatMap(warningsOf),
+    ...[...replies].flatMap(certificateWarnings),
+    ...(newest === null ? [] : xaWarnings(replies.get(newest.master as NodeId))).map(ofCluster),
+  ];
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
@@ -223,14 +243,8 @@ export function mergeStatus(
     ...(unreadable.length === 0 ? {} : { unreadable }),
     ...(damage.length === 0 ? {} : { damage }),
     ...(check === null ? {} : { check }),
-    warnings: [
-      ...(backup?.warnings ?? []),
-      ...leftBehindWarnings([...views.values()]),
-      ...applierWarnings([...views.values()]),
-      ...[...views.values()].flatMap(warningsOf),
-      ...[...replies].flatMap(certificateWarnings),
-      ...(newest === null ? [] : xaWarnings(replies.get(newest.master as NodeId))),
-    ],
+    warnings: warnings.map(warningText),
+    [WARNINGS]: warnings,
     nodes: cluster.nodes.map((node) => {
       const reply = replies.get(node.id) ?? { error: 'not asked' };
       const state = nodeState(node, kindOf(node.id), reply, livePids.get(node.id) ?? NO_PIDS, newest, master);
@@ -253,8 +267,8 @@ function flowOf(reply: Reply | undefined): FlowState | null {
   };
 }
 
-function warningsOf({ node, agent }: View): readonly string[] {
-  return (agent?.warnings ?? []).map((warning) => `node ${node}: ${warning}`);
+function warningsOf({ node, agent }: View): readonly Warning[] {
+  return (agent?.warnings ?? []).map((text) => ({ node, text }));
 }
 
 /**
@@ -286,13 +300,13 @@ function duration(ms: number): string {
 /** The warning comes weeks before a certificate expires, because new files may have to be copied to every host. */
 export const CERTIFICATE_ENDS_MS = 30 * 86_400_000;
 
-function certificateWarnings([node, reply]: readonly [NodeId, Reply]): readonly string[] {
+function certificateWarnings([node, reply]: readonly [NodeId, Reply]): readonly Warning[] {
   if ('error' in reply) return [];
   return (reply.status.certificates ?? []).flatMap(({ use, endsInMs, problem, renewal }) => [
-    ...(problem === '' ? [] : [`node ${node}: the ${use} certificate on disk is not used: ${problem}`]),
+    ...(problem === '' ? [] : [{ node, text: `the ${use} certificate on disk is not used: ${problem}` }]),
     ...(endsInMs > CERTIFICATE_ENDS_MS
       ? []
-      : [`node ${node}: its ${use} certificate ${ends(endsInMs)}: ${nextCertificate(renewal)}`]),
+      : [{ node, text: `its ${use} certificate ${ends(endsInMs)}: ${nextCertificate(renewal)}` }]),
   ]);
 }
 
@@ -400,6 +414,7 @@ function nodeState(
       state: 'down',
       reason: reply.error,
       reachable: false,
+      [FAILURE]: failureOf(reply),
       kind,
       serving: false,
       elected,

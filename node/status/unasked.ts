@@ -1,12 +1,12 @@
 /** Tells nodes that are down from nodes that could not be asked, which says nothing about the cluster. */
-import { type CallFailure, callFailureOf } from './plain-words.ts';
-import type { Reply } from './reply.ts';
+import type { CallFailure, CertificateFailure } from '../../proto/call-failure.ts';
+import { failureOf, type Reply } from './reply.ts';
 
 /** `what` is a clause, and `next` says what to do about it. */
 export type Trouble = Readonly<{ what: string; next: string }>;
 
 /** These failures may be the caller's own. A refused connection is not among them, because it shows that a node is down. */
-const TROUBLES: Readonly<Partial<Record<CallFailure, Trouble>>> = {
+const TROUBLES: Readonly<Partial<Record<CallFailure['kind'], Trouble>>> = {
   secret: {
     what: 'the nodes do not accept this cluster secret',
     next: 'Check that secret_file is the one that the nodes use.',
@@ -27,41 +27,39 @@ const TROUBLES: Readonly<Partial<Record<CallFailure, Trouble>>> = {
   },
 };
 
-/** Says what to do about a certificate, given the words that describe its fault. */
-export function certificateAdvice(fault: string): string {
+/** Says what to do about a certificate. */
+export function certificateAdvice({ fault }: CertificateFailure): string {
   const where = 'on the machine that created the cluster, and copy the files that it lists to their hosts';
-  if (fault.includes('with its authority'))
-    return `Replace the authority as \`phxsql ca rotate --help\` describes, ${where}.`;
-  if (fault.includes('has expired')) return `Run \`phxsql ca rotate\` ${where}. No restart is needed.`;
-  const check = fault.includes('not yet valid')
-    ? 'the clocks of the hosts'
-    : "that [tls] names this cluster's files on each host";
+  if (fault === 'authorityExpired') return `Replace the authority as \`phxsql ca rotate --help\` describes, ${where}.`;
+  if (fault === 'expired') return `Run \`phxsql ca rotate\` ${where}. No restart is needed.`;
+  const check =
+    fault === 'notYetValid' ? 'the clocks of the hosts' : "that [tls] names this cluster's files on each host";
   return `Check ${check}. For new certificates, run \`phxsql ca rotate\` ${where}.`;
 }
 
 /** A connection is also dropped if its handshake or a keepalive is late. */
-const LATE: ReadonlySet<CallFailure> = new Set(['timeout', 'dropped']);
+const LATE: ReadonlySet<CallFailure['kind']> = new Set(['timeout', 'dropped']);
 
-export const saysLate = (error: string): boolean => LATE.has(callFailureOf(error).kind);
+export const saysLate = ({ kind }: CallFailure): boolean => LATE.has(kind);
 
 export const isLate = (reply: Reply | undefined): boolean =>
-  reply !== undefined && 'error' in reply && saysLate(reply.error);
+  reply !== undefined && 'error' in reply && saysLate(failureOf(reply));
 
 /** Whether another poll may show more: the result is unknown, or dropped connections may hide a master. */
 export function isWorthRepeating(replies: ReadonlyMap<number, Reply>): boolean {
-  const kinds = [...replies.values()].flatMap((reply) => ('error' in reply ? [callFailureOf(reply.error).kind] : []));
+  const kinds = [...replies.values()].flatMap((reply) => ('error' in reply ? [failureOf(reply).kind] : []));
   const seesMaster = [...replies.values()].some((reply) => 'status' in reply && reply.status.view.leaseRemainingMs > 0);
   if (!seesMaster && kinds.length * 2 >= replies.size && kinds.includes('dropped')) return true;
   return kinds.some((kind) => LATE.has(kind)) && whyUnknown(replies) !== null;
 }
 
 /** Returns the caller's trouble if that explains why most of these calls failed, and null otherwise. */
-function troubleIn(errors: readonly string[]): Trouble | null {
-  const failures = errors.map(callFailureOf);
+function troubleIn(failures: readonly CallFailure[]): Trouble | null {
   const kinds = failures.map(({ kind }) => kind).filter((kind) => kind in TROUBLES || kind === 'certificate');
-  if (kinds.length * 2 <= errors.length) return null;
-  const fault = failures.find(({ kind }) => kind === 'certificate')?.words;
-  if (fault !== undefined) return { what: fault.replace(/^the node's/, "a node's"), next: certificateAdvice(fault) };
+  if (kinds.length * 2 <= failures.length) return null;
+  const fault = failures.find((failure) => failure.kind === 'certificate');
+  if (fault !== undefined)
+    return { what: fault.words.replace(/^the node's/, "a node's"), next: certificateAdvice(fault) };
   // A stopped container loses its name, and a stopped host its route. That does not explain why the others are late.
   const isMostlyLate = kinds.filter((kind) => LATE.has(kind)).length * 2 > kinds.length;
   const causes = isMostlyLate ? kinds.filter((kind) => kind !== 'name' && kind !== 'route') : kinds;
@@ -76,13 +74,13 @@ function troubleIn(errors: readonly string[]): Trouble | null {
 export function whyUnknown(replies: ReadonlyMap<number, Reply>): Trouble | null {
   const all = [...replies.values()];
   const views = all.flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
-  if (views.length === 0) return troubleIn(all.flatMap((reply) => ('error' in reply ? [reply.error] : [])));
+  if (views.length === 0) return troubleIn(all.flatMap((reply) => ('error' in reply ? [failureOf(reply)] : [])));
   const epoch = Math.max(...views.map((view) => view.epoch));
   const seesLease = views.find((view) => view.epoch === epoch && view.open && view.quorum && !view.takeoverDue);
   const reply = seesLease === undefined ? undefined : replies.get(seesLease.master);
   if (seesLease === undefined || reply === undefined || !('error' in reply)) return null;
-  const trouble = troubleIn([reply.error]);
-  const what = `the master, node ${seesLease.master}, could not be asked (${callFailureOf(reply.error).words})`;
+  const trouble = troubleIn([failureOf(reply)]);
+  const what = `the master, node ${seesLease.master}, could not be asked (${failureOf(reply).words})`;
   return trouble === null ? null : { what, next: trouble.next };
 }
 

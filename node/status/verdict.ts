@@ -8,12 +8,13 @@ import { holdWarnings } from './consumer-status.ts';
 import { damageAdvice } from './damage-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
 import { pauseText } from './pause-status.ts';
-import { callFailureOf, plainWords } from './plain-words.ts';
+import { plainWords } from './plain-words.ts';
 import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
-import { type ClusterStatus, hasMajority, type NodeNote, type NodeState } from './status.ts';
+import { type ClusterStatus, hasMajority, type NodeNote, type NodeState, nodeFailureOf, WARNINGS } from './status.ts';
 import { certificateAdvice, saysLate } from './unasked.ts';
 import { UNLOGGED_TEXT, unloggedAdvice } from './unlogged-status.ts';
 import { UNREADABLE_REMEDY, unreadableText } from './upgrade-status.ts';
+import type { Warning } from './warning.ts';
 
 /**
  * Judges a cluster's status. `phxsql status`, `phxsql doctor` and the status page all show what these pure functions
@@ -77,7 +78,7 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   }
   const work = `${status.standby ? 'Reads' : 'Writes'} work`;
   if (!hasMajority(status)) {
-    const late = status.nodes.filter((node) => !node.reachable && saysLate(node.reason)).map(({ id }) => id);
+    const late = status.nodes.filter((node) => !node.reachable && saysLate(nodeFailureOf(node))).map(({ id }) => id);
     return { severity: 'warning', text: `${work}, but ${nodeList(late)} did not answer in time.`, next: doctor };
   }
   const { reachable, total } = status.voters;
@@ -106,7 +107,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...checkProblems(status, where),
     ...upgradeProblems(status, where),
     ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
-    ...status.warnings.map(warningProblem),
+    ...status[WARNINGS].map(warningProblem),
   ];
   return [...problems.filter(({ level }) => level === 'error'), ...problems.filter(({ level }) => level !== 'error')];
 }
@@ -140,7 +141,7 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
   const whom = `${missing < down.length ? `at least ${missing} of ` : ''}${nodeList(down.map(({ id }) => id))}`;
   const lost = status.voters.reachable === 0 ? '' : ' Use `phxsql force-quorum` only if their data is lost for good.';
-  const late = down.filter(({ reason }) => saysLate(reason)).map(({ id }) => id);
+  const late = down.filter((node) => saysLate(nodeFailureOf(node))).map(({ id }) => id);
   if (late.length < missing) return `Bring back ${whom}.${lost}`;
   return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
 }
@@ -150,8 +151,8 @@ const hasTwoAddresses = ({ notes }: NodeState): boolean => notes.some(({ about }
 /** True if a node runs at an address that the log does not hold yet. */
 const isMoving = ({ nodes }: ClusterStatus): boolean => nodes.some((node) => node.reachable && hasTwoAddresses(node));
 
-const isStopped = ({ reachable, reason, pids }: NodeState): boolean =>
-  !reachable && callFailureOf(reason).kind === 'refused' && pids.supervisor === null;
+const isStopped = (node: NodeState): boolean =>
+  !node.reachable && nodeFailureOf(node).kind === 'refused' && node.pids.supervisor === null;
 
 function outOfService(node: NodeState, status: ClusterStatus, where: string): readonly Problem[] {
   if (node.serving) return [];
@@ -172,8 +173,9 @@ function outOfService(node: NodeState, status: ClusterStatus, where: string): re
 }
 
 function whyUnreachable(node: NodeState, mayHaveMoved: boolean, where: string): readonly [what: string, next: string] {
-  const { id, rpc, reason, pids } = node;
-  const { kind, words } = callFailureOf(reason);
+  const { id, rpc, pids } = node;
+  const failure = nodeFailureOf(node);
+  const { kind, words } = failure;
   const at = addressText(rpc);
   const logs = `\`phxsql logs --node ${id}${where}\``;
   const unreachable = `is unreachable at ${at} (${words})`;
@@ -195,7 +197,7 @@ function whyUnreachable(node: NodeState, mayHaveMoved: boolean, where: string): 
     case 'secret':
       return [unreachable, 'Give every node the same secret_file.'];
     case 'certificate':
-      return [unreachable, certificateAdvice(words)];
+      return [unreachable, certificateAdvice(failure)];
     case 'tls':
       return [unreachable, 'Check [tls] on both hosts, and the certificates with `phxsql ca show`.'];
     case 'other':
@@ -220,11 +222,11 @@ function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: strin
   return [{ level: about === 'settings' ? 'error' : 'warning', check: about, node: id, what: text, next: next[about] }];
 }
 
-function lagProblems(node: NodeState, { warnings }: ClusterStatus): readonly Problem[] {
+function lagProblems(node: NodeState, status: ClusterStatus): readonly Problem[] {
   const { id, state, serving } = node;
   const lagMs = node.lagMs ?? node.lagAtLeastMs ?? 0;
   if (state !== 'slave' || !serving || lagMs <= LAG_MS_MAX) return [];
-  const next = warnings.includes(`node ${id}: ${ONE_WORKER_TEXT}`)
+  const next = status[WARNINGS].some((warning) => warning.node === id && warning.text === ONE_WORKER_TEXT)
     ? 'Its applier uses one worker after deadlocks. If the lag grows, avoid REPLACE and changes of primary keys.'
     : 'Look for a long transaction, a table without a primary key, or a session that holds locks there.';
   const what = `lags ${node.lagMs === null ? 'at least ' : ''}${durationText(lagMs)} behind the master`;
@@ -310,9 +312,8 @@ function upgradeProblems({ unreadable = [], backup }: ClusterStatus, where: stri
 }
 
 /** A warning says what to do in its own text. */
-function warningProblem(warning: string): Problem {
-  const [, node = '0', what = warning] = /^node (\d+): (.*)$/s.exec(warning) ?? [];
-  return { level: 'warning', check: 'status', node: Number(node), what, next: '' };
+function warningProblem({ node, text }: Warning): Problem {
+  return { level: 'warning', check: 'status', node: node ?? 0, what: text, next: '' };
 }
 
 /** Returns the problem as a sentence that names its node. */

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import type { ClusterStatus } from '../../node/status/status.ts';
-import { verdictOf } from '../../node/status/verdict.ts';
+import type { Verdict } from '../../node/status/verdict.ts';
 import { eventually } from '../support/wait.ts';
 import { type Kubernetes, run } from './kubernetes.ts';
 
@@ -90,7 +90,7 @@ export class Namespace {
       );
       assert.ok(
         sound.length === size && status.nodes.length === size && status.master !== null,
-        verdictOf(status).text,
+        (status as ClusterStatus & { verdict: Verdict }).verdict.text,
       );
       return podOf(release, status.master);
     };

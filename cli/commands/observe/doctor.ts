@@ -7,7 +7,7 @@ import { readConfigOfNode } from '../../../node/config/config-of-node.ts';
 import { hostMemoryBytes } from '../../../node/config/server-schema.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
-import type { Reply } from '../../../node/status/reply.ts';
+import { failedReply, type Reply } from '../../../node/status/reply.ts';
 import { membersIn, mergeStatus } from '../../../node/status/status.ts';
 import { problemText } from '../../../node/status/verdict.ts';
 import { judgeAccountHosts } from '../../doctor/account-hosts.ts';
@@ -42,10 +42,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
       const askedAt = systemClock.wall();
       const reply: Reply = await (
         clients.get(node.id)?.status(clients.timeoutMs) ?? Promise.reject(new Error('not known'))
-      ).then(
-        (status) => ({ status }),
-        (error: unknown) => ({ error: error instanceof Error ? error.message : String(error) }),
-      );
+      ).then((status) => ({ status }), failedReply);
       return { node: node.id, reply, askedAt, answeredAt: systemClock.wall() };
     }),
   );

@@ -8,7 +8,7 @@ import { HttpServer } from '../../../node/monitor/http-server.ts';
 import { commandFlagsOf } from '../../../node/monitor/page-data.ts';
 import { answer, routesOf } from '../../../node/monitor/routes.ts';
 import { NO_PIDS } from '../../../node/process/pids-file.ts';
-import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import { type ClusterStatus, FAILURE, type NodeState, WARNINGS } from '../../../node/status/status.ts';
 import { CHROMIUM, launchChromium } from '../../support/chromium.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -53,6 +53,7 @@ const down = (id: number): NodeState =>
   node(id, 'down', {
     reason: `status at db${id}.example.com:17000: No connection established. Last error: Error: connect ECONNREFUSED`,
     reachable: false,
+    [FAILURE]: { kind: 'refused', words: 'connection refused' },
     version: null,
     mysqlVersion: null,
     lagMs: null,
@@ -73,11 +74,13 @@ const HEALTHY: ClusterStatus = {
   mastership: { since: new Date(Date.now() - 1_595_000).toISOString(), why: 'mysqld of node 1 ended' },
   flow: { delayMs: 0, candidate: 1, candidateLagMs: 12, predictedFailoverMs: 4900 },
   warnings: [],
+  [WARNINGS]: [],
   nodes: [node(1, 'slave', { lagMs: 140 }), node(2, 'master'), node(3, 'slave', { lagMs: 35 })],
 };
 const DEGRADED: ClusterStatus = {
   ...HEALTHY,
   warnings: ['node 2: shop.log has no primary key'],
+  [WARNINGS]: [{ node: 2, text: 'shop.log has no primary key' }],
   nodes: [
     node(1, 'slave', { lagMs: 77_864 }),
     node(2, 'master'),

@@ -1,14 +1,21 @@
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { planCluster } from '../../../cli/local/cluster-dir.ts';
-import type { Reply } from '../../../node/status/reply.ts';
+import { failedReply, type Reply } from '../../../node/status/reply.ts';
 import { mergeStatus } from '../../../node/status/status.ts';
 import type { AgentReport, NodeStatus, PurgeStatus, View } from '../../../proto/binlogsvr-types.ts';
+import { fromServiceError } from '../../../proto/rpc-errors.ts';
 import { replicaReport } from './agent-report.ts';
 
 /** Builds the replies of a three-node cluster whose master is node 1. */
 
 export const nodes: readonly NodeAddress[] = planCluster(3, 0).nodes;
+/** Returns the reply for a call that gRPC has failed, given a message such as `status at HOST:PORT: DETAILS`. */
+export function failedCall(message: string): Reply {
+  const [what = '', ...details] = message.split(': ');
+  return failedReply(fromServiceError({ details: details.join(': ') }, what));
+}
+
 export const DOWN: Reply = { error: 'no answer' };
 
 const agentOf = (more: Partial<AgentReport>): AgentReport =>

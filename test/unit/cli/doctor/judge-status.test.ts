@@ -41,9 +41,13 @@ describe('doctor reports what status shows', () => {
 
   it('reports an old prepared XA transaction, and a warning of an unknown kind', () => {
     const preparedXa = [{ xid: "X'61',X'',1", gtid: 'u:5', ms: 3_600_000 }];
-    const status = merge(up(1, { leaseRemainingMs: 9 }, MASTER, { preparedXa }), up(2), up(3));
-    const findings = judgeStatus({ ...status, warnings: [...status.warnings, 'node 3: is new'] }, new Map(), '');
-    expect(findingsText(findings, false, plain)).toMatch(/XA COMMIT X'61'[\s\S]*Node 3 is new\./);
+    const status = merge(
+      up(1, { leaseRemainingMs: 9 }, MASTER, { preparedXa }),
+      up(2),
+      up(3, {}, { warnings: ['is new'] }),
+    );
+    const findings = judgeStatus(status, new Map(), '');
+    expect(findingsText(findings, false, plain)).toMatch(/Node 3 is new\.[\s\S]*XA COMMIT X'61'/);
   });
 
   it('a running DDL is shown, and is no problem', () => {

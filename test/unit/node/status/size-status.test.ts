@@ -7,10 +7,10 @@ import type { Reply } from '../../../../node/status/reply.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
 import { verdictOf } from '../../../../node/status/verdict.ts';
 import type { MemberStatus } from '../../../../proto/binlogsvr-types.ts';
-import { MASTER, up } from '../../../support/fakes/status-replies.ts';
+import { failedCall, MASTER, up } from '../../../support/fakes/status-replies.ts';
 
 const RELEASE = { name: 'db', namespace: 'shop', domain: 'cluster.local' } as Release;
-const NO_POD: Reply = { error: 'status at db-4:17000: Name resolution failed for target dns:db-4:17000' };
+const NO_POD: Reply = failedCall('status at db-4:17000: Name resolution failed for target dns:db-4:17000');
 
 /** Each letter of `kinds` is a member: v for a voter, l for a learner. Only the first `pods` of them run. */
 function adviceFor(wantedVoters: number, kinds: string, pods: number, down = 0): string {

@@ -6,14 +6,16 @@ import { plainWords } from '../../../../node/status/plain-words.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
 import { isWorthRepeating } from '../../../../node/status/unasked.ts';
 import { problemsOf, problemText, verdictOf } from '../../../../node/status/verdict.ts';
-import { master, merge, up } from '../../../support/fakes/status-replies.ts';
+import { failedCall, master, merge, up } from '../../../support/fakes/status-replies.ts';
 
 const REFUSED =
   'status at 127.0.0.1:17010: No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:17010. Resolution note: ';
-const STOPPED: Reply = { error: REFUSED };
-const LATE: Reply = { error: 'status at 127.0.0.1:17010: Deadline exceeded after 1.001s' };
-const DROPPED: Reply = { error: 'status at 127.0.0.1:17010: No connection established. Last error: null' };
-const WRONG_SECRET: Reply = { error: 'status at 127.0.0.1:17010: the caller does not hold the secret of this cluster' };
+const STOPPED: Reply = failedCall(REFUSED);
+const LATE: Reply = failedCall('status at 127.0.0.1:17010: Deadline exceeded after 1.001s');
+const DROPPED: Reply = failedCall('status at 127.0.0.1:17010: No connection established. Last error: null');
+const WRONG_SECRET: Reply = failedCall(
+  'status at 127.0.0.1:17010: the caller does not hold the secret of this cluster',
+);
 const TRY_AGAIN =
   'This host or theirs may be overloaded, or a firewall may be in the way. Try again with a longer --timeout.';
 const NOT_RENEWED =
@@ -127,7 +129,9 @@ describe('the verdict', () => {
     ],
     ['status at h:1: open store: the disk is full', 'Node 2 cannot serve: open store: the disk is full.'],
   ])('explains %s', (error, expected) => {
-    expect(problemsOf(merge(master(), { error }, up(3))).map(problemText)).toEqual([expect.stringContaining(expected)]);
+    expect(problemsOf(merge(master(), failedCall(error), up(3))).map(problemText)).toEqual([
+      expect.stringContaining(expected),
+    ]);
   });
 
   it.each([
@@ -135,7 +139,7 @@ describe('the verdict', () => {
     [['EHOSTUNREACH', 'Deadline exceeded', 'Deadline exceeded'], 'could not be reached in time'],
     [['ENOTFOUND', 'ENOTFOUND', 'Deadline exceeded'], 'host names do not resolve here'],
   ])('blames what most nodes have in common, if the calls fail with %j', (errors, expected) => {
-    const status = merge(...errors.map((error) => ({ error: `status at h:1: ${error}` })));
+    const status = merge(...errors.map((error) => failedCall(`status at h:1: ${error}`)));
     expect(verdictOf(status).text).toContain(expected);
   });
 
