@@ -47,13 +47,13 @@ export class Readability {
     for (;;) {
       const [first, ...rest] = snapshot.readers.filter(({ node }) => !unreadable.some((each) => each.node === node));
       if (first === undefined) {
-        this.#note(unreadable, []);
+        this.#note(snapshot, unreadable, []);
         return 'decided';
       }
       const readers = [first, ...rest] as const;
       try {
         const result = await step(unreadable.length === 0 ? snapshot : { ...snapshot, readers });
-        this.#note(unreadable, readers);
+        this.#note(snapshot, unreadable, readers);
         return unreadable.every(({ isKnown }) => isKnown) ? result : 'decided';
       } catch (error) {
         if (!countsErrors || !isOfTheTable(error)) throw error;
@@ -68,13 +68,14 @@ export class Readability {
     }
   }
 
-  #note(unreadable: readonly Unreadable[], readers: readonly Readonly<{ node: number }>[]): void {
+  #note(snapshot: Snapshot, unreadable: readonly Unreadable[], readers: readonly Readonly<{ node: number }>[]): void {
     this.#failed.clear();
     this.unreadable = unreadable.toSorted((a, b) => a.node - b.node);
     this.readable = readers.map(({ node }) => node).sort((a, b) => a - b);
     const [first] = this.unreadable;
     if (first === undefined) return;
-    const who = readers.length === 0 ? 'no node could' : `node ${first.node} could not`;
+    const server = snapshot.readers.find(({ node }) => node === first.node)?.server ?? `node ${first.node}`;
+    const who = readers.length === 0 ? 'no node could' : `${server} could not`;
     this.skipped = { why: `${who} read it (${first.why})`, lasting: readers.length === 0 };
   }
 }
