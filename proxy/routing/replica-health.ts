@@ -65,6 +65,13 @@ function whyTooOld(known: ClusterKnown, view: View, now: MonoMs): string | null 
   return hasBetter ? 'it has not caught up since it started' : null;
 }
 
+/** A node that has fallen silent does not count, or the last commit of a dead master could end all reads. */
+function behindOthersMs({ nodes, times }: ClusterKnown, { view, behind }: NodeKnown, now: MonoMs): number {
+  const isAhead = (other: NodeKnown): boolean =>
+    (other.view?.appendSeq ?? 0) > (view?.appendSeq ?? 0) && isFresh(times, other, now);
+  return behind !== null && nodes.some(isAhead) ? now - behind.since : 0;
+}
+
 export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBackend[] {
   const replicas: ReplicaBackend[] = [];
   for (const node of known.nodes) {
@@ -72,12 +79,11 @@ export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBa
     if (view === null || !isReadable(known, node, now) || whyAvoided(known, view, now) !== '') continue;
     const lagMs = routedLagOf(known, view, now);
     if (lagMs === null || whyTooOld(known, view, now) !== null) continue;
-    const behindMs = node.behind === null ? 0 : now - node.behind.since;
     replicas.push({
       node: address.id,
       host: address.host,
       port: address.mysql,
-      lagMs: Math.max(lagMs, behindMs),
+      lagMs: Math.max(lagMs, behindOthersMs(known, node, now)),
       local: address.id === known.self,
     });
   }

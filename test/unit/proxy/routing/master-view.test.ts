@@ -84,3 +84,17 @@ it.each([
   expect(replicas.map(({ node }) => node)).toEqual(readable);
   expect(lostReplicas.map(({ node }) => node)).toEqual([2, 3].filter((node) => !(readable as number[]).includes(node)));
 });
+
+it('a replica that is cut off takes readers only while no node with a majority is heard', () => {
+  const agent = { role: 'replica', servingReads: true } as View['agent'];
+  const staleness = { cutOff: true, ms: 20_000, unbounded: false };
+  const own = view({ node: 2, appendSeq: 7, quorum: false, agent, agentAlive: true, staleness });
+  const master = view({ node: 1, appendSeq: 8, quorum: true });
+  let known = initialKnown(nodes(3), 2);
+  const lagAfter = (at: number, ...views: View[]): number | undefined => {
+    for (const each of views) known = learn(known, { kind: 'view', at: monoMs(at), view: each });
+    return proxyViewOf(known, monoMs(at), at).replicas.find(({ node }) => node === 2)?.lagMs;
+  };
+  expect(lagAfter(1000, master, own)).toBe(20_000);
+  expect(lagAfter(30_000, own)).toBe(0);
+});
