@@ -5,11 +5,11 @@ import { monoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { LAST_ANSWERS_MS, type SessionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
+import type { MysqldSession } from '../../mysql/mysqld-sessions.ts';
 import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
 import { Conditions } from '../conditions.ts';
 import { kindOf } from '../state/membership.ts';
 import type { Member } from '../state/values.ts';
-import type { MysqldSession } from './mysqld-sessions.ts';
 
 /** Nothing announces the end of a transaction that passes through no proxy, so mysqld is asked this often. */
 const DIRECT_POLL_MS = 10;

@@ -3,7 +3,7 @@
 import { DEFAULT_DRAIN_MS } from '../../base/messages/drain.ts';
 import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import type { Clients } from '../../binlogsvr/drain/drainer.ts';
-import { MysqldSessions } from '../../binlogsvr/drain/mysqld-sessions.ts';
+import { MysqldSessions } from '../../mysql/mysqld-sessions.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { MemberStatus } from '../../proto/binlogsvr-types.ts';

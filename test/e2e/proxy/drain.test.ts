@@ -6,7 +6,7 @@ import { getPriority, setPriority } from 'node:os';
 import { PassThrough, Readable } from 'node:stream';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { MysqldSessions } from '../../../binlogsvr/drain/mysqld-sessions.ts';
+import { MysqldSessions } from '../../../mysql/mysqld-sessions.ts';
 import { encodeQuery } from '../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import { askOwnMysqldOften } from '../../../node/main/own-mysqld.ts';

@@ -1,21 +1,26 @@
 // Reads from performance_schema what the clients of this node's mysqld are doing.
 
-import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import type { SessionState } from '../../base/messages/drain.ts';
-import type { BusySession } from '../../proto/binlogsvr-types.ts';
+import { INTERNAL_ACCOUNTS } from '../base/accounts.ts';
+import type { SessionState } from '../base/messages/drain.ts';
 
 type Row = readonly unknown[];
 
-export type MysqldSession = BusySession &
-  Readonly<{
-    state: SessionState;
-    /** It runs a statement, or is inside a transaction. */
-    isBusy: boolean;
-    /** It has a transaction of several statements, or keeps table locks between its statements. */
-    isInTransaction: boolean;
-    /** Tells one transaction or single statement of the session from the next. It is 0 if that is not known. */
-    transaction: number;
-  }>;
+export type MysqldSession = Readonly<{
+  id: number;
+  account: string;
+  address: string;
+  ageMs: number;
+  /** The kind of the running statement, such as ALTER TABLE, or ''. */
+  statement: string;
+  statementMs: number;
+  state: SessionState;
+  /** It runs a statement, or is inside a transaction. */
+  isBusy: boolean;
+  /** It has a transaction of several statements, or keeps table locks between its statements. */
+  isInTransaction: boolean;
+  /** Tells one transaction or single statement of the session from the next. It is 0 if that is not known. */
+  transaction: number;
+}>;
 
 /**
  * A join would scan one table for each row of the other. The threads come first, so that a session which is seen
