@@ -54,6 +54,8 @@ export type Observation = Readonly<{
    * mysqld. It would win `campaignedIn + 1`. -1 means none.
    */
   campaignedIn: number;
+  /** See TakeOver.hasAgreed. */
+  hasAgreedToTakeOver?: boolean;
   /** The epoch mysqld is open in (role master) or being opened for. */
   masterEpoch: number;
   /** The last switchover order that was carried out or undone. */
@@ -316,6 +318,8 @@ function pausedFor(o: Observation, { master }: View): string | null {
 /** Another node is master and holds its lease. `unlogged` is set if this node must restart before it can take over. */
 function decideFollower(o: Observation, probe: Probe, view: View, unlogged: string | null): Action {
   const asked = (view.membership?.takesOver ?? 0) !== 0;
+  // The master's drain lets such an XA transaction finish, whereas a restart would call the switchover off.
+  if (asked && unlogged !== null && o.hasAgreedToTakeOver) return wait(`${unlogged}: waiting for them to end`);
   if (asked && unlogged !== null) return restartToLog(o, unlogged, XA_ASKED_TURN_MS, 'before it takes over');
   if (!asked && probe.logsReplicated === true && !o.logReplicaUpdates) {
     return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);

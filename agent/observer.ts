@@ -56,6 +56,7 @@ export class Observer {
       view,
       mysqld,
       campaignedIn: candidacy.campaignedIn,
+      hasAgreedToTakeOver: candidacy.takeOver.hasAgreed,
       masterEpoch: mastership.epoch,
       lastSwitchoverId: mastership.lastSwitchover.id,
       eventsAreStopped: mastership.eventsAreStopped,

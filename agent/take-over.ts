@@ -30,12 +30,18 @@ export function objectionToTakeOver(o: Observation, hasAgreed = false): string |
 export class TakeOver {
   #epoch = 0;
   #objection = '';
+  #hasAgreed = false;
   /** Since when a master has been asking. */
   #askedAt: number | null = null;
 
   /** The epoch from which this node has agreed to take over; 0 if none. */
   get epoch(): number {
     return this.#epoch;
+  }
+
+  /** It has agreed at some time since the master began to ask, so a drain may be under way. */
+  get hasAgreed(): boolean {
+    return this.#hasAgreed;
   }
 
   /** Why it has not agreed; '' if no master asks. */
@@ -50,6 +56,7 @@ export class TakeOver {
     const objection = asked === 0 ? '' : (objectionToTakeOver(o, this.#epoch === asked) ?? this.#staleness(o, now));
     const epoch = asked === 0 || objection !== '' ? 0 : asked;
     const changed = epoch !== this.#epoch || objection !== this.#objection;
+    this.#hasAgreed = asked !== 0 && (this.#hasAgreed || epoch !== 0);
     this.#epoch = epoch;
     this.#objection = objection;
     return changed;

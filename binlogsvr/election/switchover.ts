@@ -1,5 +1,6 @@
 // Coordinates a switchover in the master's binlogsvr.
 
+import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import type { Suspect } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -22,6 +23,11 @@ const READY_SHARE = 0.5;
 const END_MS = 10_000;
 /** A drain is called off if the successor has not agreed for this long. */
 const DISAGREES_MS_MAX = 2000;
+/** A successor's agreement may be older than an XA PREPARE. It gets this long to object, before sessions are ended. */
+const SEES_XA_MS = 1000;
+/** After this long without a question, a successor takes the next one for a new switchover. */
+const FORGETS_MS = 1500;
+const XA_ADVICE = 'Switch over again, and the successor will first restart its mysqld to take over the XA transactions';
 
 type Attempt = Readonly<{
   epoch: number;
@@ -261,19 +267,30 @@ export class Switchover {
     draining.then(done, done);
     const isConnected = (): boolean => peer(to, memberAt(state(), to)?.storeId ?? '').connected;
     const agrees = (): boolean => succession.wordOf(to, epoch)?.refusal === '';
+    const hasPreparedXa = (): boolean => state().xa.prepared.length > 0;
+    const { appliedIndex } = state();
+    const hasNewXa = (): boolean => state().xa.prepared.some(({ from }) => from > appliedIndex);
     const until = (holds: () => boolean, ms: number): Promise<boolean> =>
       succession.until([to], epoch, () => over() || !isConnected() || holds(), clock.now() + ms);
     try {
-      do {
-        await until(() => isDone || !agrees(), DRAIN_MS_MAX);
+      for (let isLastCheck = false; !isLastCheck; ) {
+        // A successor objects while an XA transaction is prepared, which is open work like any other.
+        await until(() => isDone || (!agrees() && !hasPreparedXa()), 2 * DRAIN_MS_MAX);
+        isLastCheck = isDone;
+        if (isLastCheck && hasNewXa()) await until(() => !agrees() || !hasNewXa(), SEES_XA_MS);
         if (!agrees()) await until(agrees, DISAGREES_MS_MAX);
         if (over()) throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master during the drain`);
         if (!isConnected() || !agrees()) {
           const why = isConnected() ? succession.objection(to, epoch) : `node ${to} does not answer`;
           this.#p.log.event('session', 'a switchover was called off during its drain', { to, reason: why });
-          throw refused(`it was called off during the drain, and no transaction was ended: ${why}`);
+          const calledOff = `it was called off during the drain, and no transaction was ended: ${why}`;
+          if (!isConnected() || !hasPreparedXa()) throw refused(calledOff);
+          abort.abort();
+          drainer.end();
+          await delay(clock, FORGETS_MS);
+          throw refused(`${calledOff}. ${XA_ADVICE}`);
         }
-      } while (!isDone);
+      }
       return await draining;
     } finally {
       abort.abort();
