@@ -13,7 +13,7 @@ import { asUnsafe, attach } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
-import { killSessions } from './sessions.ts';
+import { killLockWaiters, killSessions } from './sessions.ts';
 
 const REPORT_MS_MAX = 1_000;
 const READ_ONLY_MS_MAX = 1_500;
@@ -78,6 +78,7 @@ export async function quiesce(
     throw new MysqldUnsafeError('commits are waiting that can no longer reach the log');
   // An applier writes in spite of super_read_only.
   if (watch.standby) await admin.work([STOP_FOLLOWING], readOnlyMs).catch(asUnsafe('stop following the source'));
+  await killLockWaiters(context);
   // Events write too. Also, MySQL 9.7.4 loses ten seconds if a SHUTDOWN finds the scheduler running here.
   await killSessions(
     context,

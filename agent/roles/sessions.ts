@@ -3,6 +3,7 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { SESSION_ATTRIBUTE } from '../../base/messages/proxy-session.ts';
+import { LOCK_WAITERS_SQL, waitersInKillOrder } from '../../mysql/lock-waiters.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import type { AgentContext } from '../shared/context.ts';
 
@@ -41,12 +42,37 @@ export function killReadOnlySessions(context: AgentContext): Promise<void> {
   return killListed(context, `${sessionsExcept([sync, proxy, verify])} AND NOT (${MAY_STAY})`, []);
 }
 
-async function killListed({ admin, log }: AgentContext, listSql: string, before: readonly string[]): Promise<void> {
+/**
+ * This has to come before offline_mode, which ends sessions in any order. A waiter would get the named lock of a holder
+ * that was ended before it, and do its work beside that holder and the next waiter. It never rejects.
+ */
+export async function killLockWaiters(context: AgentContext): Promise<void> {
+  const list = async (): Promise<readonly number[]> => {
+    const [rows = []] = await context.admin.work([LOCK_WAITERS_SQL], SESSIONS_MS_MAX);
+    return waitersInKillOrder(rows).flatMap(({ id, account }) => (account === INTERNAL_ACCOUNTS.agent ? [] : id));
+  };
+  try {
+    await killInOrder(context, await list(), list);
+  } catch (error) {
+    context.log.warn('cannot end the waiters of named locks before their holders', { reason: reasonOf(error) });
+  }
+}
+
+async function killListed(context: AgentContext, listSql: string, before: readonly string[]): Promise<void> {
+  const { admin } = context;
   const list = async (first: readonly string[]): Promise<readonly number[]> => {
     const results = await admin.work([...first, listSql], SESSIONS_MS_MAX).catch(asUnsafe('close the sessions'));
     return (results[first.length] ?? []).map((row) => Number(row['id'])).filter(Number.isSafeInteger);
   };
-  for (let ids = await list(before); ids.length > 0; ) {
+  await killInOrder(context, await list(before), () => list([]));
+}
+
+async function killInOrder(
+  { admin, log }: AgentContext,
+  listed: readonly number[],
+  listAgain: () => Promise<readonly number[]>,
+): Promise<void> {
+  for (let ids = listed; ids.length > 0; ) {
     const kills = ids.map((id) => `KILL ${id}`);
     try {
       await admin.work(kills, SESSIONS_MS_MAX);
@@ -56,7 +82,7 @@ async function killListed({ admin, log }: AgentContext, listSql: string, before:
       log.debug('session was gone already', { reason: reasonOf(error) });
       const failedAt = Math.max(0, ids.indexOf(Number(/\d+$/.exec(reasonOf(error))?.[0])));
       if (failedAt === ids.length - 1) return;
-      const open = new Set(await list([]));
+      const open = new Set(await listAgain());
       ids = ids.slice(failedAt + 1).filter((id) => open.has(id));
     }
   }

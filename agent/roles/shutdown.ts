@@ -8,7 +8,7 @@ import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { quiesce, releaseEpoch } from './demotion.ts';
 import { awaitLastReaders } from './last-readers.ts';
-import { killSessions } from './sessions.ts';
+import { killLockWaiters, killSessions } from './sessions.ts';
 
 const DRAIN_MS_MAX = 3_000;
 const STOP_REPLICA_MS_MAX = 3_000;
@@ -57,6 +57,7 @@ async function prepare(context: AgentContext, epoch: number): Promise<boolean> {
     void context.expose({ attachEpoch: 0 });
   } else {
     if (context.stopping() && context.role() === 'replica') await awaitLastReaders(context);
+    await killLockWaiters(context);
     context.say('shutting down: stopping replication');
     await admin
       .work(['SET GLOBAL offline_mode = ON', 'STOP REPLICA'], STOP_REPLICA_MS_MAX)

@@ -349,6 +349,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
         .map(({ id, user }) => ({ id, user })),
   ],
   [/^SELECT THREAD_ID FROM .*event_worker/, () => []],
+  [/^SELECT 'WAITER' AS kind/, () => []],
   [/^KILL (\d+)$/, (mysqld, [, id]) => mysqld.killSession(Number(id))],
 ];
 
