@@ -77,12 +77,13 @@ export class Commands implements CommandSession {
   #answerFromSaved(text: Buffer, command: Command): Promise<void> | null {
     const { channel, servers } = this.#parts;
     const { lastStatement, status } = servers.state;
-    const { saved } = lastStatement;
-    if (saved === null || command.long !== null) return null;
+    const { saved, savedFoundRows, leftNoWarnings } = lastStatement;
+    if (command.long !== null) return null;
     const sql = text.toString('latin1');
-    const query = withSavedCount(sql, saved);
+    const query = withSavedCount(sql, saved?.rowCount ?? null, savedFoundRows);
     if (query !== null) return this.#query({ ...command, payload: encodeQueryFor(query, this.hasAttributes) });
-    const packets = isShowWarnings(sql) ? (saved.warnings ?? noWarnings(this.#capabilities, status)) : null;
+    if (!isShowWarnings(sql)) return null;
+    const packets = leftNoWarnings ? noWarnings(this.#capabilities, status) : (saved?.warnings ?? null);
     if (packets === null) return null;
     lastStatement.showedSavedWarnings();
     channel.write(packets);

@@ -122,10 +122,14 @@ export class ReplicaLink {
     return this.session?.lost === null && this.#on.isPendingOn(this.session);
   }
 
-  /** Whether the client may still fetch rows or warnings that only this session has. */
+  /** Whether the client may still fetch rows or warnings that only this session has, or the row counts of a successor. */
   get #hasResults(): boolean {
     const { lastStatement } = this.#client;
-    return this.hasCursor || (lastStatement.warningCount > 0 && lastStatement.serverFor(true) === this.session);
+    const { successor, view, readOnly } = this.#host;
+    const node = this.session?.target.node;
+    const isPromoted = !readOnly && (node === successor?.node || node === view.elected);
+    if (isPromoted && lastStatement.serverFor(false) === this.session) return true;
+    return this.hasCursor || (lastStatement.mayHaveWarnings && lastStatement.serverFor(true) === this.session);
   }
 
   /** Ends the session if the port's new view forbids it. */

@@ -50,6 +50,9 @@ export type Statement = Readonly<{
   stepwise: boolean;
   /** It asks for warnings, which preparing a statement replaces too. */
   asksWarnings: boolean;
+  asksFoundRows: boolean;
+  /** It leaves FOUND_ROWS() as it is. */
+  keepsFoundRows: boolean;
   /** Of a read: the names that may be views. */
   tables: readonly TableName[];
   /** It calls a stored function from `[split] read_functions`. */
@@ -85,6 +88,8 @@ const NONE: Statement = {
   follows: false,
   stepwise: false,
   asksWarnings: false,
+  asksFoundRows: false,
+  keepsFoundRows: false,
   tables: [],
   callsReadFunction: false,
   redefines: false,
@@ -105,7 +110,7 @@ export const UNKNOWN_STATEMENT: Statement = {
 export const UNREAD_STATEMENT: Statement = { ...UNKNOWN_STATEMENT, stepwise: true, locksTables: true };
 
 /** A command without SQL text. The server reports what it changes. */
-export const WITHOUT_SQL: Statement = { ...NONE, locksRows: true, selfContained: [true] };
+export const WITHOUT_SQL: Statement = { ...NONE, locksRows: true, keepsFoundRows: true, selfContained: [true] };
 
 const READS: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'TABLE']);
 const WRITES_ROWS: ReadonlySet<string> = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE']);
@@ -167,10 +172,13 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
     const judged = parts.map((tokens) => judgeOne(sql, tokens, known));
     // Only the first statement can ask about the previous command.
     const { follows, asksWarnings } = judged[0] ?? NONE;
+    const counting = judged.findIndex((each) => !each.keepsFoundRows);
     const all: Statement = {
       ...judged.reduce(join, { ...NONE, cost: 'write' }),
       follows,
       asksWarnings,
+      asksFoundRows: judged.some((each, i) => each.asksFoundRows && (counting < 0 || i <= counting)),
+      keepsFoundRows: counting < 0,
       stepwise: true,
       locksTables: lexed.doubt === '' ? judged.some((each) => each.locksTables) : mentionsWriteLock(sql),
       selfContained: judged.flatMap((each) => each.selfContained),
@@ -259,6 +267,7 @@ function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions):
   const first = firstWord(tokens);
   const found = lookInto(tokens, first, known);
   let statement = judgeKind(first, tokens, found);
+  if (keepsFoundRows(first, tokens)) statement = { ...statement, keepsFoundRows: true };
   if (found.locks) statement = { ...statement, namedLocks: true };
   if (found.userVariables) statement = { ...statement, variables: userVariables(sql, tokens, first) };
   if (!CONTROLS.has(first) && !DEFINES.has(first)) return statement;
@@ -267,11 +276,20 @@ function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions):
   return {
     ...statement,
     selfContained: [defines || !queries],
+    asksFoundRows: statement.asksFoundRows && !defines,
     redefines: DEFINES.has(first),
     collation: first === 'SET' ? collationOfNames(sql, tokens) : null,
     kill: first === 'KILL' ? parseKill(sql, tokens) : null,
   };
 }
+
+/** MySQL replaces the count in a query, in an UPDATE, and in most kinds of SHOW. A trigger never does. */
+function keepsFoundRows(first: string, tokens: readonly Token[]): boolean {
+  if (first === 'SHOW') return isWord(tokens[1], 'WARNINGS', 'ERRORS', 'CREATE', 'GRANTS');
+  if (first === 'INSERT' || first === 'REPLACE' || first === 'CREATE') return !hasWord(tokens, 'SELECT');
+  return !READS.has(first) && !MAY_COUNT_ROWS.has(first);
+}
+const MAY_COUNT_ROWS: ReadonlySet<string> = new Set(['UPDATE', 'DO', 'VALUES', 'DESCRIBE', 'DESC', 'CALL', 'EXECUTE']);
 
 /** The collation of SET NAMES x [COLLATE y], unless the statement sets a character set in another way too. */
 function collationOfNames(sql: Buffer, tokens: readonly Token[]): string | null {
@@ -332,6 +350,7 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
   switch (first) {
     case 'SET':
       if (isWord(tokens[1], 'ROLE')) return leaves('SET ROLE');
+      if (isWord(tokens[1], 'RESOURCE')) return leaves('SET RESOURCE GROUP');
       return marks;
     case 'SHOW': {
       const words = tokens.filter(({ kind }) => kind === 'word').map((token) => (token as { text: string }).text);
@@ -376,6 +395,7 @@ type Found = Readonly<{
     | 'tracking'
     | 'follows'
     | 'asksWarnings'
+    | 'asksFoundRows'
     | 'callsReadFunction'
   >;
   userVariables: boolean;
@@ -395,6 +415,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
   let follows = false;
   let usesInsertId = false;
   let asksWarnings = false;
+  let asksFoundRows = false;
   let callsReadFunction = false;
   let tracking = NONE.tracking;
   const table = WRITES_ROWS.has(first) ? targetTable(tokens) : -1;
@@ -426,11 +447,21 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
     else if (called === 'lock') locks = true;
     else if (called === 'unknown') unknownFunction = token.text;
     if (token.kind === 'word' && token.text === 'LAST_INSERT_ID') usesInsertId = true;
+    if (called === 'follow' && token.text === 'FOUND_ROWS') asksFoundRows = true;
   });
   const why = unknownFunction === '' ? '' : `the function ${unknownFunction.slice(0, 64)}, which may write`;
   const whyEndsWithMaster = why || (userVariables ? 'user variables' : '');
   return {
-    marks: { whyOnlyMaster: why, whyEndsWithMaster, usesInsertId, tracking, follows, asksWarnings, callsReadFunction },
+    marks: {
+      whyOnlyMaster: why,
+      whyEndsWithMaster,
+      usesInsertId,
+      tracking,
+      follows,
+      asksWarnings,
+      asksFoundRows,
+      callsReadFunction,
+    },
     userVariables,
     locks,
     writesOrLocks,

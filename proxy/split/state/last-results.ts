@@ -73,9 +73,10 @@ const SELECT_COUNT = /^SELECT\s+((ROW_COUNT|FOUND_ROWS)\(\))(\s+AS\s+(?:\w+|`\w+
 export const isShowWarnings = (sql: string): boolean => SHOW_WARNINGS.test(sql.trim());
 
 /** If `sql` selects only ROW_COUNT() or FOUND_ROWS(), returns a query that gives the saved value on any server. */
-export function withSavedCount(sql: string, { rowCount, foundRows }: LastResults): string | null {
+export function withSavedCount(sql: string, rowCount: string | null, foundRows: string | null): string | null {
   const [, call, name, alias] = SELECT_COUNT.exec(sql.trim()) ?? [];
   if (name === undefined) return null;
   const value = name.toUpperCase() === 'ROW_COUNT' ? rowCount : foundRows;
+  if (value === null) return null;
   return `SELECT CAST(${value} AS SIGNED)${alias ?? ` AS \`${call}\``}`;
 }

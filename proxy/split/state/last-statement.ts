@@ -13,6 +13,11 @@ export class LastStatement {
   /** The server whose OK packets repeat that count by themselves. */
   #countedBy: BackendSession | null = null;
   #saved: LastResults | null = null;
+  /** FOUND_ROWS() outlasts statements such as COMMIT, so its server may be an earlier one. */
+  #foundRowsOn: BackendSession | 'nowhere' | 'a lost server' = 'nowhere';
+  #savedFoundRows: string | null = null;
+  /** The last statement was a read without warnings on a replica that is gone. */
+  #wasCleanRead = false;
   /** The last statement asked for the warnings of an earlier one. They are still there, but it did not count them. */
   listedWarnings = false;
 
@@ -34,7 +39,28 @@ export class LastStatement {
     return this.#saved;
   }
 
+  get savedFoundRows(): string | null {
+    return this.#savedFoundRows;
+  }
+
+  /** The server of the last statement would give a wrong FOUND_ROWS(). */
+  get hasFoundRowsElsewhere(): boolean {
+    return this.#foundRowsOn !== 'nowhere' && this.#foundRowsOn !== this.#ranOn;
+  }
+
+  /** Whether the server of the last statement is gone, and would have listed no warnings. */
+  get leftNoWarnings(): boolean {
+    if (this.#saved !== null) return this.#saved.warnings === null;
+    return this.#wasCleanRead && this.serverFor(true) === 'a lost server' && !this.mayHaveWarnings;
+  }
+
+  foundRowsOn(backend: BackendSession): void {
+    this.#foundRowsOn = backend;
+    this.#savedFoundRows = null;
+  }
+
   keep(master: BackendSession, results: LastResults): void {
+    if (this.#foundRowsOn === master) this.#savedFoundRows = results.foundRows;
     if (this.#ranOn === master && this.serverFor(true) === master && this.#ownError === null) this.#saved = results;
   }
 
@@ -81,11 +107,15 @@ export class LastStatement {
   }
 
   forget(backend: BackendSession): void {
+    if (this.#foundRowsOn === backend) this.#foundRowsOn = 'a lost server';
+    if (this.#ranOn === backend) this.#wasCleanRead = !backend.isMaster && !this.mayHaveWarnings;
     if (this.#ranOn === backend) this.#ranOn = 'a lost server';
     if (this.#preparedOn === backend) this.#preparedOn = null;
   }
 
   reset(): void {
+    this.#foundRowsOn = 'nowhere';
+    this.#savedFoundRows = null;
     this.#saved = null;
     if (this.#ranOn === 'a lost server') this.#ranOn = 'nowhere';
     this.#preparedOn = null;

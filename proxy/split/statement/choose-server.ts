@@ -23,6 +23,8 @@ const MASTER: Choice = { kind: 'master' };
 export const NEEDS_TWO_SERVERS =
   'this asks about the previous statement, which a replica ran, and also for something that only the master knows: ' +
   'ask for them separately, or begin the previous statement with /*phxsql:master*/';
+const COUNTED_ELSEWHERE =
+  'another server has counted the rows for FOUND_ROWS(): repeat the query, and ask directly after it';
 
 /** A long command is streamed and cannot be repeated, so it always goes to the master. */
 export function chooseServer(servers: Servers, statement: Statement, command: Command): Choice {
@@ -40,10 +42,12 @@ export function chooseServer(servers: Servers, statement: Statement, command: Co
 }
 
 /** Returns the error for a statement that asks for something that was lost with a server, and otherwise ''. */
-export function whatIsLost({ state }: Servers, { usesInsertId, follows, asksWarnings }: Statement): string {
+export function whatIsLost({ state }: Servers, statement: Statement): string {
+  const { usesInsertId, follows, asksWarnings, asksFoundRows } = statement;
   if (usesInsertId && state.insertId === 'lost') return 'LAST_INSERT_ID() of this session was lost with its master';
   const isGone = follows && state.lastStatement.serverFor(asksWarnings) === 'a lost server';
-  return isGone ? 'the server that ran the previous statement is gone' : '';
+  if (isGone) return 'the server that ran the previous statement is gone';
+  return asksFoundRows && state.lastStatement.hasFoundRowsElsewhere ? COUNTED_ELSEWHERE : '';
 }
 
 function followReplica(servers: Servers, statement: Statement, replica: BackendSession): Choice {

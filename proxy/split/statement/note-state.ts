@@ -48,6 +48,7 @@ export class AnswerNotes {
     this.#listed = this.learn(ok, this.#results);
     this.#results += 1;
     if (!this.#keepsWarnings) state.lastStatement.counted(ok.warnings);
+    if (this.#statement?.keepsFoundRows === false) state.lastStatement.foundRowsOn(this.#backend);
     if (!this.#backend.isMaster) return;
     if (!complete) state.unreported = true;
     const commit = commits.judge(this.#statement, ok, state.whyOnlyMaster !== '');
