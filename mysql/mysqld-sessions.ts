@@ -2,6 +2,7 @@
 
 import { INTERNAL_ACCOUNTS } from '../base/accounts.ts';
 import type { SessionState } from '../base/messages/drain.ts';
+import { NAMED_LOCK_STAGES, NAMED_LOCK_TYPES } from './lock-waiters.ts';
 
 type Row = readonly unknown[];
 
@@ -14,39 +15,58 @@ export type MysqldSession = Readonly<{
   statement: string;
   statementMs: number;
   state: SessionState;
-  /** It runs a statement, or is inside a transaction. */
+  /** It runs a statement, or has open work. */
   isBusy: boolean;
-  /** It has a transaction of several statements, or keeps table locks between its statements. */
-  isInTransaction: boolean;
+  /** It has a transaction of several statements, or a lock that outlasts a statement. */
+  hasOpenWork: boolean;
   /** Tells one transaction or single statement of the session from the next. It is 0 if that is not known. */
   transaction: number;
 }>;
+
+/** mysqld searches its threads once for each id in a condition. Beyond this many, reading them all is as fast. */
+const LOOKUPS_MAX = 32;
+const LOCK_INSTRUMENT = 'wait/lock/metadata/sql/mdl';
 
 /**
  * A join would scan one table for each row of the other. The threads come first, so that a session which is seen
  * sleeping has finished changing the other tables. INNODB_TRX is no help, because it is cached and omits a bare BEGIN.
  */
-const SESSIONS_SQL = `
+function statesSql(ids: readonly number[] | null): string {
+  const threads = ids?.map((id) => `PS_THREAD_ID(${id})`).join();
+  const only = (column: string): string => (threads === undefined ? '' : `AND ${column} IN (${threads})`);
+  return `
   SELECT 'thread', THREAD_ID, JSON_ARRAY(PROCESSLIST_ID, PROCESSLIST_USER, PROCESSLIST_HOST, PROCESSLIST_COMMAND,
-      PROCESSLIST_STATE, PROCESSLIST_TIME, INSTRUMENTED, UPPER(PROCESSLIST_INFO) LIKE '%LOAD%LOCAL%INFILE%')
+      PROCESSLIST_STATE, PROCESSLIST_TIME, INSTRUMENTED, UPPER(PROCESSLIST_INFO) LIKE '%LOAD%LOCAL%INFILE%') AS facts
     FROM performance_schema.threads WHERE TYPE = 'FOREGROUND' AND PROCESSLIST_USER IS NOT NULL
-      AND NAME NOT LIKE 'thread/sql/replica%'
-  UNION ALL SELECT 'transaction', THREAD_ID, JSON_ARRAY(EVENT_ID, TIMER_WAIT DIV 1000000000, AUTOCOMMIT)
-    FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE'
-  UNION ALL SELECT IF(END_EVENT_ID IS NULL, 'statement', 'xaEnd'), THREAD_ID,
-      JSON_ARRAY(EVENT_ID, EVENT_NAME, TIMER_WAIT DIV 1000000000)
-    FROM performance_schema.events_statements_current WHERE NESTING_EVENT_LEVEL = 0 AND (END_EVENT_ID IS NULL
-      OR EVENT_NAME IN ('statement/sql/xa_commit', 'statement/sql/xa_rollback') AND MYSQL_ERRNO = 0)
-  UNION ALL SELECT 'lock', OWNER_THREAD_ID, JSON_ARRAY()
-    FROM performance_schema.metadata_locks WHERE OBJECT_TYPE IN ('TABLE', 'GLOBAL')
+      AND NAME NOT LIKE 'thread/sql/replica%' ${only('THREAD_ID')}
+  UNION ALL SELECT IF(XA_STATE <=> 'PREPARED', 'prepared', 'transaction'), THREAD_ID,
+      JSON_ARRAY(EVENT_ID, TIMER_WAIT DIV 1000000000, AUTOCOMMIT)
+    FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' ${only('THREAD_ID')}
+  UNION ALL SELECT DISTINCT IF(OBJECT_TYPE IN (${NAMED_LOCK_TYPES}), 'namedLock', 'lock'), OWNER_THREAD_ID, '[]'
+    FROM performance_schema.metadata_locks WHERE LOCK_STATUS = 'GRANTED' ${only('OWNER_THREAD_ID')}
   UNION ALL SELECT 'enabled', 0, JSON_ARRAY(NAME) FROM performance_schema.setup_consumers WHERE ENABLED = 'YES'
   UNION ALL SELECT 'enabled', 0, JSON_ARRAY(NAME) FROM performance_schema.setup_instruments
-    WHERE NAME IN ('transaction', 'wait/lock/metadata/sql/mdl') AND ENABLED = 'YES'`;
+    WHERE NAME IN ('transaction', '${LOCK_INSTRUMENT}') AND ENABLED = 'YES'`;
+}
+
+/** This adds the statements, which take as long to read as all the rest. */
+const SESSIONS_SQL = `${statesSql(null)}
+  UNION ALL SELECT IF(END_EVENT_ID IS NULL, 'statement', 'justPrepared'), THREAD_ID,
+      JSON_ARRAY(EVENT_ID, EVENT_NAME, TIMER_WAIT DIV 1000000000)
+    FROM performance_schema.events_statements_current WHERE NESTING_EVENT_LEVEL = 0
+      AND (END_EVENT_ID IS NULL OR EVENT_NAME = 'statement/sql/xa_prepare')`;
+
+/**
+ * A COM_CHANGE_USER that waits for a password looks like one that has just been answered, so it counts as waiting only
+ * after this time. At worst one more statement passes, and the drain waits for it. information_schema.PROCESSLIST
+ * would show the difference, but hangs during that wait.
+ */
+export const CHANGE_USER_MS = 50;
 
 /** Either list shows transactions, if all of it is enabled. The locks show one only once it has used a table. */
 const SHOWS_TRANSACTIONS: readonly (readonly string[])[] = [
   ['global_instrumentation', 'thread_instrumentation', 'events_transactions_current', 'transaction'],
-  ['global_instrumentation', 'thread_instrumentation', 'wait/lock/metadata/sql/mdl'],
+  ['global_instrumentation', 'thread_instrumentation', LOCK_INSTRUMENT],
 ];
 const NO_CLIENTS: ReadonlySet<unknown> = new Set([
   ...Object.values(INTERNAL_ACCOUNTS),
@@ -54,67 +74,106 @@ const NO_CLIENTS: ReadonlySet<unknown> = new Set([
   'event_scheduler',
 ]);
 const STATEMENT_COMMANDS: ReadonlySet<unknown> = new Set(['Query', 'Execute', 'Prepare', 'Fetch']);
-const LOGIN_COMMANDS: ReadonlySet<unknown> = new Set(['Connect', 'Change user']);
 /** mysqld shows a statement in these stages for a moment after it has sent the answer. */
 const LAST_STAGES: ReadonlySet<unknown> = new Set(['freeing items', 'logging slow query', 'cleaning up']);
 
+type ThreadRows = Partial<
+  Record<'thread' | 'transaction' | 'prepared' | 'justPrepared' | 'statement' | 'lock' | 'namedLock', Row>
+>;
+type Snapshot = Readonly<{ threads: readonly ThreadRows[]; enabled: ReadonlySet<unknown> }>;
+type States = ReadonlyMap<number, SessionState>;
+
+/** It runs one query at a time. Each answer is from a moment after the call, and callers that wait together share it. */
 export class MysqldSessions {
   readonly #query: (sql: string) => Promise<readonly Row[]>;
+  readonly #askedIds = new Set<number>();
   #running: Promise<unknown> = Promise.resolve();
-  #next: Promise<readonly MysqldSession[]> | null = null;
+  #nextList: Promise<readonly MysqldSession[]> | null = null;
+  #nextStates: Promise<States> | null = null;
 
   constructor(query: (sql: string) => Promise<readonly Row[]>) {
     this.#query = query;
   }
 
-  /** Returns the sessions at some moment after this call. All who call during one query share the next one. */
   list(): Promise<readonly MysqldSession[]> {
-    if (this.#next === null) {
-      this.#next = this.#running.then(async () => {
-        this.#next = null;
-        return sessionsIn(await this.#query(SESSIONS_SQL));
-      });
-      this.#running = this.#next.catch(() => {}); // The callers get the error.
+    this.#nextList ??= this.#enqueue(async () => {
+      this.#nextList = null;
+      return sessionsIn(await this.#read(SESSIONS_SQL));
+    });
+    return this.#nextList;
+  }
+
+  /** Takes ids of the process list. For a few of them it is much cheaper than `list`. */
+  async statesOf(ids: readonly number[]): Promise<readonly SessionState[]> {
+    if (ids.length === 0) return [];
+    for (const id of ids) this.#askedIds.add(id);
+    this.#nextStates ??= this.#enqueue(() => {
+      const asked = [...this.#askedIds];
+      this.#askedIds.clear();
+      this.#nextStates = null;
+      return this.#readStates(asked);
+    });
+    const states = await this.#nextStates;
+    return ids.map((id) => states.get(id) ?? 'unknown');
+  }
+
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#running.then(work);
+    this.#running = result.catch(() => {}); // The callers get the error.
+    return result;
+  }
+
+  async #readStates(ids: readonly number[]): Promise<States> {
+    let snapshot = await this.#read(statesSql(ids.length > LOOKUPS_MAX ? null : ids));
+    const needsStatements = snapshot.threads.some(
+      ({ prepared, lock, thread: [, , , command] = [] }) => (prepared && !lock) || command === 'Change user',
+    );
+    if (needsStatements || !snapshot.enabled.has(LOCK_INSTRUMENT)) snapshot = await this.#read(SESSIONS_SQL);
+    return new Map(sessionsIn(snapshot).map(({ id, state }) => [id, state]));
+  }
+
+  async #read(sql: string): Promise<Snapshot> {
+    const threads = new Map<unknown, ThreadRows>();
+    const enabled = new Set<unknown>();
+    for (const [kind, thread, json] of await this.#query(sql)) {
+      const values = JSON.parse(String(json)) as Row;
+      if (kind === 'enabled') enabled.add(values[0]);
+      else threads.set(thread, { ...threads.get(thread), [String(kind)]: values });
     }
-    return this.#next;
+    return { threads: [...threads.values()], enabled };
   }
 }
 
-type ThreadRows = Partial<Record<'thread' | 'transaction' | 'statement' | 'xaEnd' | 'lock', Row>>;
-
-function sessionsIn(rows: readonly Row[]): readonly MysqldSession[] {
-  const threads = new Map<unknown, ThreadRows>();
-  const enabled = new Set<unknown>();
-  for (const [kind, thread, json] of rows) {
-    const values = JSON.parse(String(json)) as Row;
-    if (kind === 'enabled') enabled.add(values[0]);
-    else threads.set(thread, { ...threads.get(thread), [String(kind)]: values });
-  }
+function sessionsIn({ threads, enabled }: Snapshot): readonly MysqldSession[] {
   const showsTransactions = SHOWS_TRANSACTIONS.some((names) => names.every((name) => enabled.has(name)));
-  return [...threads.values()].flatMap((each) => sessionOf(each, showsTransactions) ?? []);
+  // Without the list of locks, any session may be the one for whose named lock another waits.
+  const hidesHolder =
+    !enabled.has(LOCK_INSTRUMENT) &&
+    threads.some(({ thread: [, , , , stage] = [] }) => NAMED_LOCK_STAGES.includes(String(stage)));
+  return threads.flatMap((each) => sessionOf(each, showsTransactions && !hidesHolder) ?? []);
 }
 
-function sessionOf(
-  { thread, transaction, statement, xaEnd, lock }: ThreadRows,
-  showsTransactions: boolean,
-): MysqldSession | null {
+function sessionOf(rows: ThreadRows, showsOpenWork: boolean): MysqldSession | null {
+  const { thread, prepared, justPrepared, statement, lock, namedLock } = rows;
   const [id, user, host, command, stage, seconds, instrumented, loadsFile] = thread ?? [];
   if (thread === undefined || NO_CLIENTS.has(user)) return null;
+  // MySQL shows a prepared XA transaction as active even after its end. Its locks are exact, but an empty one has none.
+  const transaction = rows.transaction ?? (justPrepared || lock ? prepared : undefined);
   const [transactionId = 0, transactionMs, autocommit] = transaction ?? [];
   const [statementId = 0, eventName, elapsedMs] = statement ?? [];
   const isRunning = STATEMENT_COMMANDS.has(command);
-  // MySQL still shows a prepared XA transaction as active after its session has committed it.
-  const isActive = transaction !== undefined && xaEnd === undefined;
-  const isInTransaction = command === 'Sleep' ? isActive || lock !== undefined : autocommit === 'NO';
+  const hasOpenWork =
+    namedLock !== undefined || (command === 'Sleep' ? (transaction ?? lock) !== undefined : autocommit === 'NO');
+  const commandMs = Number(elapsedMs ?? Number(seconds) * 1000);
   const stateOf = (): SessionState => {
-    const mayAwaitClient = (loadsFile || LOGIN_COMMANDS.has(command)) && !LAST_STAGES.has(stage);
-    if (command !== 'Sleep') return mayAwaitClient ? 'unknown' : 'running';
+    // A login is listed only once its password has been accepted, so it needs nothing more from its client.
+    const mayAwaitClient = loadsFile || (command === 'Change user' && commandMs >= CHANGE_USER_MS);
+    if (command !== 'Sleep') return mayAwaitClient && !LAST_STAGES.has(stage) ? 'unknown' : 'running';
     // A sleeping session has this stage from the first byte of a request until the last.
     if (stage === 'starting') return 'unknown';
-    if (isInTransaction) return 'open';
-    return showsTransactions && instrumented === 'YES' ? 'idle' : 'unknown';
+    if (hasOpenWork) return 'open';
+    return showsOpenWork && instrumented === 'YES' ? 'idle' : 'unknown';
   };
-  const commandMs = Number(elapsedMs ?? Number(seconds) * 1000);
   const kind = /^statement\/sql\/(.+)/.exec(String(eventName))?.[1] ?? String(command);
   return {
     id: Number(id),
@@ -124,8 +183,9 @@ function sessionOf(
     statement: isRunning ? kind.replaceAll('_', ' ').toUpperCase() : '',
     statementMs: isRunning ? commandMs : 0,
     state: stateOf(),
-    isBusy: isRunning || isInTransaction,
-    isInTransaction,
-    transaction: Number(isInTransaction ? transactionId : statementId),
+    isBusy: isRunning || hasOpenWork,
+    hasOpenWork,
+    // The work under a named lock may have any number of transactions.
+    transaction: namedLock ? 0 : Number(hasOpenWork ? transactionId : statementId),
   };
 }

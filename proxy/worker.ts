@@ -1,6 +1,6 @@
 // This file runs the client ports of one proxy worker process.
 
-import { withDeadline } from '../base/async.ts';
+import { delay, withDeadline } from '../base/async.ts';
 import { atEveryBeat, BEAT_MS } from '../base/heartbeat.ts';
 import { LAST_ANSWERS_MS } from '../base/messages/drain.ts';
 import type { ProxySession } from '../base/messages/proxy-session.ts';
@@ -24,6 +24,8 @@ import { SplitPort, type SplitSettings, type SplitStats } from './split/split-po
 const READ_BUFFER_BYTES = 64 * 1024;
 /** The lease bound is checked this often while no idle session could be due before the next check. */
 const CALM_WATCH_MS = 2000;
+/** The workers of a node are told to stop together, and reach their limits within this time of each other. */
+const OTHER_WORKERS_MS = 250;
 
 export type ProxyWorkerOptions = Readonly<{
   self: NodeAddress;
@@ -172,7 +174,7 @@ export class ProxyWorker implements AsyncDisposable {
   }
 
   /**
-   * Stops listening, and closes each connection between two transactions. After `limitMs` it only waits a moment for
+   * Stops listening, and closes each connection once it has no open work. After `limitMs` it only waits a moment for
    * the answers that are under way. `close` then ends the connections that are left.
    */
   async closeBetweenTransactions(limitMs: number): Promise<void> {
@@ -183,7 +185,11 @@ export class ProxyWorker implements AsyncDisposable {
         () => false,
       );
     };
-    if (!(await closesWithin(limitMs, false))) await closesWithin(LAST_ANSWERS_MS, true);
+    if (await closesWithin(limitMs, false)) return;
+    // Ending a session passes its named locks on. So all workers of the node stop answering before any does that.
+    await Promise.all([closesWithin(LAST_ANSWERS_MS, true), delay(this.#clock, LAST_ANSWERS_MS)]);
+    this.#guard.shut();
+    await delay(this.#clock, OTHER_WORKERS_MS);
   }
 
   close(): Promise<void> {

@@ -6,11 +6,21 @@ export const DRAIN_MS_MAX = 60_000;
 export const LAST_ANSWERS_MS = 250;
 
 /**
- * What mysqld says about a session.
+ * What mysqld says about a session (mysql/mysqld-sessions.ts). Every port and every kind of drain goes by this.
  *
- * - `idle`: it waits for a command, and has no transaction and no table locks.
- * - `open`: it waits for a command inside a transaction, or holds table locks.
+ * A session has *open work* while it has a transaction, or holds any lock between its statements. That covers table
+ * locks, HANDLER, the global read lock, the backup lock, named locks and a prepared XA transaction. A port's packets may
+ * show further open work, such as a cursor. They never show that there is none, because a trigger can take a lock.
+ *
+ * - `idle`: it waits for a command, and has no open work.
+ * - `open`: it waits for a command, and has open work.
  * - `running`: it runs a statement, and needs nothing more from its client to finish that.
  * - `unknown`: it is logging in or still receiving a request, or mysqld cannot tell.
  */
 export type SessionState = 'idle' | 'open' | 'running' | 'unknown';
+
+/** Recognises what a port sends to the supervisor during a drain. */
+export function isDrainMessage(message: unknown): boolean {
+  const kind = (message as Readonly<{ kind?: unknown }> | null)?.kind;
+  return kind === 'drained' || kind === 'sessionStates';
+}

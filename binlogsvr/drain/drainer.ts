@@ -1,4 +1,4 @@
-// Lets the master's open transactions finish before a switchover.
+// Lets the master's sessions finish their open work before a switchover.
 
 import { delay } from '../../base/async.ts';
 import { monoMs } from '../../base/brands.ts';
@@ -19,6 +19,7 @@ export type Clients = Readonly<{
   /** The setting `[proxy] drain_ms`. */
   drainMs: () => number;
   sessions: () => Promise<readonly MysqldSession[]>;
+  statesOf: (ids: readonly number[]) => Promise<readonly SessionState[]>;
   /** Asks the proxies of these nodes for the real addresses, by the id in the process list. It never rejects. */
   addresses: (nodes: readonly number[]) => Promise<ReadonlyMap<number, string>>;
 }>;
@@ -99,8 +100,7 @@ export class Drainer {
   }
 
   async statesOf(ids: readonly number[]): Promise<readonly SessionState[]> {
-    const states = new Map((await this.#p.clients?.sessions())?.map(({ id, state }) => [id, state]));
-    return ids.map((id) => states.get(id) ?? 'unknown');
+    return (await this.#p.clients?.statesOf(ids)) ?? [];
   }
 
   async busySessions(): Promise<BusySessionsReply> {
@@ -165,7 +165,7 @@ export class Drainer {
         return earlier !== undefined && (earlier === transaction || earlier === 0 || transaction === 0);
       });
     }
-    return [...new Set([...awaited, ...busy.filter(({ isInTransaction }) => isInTransaction)])];
+    return [...new Set([...awaited, ...busy.filter(({ hasOpenWork }) => hasOpenWork)])];
   }
 
   #proxies(): readonly number[] {

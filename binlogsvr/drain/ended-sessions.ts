@@ -8,11 +8,11 @@ import type { BusySession, DrainResult } from '../../proto/binlogsvr-types.ts';
 /** More events than this would push others out of the journal. The remaining sessions are named in the log. */
 const EVENTS_MAX = 100;
 
-/** `session 12 of app from 10.0.0.7:51234, in a transaction for 3.2 s` */
+/** `session 12 of app from 10.0.0.7:51234, with a transaction or lock for 3.2 s` */
 export function sessionText({ id, account, address, ageMs, statement, statementMs }: BusySession): string {
   const [age, running] = [durationText(ageMs), durationText(statementMs)];
   const doing = [
-    ...(statement === '' || age !== running ? [`in a transaction for ${age}`] : []),
+    ...(statement === '' || age !== running ? [`with a transaction or lock for ${age}`] : []),
     ...(statement === '' ? [] : [`running ${statement} for ${running}`]),
   ];
   // Only an address that a proxy has supplied has a port.

@@ -31,6 +31,7 @@ export function mysqldClients(
     // A supervisor of an older release, which may start this process during an upgrade, does not know the setting.
     drainMs: () => live.now.proxy.drainMs ?? DEFAULT_DRAIN_MS,
     sessions: () => sessions.list(),
+    statesOf: (ids) => sessions.statesOf(ids),
     addresses: async (nodes) => {
       const asked = nodesOf(members(), live.now.nodes).filter(({ id }) => nodes.includes(id));
       return new Map((await Promise.all(asked.map((node) => addressesAt(node).catch(() => [])))).flat());

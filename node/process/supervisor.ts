@@ -6,6 +6,7 @@ import { withDeadline } from '../../base/async.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import { type BackupMessage, isBackupMessage } from '../../base/messages/backup-report.ts';
+import { isDrainMessage } from '../../base/messages/drain.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
@@ -164,6 +165,8 @@ export class Supervisor {
         if (isLevelMessage(message)) this.#setLevel(message);
         if (isSessionsQuestion(message)) for (const proxy of this.#proxies) proxy.send(message);
         if (isClusterSettingsMessage(message)) options.onClusterSettings?.(message.settings);
+        // The dump port takes part in a drain like a proxy worker.
+        if (isDrainMessage(message)) void this.#fromProxy(this.#binlogsvr, message);
       },
     });
     const tellAgent = (agent: Child): void => {

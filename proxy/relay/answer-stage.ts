@@ -51,14 +51,15 @@ export class AnswerStage {
   #rowsFollow = false;
   /** The status flags of the last answer. An error has none, although it may have begun or ended a transaction. */
   #status: number | null = 0;
-  /** True once a command had several results, as a query with several statements has. */
-  hadSeveralResults = false;
+  /** The client has sent long data, and not yet the execution that uses it. */
+  #hasLongData = false;
 
-  /** Null if only mysqld knows the state. An open cursor counts as a transaction. */
+  /** Null if only mysqld knows the state. An open cursor and long data count as open work. */
   get state(): SessionState | null {
     if (this.#stage === 'unclear') return null;
     if (this.#stage === 'login' || this.takesFile) return 'unknown';
     if (!this.idle) return 'running';
+    if (this.#hasLongData) return 'open';
     if (this.#status === null) return null;
     return (this.#status & (SERVER_STATUS.IN_TRANS | SERVER_STATUS.CURSOR_EXISTS)) === 0 ? 'idle' : 'open';
   }
@@ -84,6 +85,7 @@ export class AnswerStage {
   }
 
   command(type: number): void {
+    if (type !== COMMAND.PING) this.#hasLongData = type === COMMAND.STMT_SEND_LONG_DATA;
     if (type === COMMAND.STMT_CLOSE && this.#status !== null) this.#status &= ~SERVER_STATUS.CURSOR_EXISTS;
     if (type === COMMAND.STMT_CLOSE || type === COMMAND.STMT_SEND_LONG_DATA) return; // These get no answer.
     this.#stage = this.idle ? (BEGINS[type] ?? 'unclear') : 'unclear';
@@ -133,7 +135,6 @@ export class AnswerStage {
   #done(status: number): void {
     this.#stage = (status & SERVER_STATUS.MORE_RESULTS) === 0 ? 'idle' : 'first';
     this.#status = status;
-    if (!this.idle) this.hadSeveralResults = true;
   }
 }
 

@@ -1,4 +1,4 @@
-// Finds the moment between two transactions at which a relayed session can be closed.
+// Finds the moment at which a relayed session has no open work, and can be closed.
 
 import type { SessionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -33,11 +33,15 @@ export type GateOptions = Readonly<{
 
 /**
  * A session has a gate only while it is to be closed. The gate holds the client's next bytes until it knows the
- * session's state, from the packets if it can read them, and otherwise from mysqld.
+ * session's state. Packets that it can read show a running statement or a transaction, but only mysqld can say that the
+ * session is idle.
  *
  *   idle            close the session, so that what is held never reaches mysqld
  *   running         go on holding
  *   open, unknown   pass the client's bytes until mysqld answers, and then look again
+ *
+ * If the packets show no open work and mysqld cannot tell, the session is held until it ends with its server. It then
+ * begins nothing new, and passes no lock on to a waiter.
  */
 export class Gate {
   readonly #session: GatedSession;
@@ -95,6 +99,13 @@ export class Gate {
       close();
       return;
     }
+    if (state === 'unknown' && tracker.state === 'idle') {
+      // mysqld may just be reading a command that has no answer.
+      const mayChange = !tracker.answered && this.#askAgainMs < ASK_AGAIN_MS_MAX;
+      this.#options.setBusy(mayChange || !isFlushed());
+      if (mayChange) this.#askLater();
+      return;
+    }
     if (state !== null) this.#mayPass = state === 'open' || state === 'unknown';
     if (this.#mayPass && !this.#isOverdue && this.isHolding) {
       this.#release();
@@ -123,9 +134,8 @@ export class Gate {
 
   /** Returns null if mysqld has to be asked. */
   #knownState(): SessionState | null {
-    const { state, mayHoldLocks } = this.#session.tracker;
-    if (state === 'idle' && mayHoldLocks) return this.#reported === 'unknown' ? 'idle' : this.#reported;
-    return state ?? this.#reported;
+    const { state } = this.#session.tracker;
+    return state === null || state === 'idle' ? this.#reported : state;
   }
 
   #ask(): void {
@@ -148,6 +158,7 @@ export class Gate {
   /** A session looks idle to mysqld while a request or an answer is on its way. Returns when that can be ruled out. */
   #quietAt(): number {
     const { tracker, sentAt } = this.#session;
+    if (tracker.state === 'idle') return 0;
     if (this.isHolding) return 0; // A client that sends more is not waiting for an answer.
     if (!tracker.answered) return sentAt() + UNANSWERED_MS;
     return tracker.compressed ? Math.max(sentAt(), this.#answeredAt) + DECOMPRESS_MS : 0;

@@ -2,7 +2,6 @@
 
 import type { SessionState } from '../../base/messages/drain.ts';
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
-import { COMMAND } from '../../mysql/protocol/command.ts';
 import { AnswerStage, SEEN_BYTES } from './answer-stage.ts';
 import { PacketWalk } from './packet-walk.ts';
 
@@ -22,12 +21,6 @@ const TLS_ANSWERS_MIN = 2;
  * refusal, after which mysqld closes.
  */
 const LOGIN_ANSWERS_MAX = 5;
-/** The command, the two bytes that say that a query has no attributes, and the first letter of its text. */
-const COMMAND_BYTES = 4;
-/** Marks the first letters that rule out LOCK TABLES, FLUSH, HANDLER and XA. A comment may hide any of them. */
-const LOCKS_NOTHING = Uint8Array.from({ length: 256 }, (_, byte) =>
-  Number(/[a-eir-w]/i.test(String.fromCharCode(byte))),
-);
 
 /**
  * Tracks whether a spliced session has finished its login, and whether the proxy could send the client an error packet
@@ -49,28 +42,21 @@ export class PacketTracker {
   #answers = 0;
   #answersMin = 1;
   #answered = true;
-  #mayHoldLocks = false;
   readonly #stage = new AnswerStage();
   readonly #server = new PacketWalk(SEEN_BYTES, (bytes, at, length) => this.#answer(bytes, at, length));
-  readonly #client = new PacketWalk(COMMAND_BYTES, (bytes, at, length) => {
+  readonly #client = new PacketWalk(1, (bytes, at, length) => {
     // A packet that does not begin a sequence is part of a login or of a file, and is no command.
     if (this.#client.sequence !== 0 || this.#stage.takesFile) return;
     this.#stage.command(length === 0 ? 0 : bytes[at]!);
     this.#server.sequence = -1;
-    if (bytes[at] === COMMAND.QUERY && !LOCKS_NOTHING[bytes[at + 1] || bytes[at + 3] || 0]) this.#mayHoldLocks = true;
   });
 
-  /** The session's state as its packets show it, or null if they do not. */
+  /** The session's state as its packets show it, or null if they do not. An 'idle' one may still hold locks. */
   get state(): SessionState | null {
     if (!this.#loggedIn) return 'unknown';
     if (this.#opaque) return null;
     if (!this.#client.between) return 'unknown';
     return this.#server.between ? this.#stage.state : 'running';
-  }
-
-  /** True if the session may hold locks outside a transaction, which no packet shows. */
-  get mayHoldLocks(): boolean {
-    return this.#mayHoldLocks || this.#stage.hadSeveralResults;
   }
 
   /** True if the server has sent something since the client last did. */

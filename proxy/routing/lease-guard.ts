@@ -12,6 +12,7 @@ import type { ProxyView } from './view.ts';
 export class LeaseGuard {
   readonly #clock: Clock;
   #epoch = 0;
+  #isShut = false;
   #untilMs = 0;
   #untilWallMs = 0;
   /** When the wall clock was first seen beyond its bound. */
@@ -29,8 +30,14 @@ export class LeaseGuard {
     if (this.#wallOverAt !== null && this.#clock.wall() <= this.#untilWallMs) this.#wallOverAt = null;
   }
 
+  /** Forwards nothing from now on, whatever the lease. */
+  shut(): void {
+    this.#isShut = true;
+  }
+
   /** `epoch` is the one in which the session was opened. */
   mayForward(epoch: number): boolean {
+    if (this.#isShut) return false;
     return epoch === this.#epoch && this.#clock.now() <= this.#untilMs && this.#clock.wall() <= this.#untilWallMs;
   }
 

@@ -1,4 +1,4 @@
-// Lets a worker ask a mysqld about sessions whose packets it cannot read.
+// Lets a worker ask a mysqld which of its sessions have open work.
 
 import type { SessionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -6,8 +6,10 @@ import type { StatesQuestion } from './view.ts';
 
 /** The supervisor gives up before this, so the timeout only matters when a message is lost. */
 const RESPONSE_MS_MAX = 2000;
+/** A busy mysqld may miss the time limit of one question. */
+const ATTEMPTS_MAX = 3;
 
-type Asker = Readonly<{ id: number; resolve: (state: SessionState) => void }>;
+type Asker = Readonly<{ id: number; resolve: (state: SessionState | null) => void }>;
 
 /**
  * A question goes through the supervisor to the binlogsvr next to that mysqld. The sessions that ask in one turn of the
@@ -19,13 +21,24 @@ export class SessionStates {
   readonly #byNode = new Map<number, Asker[]>();
   readonly #byTicket = new Map<number, Readonly<{ askers: readonly Asker[]; cancel: () => void }>>();
   #ticket = 0;
+  #isClosed = false;
 
   constructor(clock: Clock, send: (question: StatesQuestion) => void) {
     this.#clock = clock;
     this.#send = send;
   }
 
-  of(node: number, id: number): Promise<SessionState> {
+  /** Never rejects. */
+  async of(node: number, id: number): Promise<SessionState> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.#isClosed; attempt += 1) {
+      const state = await this.#attempt(node, id);
+      if (state !== null) return state;
+    }
+    return 'unknown';
+  }
+
+  /** Resolves with null if the node has not answered. */
+  #attempt(node: number, id: number): Promise<SessionState | null> {
     if (this.#byNode.size === 0) this.#clock.soon(() => this.#ask());
     const askers = this.#byNode.get(node) ?? [];
     this.#byNode.set(node, askers);
@@ -37,10 +50,12 @@ export class SessionStates {
     if (question === undefined) return;
     this.#byTicket.delete(ticket);
     question.cancel();
-    for (const [index, { resolve }] of question.askers.entries()) resolve(states[index] ?? 'unknown');
+    for (const [index, { resolve }] of question.askers.entries()) resolve(states[index] ?? null);
   }
 
   close(): void {
+    this.#isClosed = true;
+    for (const askers of this.#byNode.values()) for (const { resolve } of askers) resolve(null);
     this.#byNode.clear();
     for (const ticket of this.#byTicket.keys()) this.answered(ticket, []);
   }

@@ -6,7 +6,9 @@ import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { Logins } from '../net/logins.ts';
 import { Networks } from '../net/networks.ts';
-import type { ProxyView } from '../routing/view.ts';
+import { DrainReporter } from '../routing/drain-reporter.ts';
+import { SessionStates } from '../routing/session-states.ts';
+import type { FromProxy, ProxyView } from '../routing/view.ts';
 import { newSessionId } from '../split/servers/kill.ts';
 import { SplitPort, type SplitPortOptions } from '../split/split-port.ts';
 import { SnapshotGuard } from './session-host.ts';
@@ -20,10 +22,14 @@ export type SourceRelayOptions = Pick<SplitPortOptions, 'limits' | 'settings' | 
     replicas: Replicas;
     /** Idle sessions leave a master whose lease has not been confirmed for this long. */
     leaseLostMs: number;
+    /** Sends the questions and reports of a drain to the supervisor. The answers go to `sessionStates`. */
+    send?: (message: FromProxy) => void;
   }>;
 
 /** It runs in binlogsvr's process, which owns the dump port, and gets the same views as the proxy's workers. */
 export class SourceRelay implements SqlRelay {
+  readonly sessionStates: SessionStates;
+  readonly #reporter: DrainReporter;
   readonly #guard: SnapshotGuard;
   /** It never listens. It holds what the sessions share, such as the keys and the cache of passwords. */
   readonly #port: SplitPort;
@@ -32,12 +38,15 @@ export class SourceRelay implements SqlRelay {
   readonly #leaseLostMs: number;
   #watchesLease = false;
 
-  constructor({ replicas, leaseLostMs, ...options }: SourceRelayOptions) {
+  constructor({ replicas, leaseLostMs, send = () => {}, ...options }: SourceRelayOptions) {
+    this.sessionStates = new SessionStates(options.clock, send);
+    this.#reporter = new DrainReporter([this], (phase) => send({ kind: 'drained', phase }));
     this.#leaseLostMs = leaseLostMs;
     this.#guard = new SnapshotGuard(options.clock);
     const port = new SplitPort({
       ...options,
       guard: this.#guard,
+      sessionStates: this.sessionStates,
       // The dump port's own slots limit the logins in progress.
       logins: new Logins({ addressLoginsMax: Number.POSITIVE_INFINITY }, options.clock),
       confirmer: null,
@@ -63,6 +72,11 @@ export class SourceRelay implements SqlRelay {
     this.#guard.setView(view);
     this.#port.setView(view);
     for (const session of [...this.#sessions]) session.relay.onView();
+    this.#reporter.setView(view);
+  }
+
+  async drained(): Promise<void> {
+    await Promise.all([...this.#sessions].map(({ relay }) => relay.drained()));
   }
 
   listSessions(): ProxySession[] {

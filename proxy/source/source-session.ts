@@ -172,7 +172,8 @@ export class SourceSession implements Guest {
 
   /** The dump needs no mysqld, so it goes on through any failover. */
   async #dump(payload: Buffer, servers: Servers): Promise<null> {
-    const server = await servers.master.ready();
+    // A drain must not hold it back, because the session's variables would end with the master.
+    const server = servers.master.session ?? (await servers.master.ready());
     const variables = await dumpVariablesOn(server);
     if (!(await mayReadLog(server))) return this.#say(ROLE_REVOKED);
     this.#snapshot.close();
@@ -229,6 +230,7 @@ export class SourceSession implements Guest {
       if (type === COMMAND.STMT_EXECUTE && prepared.get(id)?.text?.includes(PURGED_VARIABLE) === true) {
         const { gtid_purged } = await this.#arrival.answers.variables();
         await (await servers.master.ready()).query(`SET ${PURGED_VARIABLE} = _utf8mb4 '${gtid_purged}'`);
+        servers.state.leave('', 'user variables');
       }
       return command;
     }

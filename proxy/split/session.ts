@@ -52,7 +52,7 @@ export class SplitSession {
   /** The account's servers, which are already set while the login at the first one is in progress. */
   #servers: Servers | null = null;
   #stage: 'idle' | 'in a command' | 'over' = 'idle';
-  /** A node that stops no longer waits for the end of the transaction. */
+  /** A node that stops no longer waits for the end of the open work. */
   #overdue = false;
   #cutFrom: number | null = null;
   /** The node that the session used at the last view. */
@@ -101,16 +101,27 @@ export class SplitSession {
   }
 
   /** Closes the connection now if that interrupts nothing. While the port is stopping, each command ends with this. */
-  closeIfIdle(overdue = false): void {
+  async closeIfIdle(overdue = false): Promise<void> {
     this.#overdue ||= overdue;
     if (this.#stage !== 'idle' || this.#channel.drained() !== null) return;
     const servers = this.#account?.servers;
     // A driver that cannot connect tries its next host, whereas a first statement would fail.
-    if (servers === undefined) this.close();
-    else if (this.#overdue || (!servers.master.hasOpenWork && !servers.replica.hasCursor)) {
-      this.#stage = 'over';
-      this.#channel.end(encodeSessionOver(NODE_STOPS));
-    }
+    if (servers === undefined) return this.close();
+    await servers.master.askForLocks();
+    if (!servers.master.hasOpenWork && !servers.replica.hasCursor) this.#sayNodeStops();
+  }
+
+  #sayNodeStops(): void {
+    if (this.#stage !== 'idle') return;
+    this.#stage = 'over';
+    this.#channel.end(encodeSessionOver(NODE_STOPS));
+  }
+
+  /** Decides about a command that arrives while the node stops. An overdue session keeps its locks until `close`. */
+  async #mayStillRun(): Promise<boolean> {
+    await this.closeIfIdle();
+    if (this.#overdue) await this.#channel.whenSent();
+    return this.#stage !== 'over' && !this.#overdue;
   }
 
   leaseLost(reason: string): void {
@@ -118,6 +129,7 @@ export class SplitSession {
   }
 
   close(): void {
+    if (this.#overdue && this.loggedIn) this.#sayNodeStops();
     this.#stage = 'over';
     this.#channel.destroy();
   }
@@ -155,9 +167,10 @@ export class SplitSession {
       // A client that sends commands without reading has only one answer buffered here.
       const drained = this.#channel.drained();
       if (drained !== null) await drained;
-      if (this.#host.stopping) this.closeIfIdle();
+      if (this.#host.stopping) await this.closeIfIdle();
       const received = await this.#channel.command();
       if (received === null || received.payload[0] === COMMAND.QUIT) return;
+      if (this.#host.stopping && !(await this.#mayStillRun())) return;
       this.#enter('in a command');
       const account = this.#account;
       const { servers, runner, commands } = account;

@@ -12,6 +12,7 @@ import type { DrainablePort } from '../routing/drain-reporter.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing/router.ts';
+import type { SessionStates } from '../routing/session-states.ts';
 import { type Backend, NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { AccountLookup } from './accounts/account-lookup.ts';
 import { SavedLogins } from './accounts/saved-logins.ts';
@@ -81,6 +82,7 @@ export type SplitPortOptions = Readonly<{
   logins: Logins;
   /** Without it, the port takes any connection id that a server gives it. */
   ids?: ConnectionIds;
+  sessionStates: SessionStates;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
   limits: SplitLimits;
@@ -98,7 +100,7 @@ export type SplitPortOptions = Readonly<{
 }>;
 
 export function backendHostOf(
-  options: Omit<SplitPortOptions, 'settings'>,
+  options: Omit<SplitPortOptions, 'settings' | 'sessionStates'>,
   { serverCa, serverNames }: SplitSettings,
 ): BackendHost {
   const { clock, guard, confirmer, readBuffer, sendsHeader, limits } = options;
@@ -119,6 +121,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   readonly accounts: AccountLookup;
   readonly savedLogins: SavedLogins;
   readonly storedLocks: StoredLocks;
+  readonly sessionStates: SessionStates;
   readonly views: ViewCache;
   readonly access: Access;
   readonly rates: RateLimits;
@@ -149,6 +152,7 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.clock = clock;
     this.log = options.log;
     this.limits = limits;
+    this.sessionStates = options.sessionStates;
     this.logins = options.logins;
     this.backend = backendHostOf(options, settings);
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
@@ -311,14 +315,14 @@ export class SplitPort implements SplitHost, DrainablePort {
   }
 
   /**
-   * Stops listening, and closes each connection once it is idle outside a transaction, or if `overdue` once it is
-   * idle at all. Resolves when none is left.
+   * Stops listening, and closes each connection once it has no open work. With `overdue`, the others get no further
+   * command through. Resolves when none is left.
    */
   async closeBetweenTransactions(overdue: boolean): Promise<void> {
     this.#stopping = true;
     void this.#admission.close();
     const ended = [...this.#sessions.values()].map(({ channel }) => channel.whenSent());
-    for (const session of [...this.#sessions.keys()]) session.closeIfIdle(overdue);
+    for (const session of [...this.#sessions.keys()]) void session.closeIfIdle(overdue);
     for (const wake of [...this.#waiting]) wake();
     await Promise.all(ended);
   }

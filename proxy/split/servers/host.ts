@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../base/ports.ts';
 import type { Route } from '../../routing/router.ts';
+import type { SessionStates } from '../../routing/session-states.ts';
 import type { Backend, ProxyDrain, ProxyView } from '../../routing/view.ts';
 import type { AccountLookup } from '../accounts/account-lookup.ts';
 import type { SavedLogins } from '../accounts/saved-logins.ts';
@@ -37,6 +38,7 @@ export interface ServersHost {
   readonly accounts: AccountLookup;
   readonly savedLogins: SavedLogins;
   readonly storedLocks: StoredLocks;
+  readonly sessionStates: SessionStates;
   readonly views: ViewCache;
   /** Which writes of other connections a read must see. */
   readonly floor: ReadFloor;

@@ -7,6 +7,7 @@ import type { BackendSession } from '../connections/backend-session.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
 import type { SessionState } from '../state/session-state.ts';
 import { EarlyConnection } from './early-connection.ts';
+import { HeldLocks } from './held-locks.ts';
 import type { ServersHost } from './host.ts';
 import { ReadOnlyMaster } from './read-only-master.ts';
 import type { ReplicaLink } from './replica-link.ts';
@@ -45,6 +46,7 @@ export class MasterLink implements DrainedLink {
   /** This is set for a connection of the read-only port. */
   readonly readOnly: ReadOnlyMaster | null;
   readonly drain: SessionDrain;
+  readonly locks: HeldLocks;
   readonly #early = new EarlyConnection();
   readonly #parts: Parts;
   readonly #on: MasterEvents;
@@ -53,6 +55,7 @@ export class MasterLink implements DrainedLink {
   constructor(parts: Parts, on: MasterEvents) {
     this.#parts = parts;
     this.#on = on;
+    this.locks = new HeldLocks(parts.host);
     this.drain = new SessionDrain(parts.host, parts.client, this);
     this.readOnly = parts.host.readOnly ? new ReadOnlyMaster(parts.host, parts.client, on.over) : null;
   }
@@ -67,7 +70,17 @@ export class MasterLink implements DrainedLink {
 
   get hasOpenWork(): boolean {
     const { session } = this;
-    return session !== null && (this.#parts.client.hasOpenWork || this.#on.isPendingOn(session));
+    if (session === null) return false;
+    return this.#parts.client.hasOpenWork || this.#on.isPendingOn(session) || this.locks.existOn(session) === true;
+  }
+
+  get mustAskForLocks(): boolean {
+    const { session } = this;
+    return session !== null && !this.hasOpenWork && this.locks.existOn(session) === null;
+  }
+
+  async askForLocks(): Promise<void> {
+    if (this.session !== null && this.mustAskForLocks) await this.locks.ask(this.session);
   }
 
   /** The open session, unless a drain holds the client's commands back. */

@@ -10,8 +10,11 @@ import type { ServersHost } from './host.ts';
 /** What the drain needs from the MasterLink. */
 export interface DrainedLink {
   readonly session: BackendSession | null;
-  /** Whether the session holds something that the client's next commands will finish, such as a transaction. */
+  /** Whether the session is known to have open work (base/messages/drain.ts). */
   readonly hasOpenWork: boolean;
+  /** It may have some that only `askForLocks` would find. */
+  readonly mustAskForLocks: boolean;
+  askForLocks(): Promise<void>;
   lostInUse(session: BackendSession): void;
 }
 
@@ -71,10 +74,10 @@ export class SessionDrain {
 
   /** Called when the view has changed, or the session on the master has ended. */
   advance(): void {
-    if (this.#host.drain === null || this.#leaving !== null) return;
-    const master = this.#link.session;
+    if (this.#leaving !== null) return;
+    const master = this.#host.drain === null ? null : this.#link.session;
     if (master !== null && (this.#claimed || !this.holds)) return;
-    if (master !== null && this.#canMove) {
+    if (master !== null && (this.#canMove || this.#link.mustAskForLocks)) {
       this.#leaving = this.#leave(master).then(() => {
         this.#leaving = null;
         this.advance();
@@ -93,6 +96,8 @@ export class SessionDrain {
   async #leave(master: BackendSession): Promise<void> {
     const client = this.#client;
     try {
+      await this.#link.askForLocks();
+      if (!this.#canMove || this.#link.session !== master) return;
       // A statement that failed may have opened a transaction or changed the session without saying so.
       const rowCountCleared = client.unreported || master.rowCountCleared;
       await readPendingState(client, master, true);

@@ -213,6 +213,7 @@ export class Runner {
         if (substitutesEngine) await state.engines.allow(master, (ok) => learnFromOwnQuery(state, ok));
         if (statement.locksTables) servers.tableLocks.take();
         outcome = await this.relay.run(master, shape, statement, job);
+        servers.master.locks.mayHaveChanged();
       } catch (error) {
         if (master !== null && master.lost !== null) {
           // The server has received nothing of the command.
@@ -299,6 +300,7 @@ export class Runner {
     const servers = this.#servers;
     const master = servers.master.session;
     servers.state.beforeReset();
+    servers.master.locks.mayHaveChanged();
     if (master !== null) {
       const { kind, reply } = await this.relay.run(master, 'ok', null, { command, outgoing: () => command.payload });
       if (kind !== 'server lost') {

@@ -6,15 +6,17 @@ import { getPriority, setPriority } from 'node:os';
 import { PassThrough, Readable } from 'node:stream';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { MysqldSessions } from '../../../mysql/mysqld-sessions.ts';
-import { encodeQuery } from '../../../mysql/protocol/command.ts';
+import { CHANGE_USER_MS, MysqldSessions } from '../../../mysql/mysqld-sessions.ts';
+import { COMMAND, encodeQuery } from '../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
+import { encodeStatementCommand } from '../../../mysql/protocol/statement.ts';
 import { askOwnMysqldOften } from '../../../node/main/own-mysqld.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestWorker, until } from '../../unit/proxy/fakes.ts';
+import { RawSession } from './raw-session.ts';
 
 const TLS = { ssl: { rejectUnauthorized: false } };
 const INSERT = 'INSERT INTO t VALUES (1)';
@@ -24,16 +26,15 @@ let sessions: MysqldSessions;
 let proxy: TestWorker;
 let reports = 0;
 let questions = 0;
+let failingQuestions = 0;
 
 async function supervise(message: FromProxy): Promise<void> {
   const { worker } = proxy;
   if (message.kind === 'drained') reports += 1;
   if (message.kind !== 'sessionStates') return;
-  const states = new Map((await sessions.list()).map(({ id, state }) => [id, state]));
-  worker.sessionStates.answered(
-    message.ticket,
-    message.ids.map((id) => states.get(id) ?? 'unknown'),
-  );
+  // As in the supervisor, a question that has failed gets an empty list.
+  const states = await sessions.statesOf(message.ids).catch(() => []);
+  worker.sessionStates.answered(message.ticket, questions < failingQuestions ? [] : states);
   if (worker === proxy.worker) questions += 1;
 }
 
@@ -41,6 +42,8 @@ beforeAll(async () => {
   server = await startTestMysqld({ name: 'drained' });
   await server.query(`SET GLOBAL rpl_semi_sync_source_enabled = OFF, GLOBAL read_only = 0, GLOBAL offline_mode = 0,
     GLOBAL local_infile = 1; CREATE USER app IDENTIFIED BY 'secret'; GRANT ALL ON d.* TO app;
+    GRANT RELOAD, BACKUP_ADMIN ON *.* TO app;
+    CREATE USER other IDENTIFIED WITH sha256_password BY 'secret'; GRANT ALL ON d.* TO other;
     CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)`);
   const { user = '', password = '', socketPath = '' } = server.connectionOptions();
   sessions = new MysqldSessions(askOwnMysqldOften(mysqldSource({ user, password }), socketPath));
@@ -51,7 +54,7 @@ beforeEach(async () => {
   await server.query('DELETE FROM d.t');
   proxy = await TestWorker.start({}, { send: (message) => void supervise(message) });
   proxy.master(1, server.port, 1);
-  [reports, questions] = [0, 0];
+  [reports, questions, failingQuestions] = [0, 0, 0];
 });
 afterEach(() => proxy.worker.close());
 
@@ -92,6 +95,11 @@ describe.each([
     ['DO 1; LOCK TABLES t WRITE', [INSERT, 'UNLOCK TABLES']],
     ["XA START 'x'", [INSERT, "XA END 'x'", "XA COMMIT 'x' ONE PHASE"]],
     ["XA START 'x'", [INSERT, "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'"]],
+    [`XA START 'x'; ${INSERT}; XA END 'x'; XA PREPARE 'x'`, ['SELECT * FROM t', "XA COMMIT 'x'"]],
+    [`${INSERT}; XA START 'x'; XA END 'x'; XA PREPARE 'x'`, ["XA COMMIT 'x'"]],
+    ["SELECT GET_LOCK('a', 0), GET_LOCK('b', 0)", ["DO RELEASE_LOCK('a')", INSERT, "DO RELEASE_LOCK('b')"]],
+    [`${INSERT}; FLUSH TABLES WITH READ LOCK`, ['SELECT * FROM t', 'UNLOCK TABLES']],
+    ['LOCK INSTANCE FOR BACKUP', [INSERT, 'UNLOCK INSTANCE']],
   ])('goes on from %s with %j, and is closed then', async (first, rest) => {
     const connection = await dial(options);
     onTestFinished(async () => void (await server.query("XA ROLLBACK 'x'").catch(() => {})));
@@ -123,6 +131,8 @@ describe.each([
     'TRUNCATE t',
     'SHOW TABLES',
     'BEGIN; ROLLBACK',
+    'SET TRANSACTION READ ONLY',
+    `XA START 'x'; ${INSERT}; XA END 'x'; XA PREPARE 'x'; XA COMMIT 'x'; DO 0`,
   ])('is closed at once after %s', async (sql) => {
     const connection = await dial(options);
     await connection.query(sql).catch(() => {});
@@ -144,7 +154,9 @@ describe.each([
   it('gets the whole answer of a running statement, even if the drain is overdue', async () => {
     const [holder, connection] = [await dial({}, server.port), await dial(options)];
     await holder.query("DO GET_LOCK('go', 10)");
-    const answer = connection.query("SELECT GET_LOCK('go', 60) AS got, REPEAT('x', 100000) AS text");
+    const answer = connection.query(
+      "SELECT GET_LOCK('go', 60) AND RELEASE_LOCK('go') AS got, REPEAT('x', 100000) AS text",
+    );
     await running();
     drain(true);
     await running();
@@ -180,7 +192,7 @@ it.each([{}, TLS])('lets a client finish sending a file, with %j', async (option
   expect(await rows()).toBe(2);
 });
 
-it('expects no more of a file once mysqld has answered its LOAD DATA', async () => {
+it('expects no more from a client once mysqld has answered its login, LOAD DATA or COM_CHANGE_USER', async () => {
   const connection = await dial(TLS, server.port);
   const [thread] = await server.query(
     `SELECT THREAD_OS_ID AS id FROM performance_schema.threads WHERE PROCESSLIST_ID = ${connection.threadId}`,
@@ -188,10 +200,19 @@ it('expects no more of a file once mysqld has answered its LOAD DATA', async () 
   // With a low priority, the thread often loses the processor between its answer and the end of the statement.
   setPriority(Number(thread?.['id']), Math.min(getPriority() + 10, 19));
   await server.query('SET GLOBAL thread_cache_size = 0'); // No later session may inherit that thread.
+  const expectNoInput = async ({ threadId }: Connection): Promise<void> =>
+    expect((await sessions.statesOf([threadId]))[0]).toBeOneOf(['running', 'idle']);
   const infileStreamFactory = () => Readable.from([Buffer.from('1\n')]);
   for (let i = 0; i < 100; i += 1) {
     await connection.query({ sql: "LOAD DATA LOCAL INFILE 'f' INTO TABLE t", infileStreamFactory });
-    expect((await sessions.list()).find(({ id }) => id === connection.threadId)?.state).toBeOneOf(['running', 'idle']);
+    await expectNoInput(connection);
+    const began = performance.now();
+    await connection.changeUser({ user: 'app', password: 'secret' });
+    const states = await sessions.statesOf([connection.threadId]);
+    if (performance.now() - began < CHANGE_USER_MS / 2) expect(states).not.toContain('unknown');
+    const fresh = await dial(TLS, server.port);
+    await expectNoInput(fresh);
+    await fresh.end();
   }
 });
 
@@ -205,7 +226,7 @@ it('answers the pipelined commands that have reached mysqld, and runs no later o
     received += chunk;
   });
   await holder.query("DO GET_LOCK('go', 10)");
-  send("DO GET_LOCK('go', 60)", INSERT, "SELECT 'the last answer'");
+  send("DO GET_LOCK('go', 60), RELEASE_LOCK('go')", INSERT, "SELECT 'the last answer'");
   await running();
   drain();
   send('INSERT INTO t VALUES (2)');
@@ -230,12 +251,74 @@ it.each(['TLSv1.2', 'TLSv1.3'])('shows a client with %s a lost connection, and n
   expect(String(await failed)).toMatch(/Connection lost|error reading communication packets/);
 });
 
-it('does not ask mysqld about a plain session with ordinary statements', async () => {
-  const connection = await dial({});
-  await connection.query(INSERT);
+it('asks mysqld once about all idle sessions, and not during a plain transaction', async () => {
+  const writer = await dial({});
+  await writer.query('BEGIN');
+  for (let i = 0; i < 40; i += 1) await dial({});
+  await eventually('all sessions sleep', 10_000, async () =>
+    (await sessions.list()).every(({ state }) => state !== 'running'),
+  );
   drain();
+  await until(() => proxy.worker.stats.rw.sessions[1] === 1, 'the idle sessions to be closed');
+  await writer.query(INSERT);
+  expect(questions).toBe(1);
+  await writer.commit();
+  await expectClosed(writer);
+});
+
+it('asks again about the holder of a lock if the master has not answered', async () => {
+  const holder = await dial({});
+  await holder.query("DO GET_LOCK('job', 0)");
+  failingQuestions = 1;
+  drain();
+  await holder.query("DO RELEASE_LOCK('job')");
+  await expectClosed(holder);
+});
+
+describe('a plain session with a prepared statement in progress', () => {
+  const command = (type: number, ...rest: number[]): Buffer =>
+    Buffer.concat([encodeStatementCommand(type, 1), Buffer.from(rest)]);
+  const prepare = async (sql: string): Promise<RawSession> => {
+    const client = await RawSession.open(proxy.worker.ports.rw, { user: 'app', password: 'secret', database: 'd' });
+    await client.ask(Buffer.concat([Buffer.from([COMMAND.STMT_PREPARE]), Buffer.from(sql)]), 3);
+    return client;
+  };
+
+  it('may fetch from its cursor', async () => {
+    await server.query('INSERT INTO d.t VALUES (1)');
+    using client = await prepare("SELECT CONCAT('row ', id) FROM t");
+    await client.ask(command(COMMAND.STMT_EXECUTE, 1, 1, 0, 0, 0), 3);
+    drain();
+    expect(String((await client.ask(command(COMMAND.STMT_FETCH, 9, 0, 0, 0), 2))[0])).toContain('row 1');
+    await drained();
+  });
+
+  it('may use its long data', async () => {
+    using client = await prepare('INSERT INTO t VALUES (LENGTH(?))');
+    client.send(command(COMMAND.STMT_SEND_LONG_DATA, 0, 0, ...Buffer.from('long')));
+    await client.ask(Buffer.from([COMMAND.PING]), 1);
+    drain();
+    await client.ask(command(COMMAND.STMT_EXECUTE, 0, 1, 0, 0, 0, 0, 1, 0xfe, 0), 1);
+    await drained();
+    expect(await server.query('SELECT id FROM d.t')).toEqual([{ id: 4 }]);
+  });
+});
+
+it('lets a client with TLS finish a COM_CHANGE_USER, and closes it then', async () => {
+  const asked = Promise.withResolvers<void>();
+  const password = Promise.withResolvers<Buffer>();
+  const answer = (): Promise<Buffer> => {
+    asked.resolve();
+    return password.promise;
+  };
+  const connection = await dial({ ...TLS, authPlugins: { sha256_password: () => answer } });
+  const changed = connection.changeUser({ user: 'other', password: 'secret' });
+  await asked.promise;
+  drain();
+  password.resolve(Buffer.from('secret\0'));
+  await changed;
+  await drained();
   await expectClosed(connection);
-  expect(questions).toBe(0);
 });
 
 describe('with instruments of performance_schema disabled', () => {
@@ -253,6 +336,18 @@ describe('with instruments of performance_schema disabled', () => {
     drain();
     await connection.commit();
     await expectClosed(connection);
+  });
+
+  it.each([{}, TLS])('does not close the unseen holder of a lock that has a waiter, with %j', async (options) => {
+    await disable('wait/lock/metadata/sql/mdl');
+    const [holder, waiter] = [await dial(options), await dial({}, server.port)];
+    await holder.query("DO GET_LOCK('unseen', 10)");
+    waiter.query("DO GET_LOCK('unseen', 60)").catch(() => {});
+    await running();
+    drain(true);
+    await drained();
+    undo();
+    expect((await holder.query("SELECT RELEASE_LOCK('unseen') AS held"))[0]).toEqual([{ held: 1 }]);
   });
 
   it('keeps a session until the limit if it can see neither', async () => {

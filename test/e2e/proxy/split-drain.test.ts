@@ -3,6 +3,7 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
+import { MysqldSessions } from '../../../mysql/mysqld-sessions.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { encodeQueryFor, encodeStatementCommand } from '../../../mysql/protocol/statement.ts';
 import { STORED_LOCKS_FUNCTION } from '../../../mysql/stored-locks.ts';
@@ -19,16 +20,22 @@ import { account, dial, TwoServers, who } from './two-servers.ts';
 const PLAIN = { user: 'plain', password: 'p', database: 'd' };
 const USERS = "'plain', 'unauthenticated user'";
 const LEASE_MS = 3_600_000;
+const TLS = { ssl: { rejectUnauthorized: false } };
+const COUNT_THREE = 'SELECT SQL_CALC_FOUND_ROWS 1 UNION SELECT 2 UNION SELECT 3 LIMIT 1';
 const ON_MASTER = '/*phxsql:master*/ SELECT name FROM who';
 
 let servers: TwoServers;
 let proxy: TestWorker;
 let reports = 0;
+/** Without it, the master does not say what its sessions hold. */
+let mysqld: MysqldSessions | null;
 
 async function start(settings: Partial<SplitSettings> = {}): Promise<void> {
   const split = { limits: DEFAULT_SPLIT_LIMITS, settings: { ...DEFAULT_SPLIT_SETTINGS, ...settings } };
-  const send = ({ kind }: FromProxy): void => {
-    if (kind === 'drained') reports += 1;
+  const send = async (message: FromProxy): Promise<void> => {
+    if (message.kind === 'drained') reports += 1;
+    if (message.kind !== 'sessionStates') return;
+    proxy.worker.sessionStates.answered(message.ticket, (await mysqld?.statesOf(message.ids)) ?? []);
   };
   proxy = await TestWorker.start({}, { split, send });
   proxy.master(1, servers.master.port, 1, LEASE_MS);
@@ -102,6 +109,7 @@ beforeAll(async () => {
 });
 afterAll(() => servers?.[Symbol.asyncDispose]());
 beforeEach(async () => {
+  mysqld = new MysqldSessions(async (sql) => (await servers.master.query(sql)).map(Object.values));
   await servers.master.query('SET GLOBAL offline_mode = OFF');
   await start();
 });
@@ -143,6 +151,50 @@ describe('a drain of the statement-aware port', () => {
     const next = who(connection, ON_MASTER);
     await finishSwitchover();
     expect(await next).toBe('slave');
+  });
+
+  describe.each([{}, TLS])('with %j', (options) => {
+    it.each([
+      ['FLUSH TABLES WITH READ LOCK', 'UNLOCK TABLES'],
+      ['LOCK INSTANCE FOR BACKUP', 'UNLOCK INSTANCE'],
+      ['SET TRANSACTION READ ONLY', 'COMMIT'],
+      ["XA START 'x';INSERT INTO t (v) VALUES ('xa');XA END 'x';XA PREPARE 'x'", "XA COMMIT 'x'"],
+    ])('waits after %s for %s', async (begin, end) => {
+      const connection = (await dial(proxy, options)).on('error', () => {});
+      for (const sql of begin.split(';')) await connection.query(sql);
+      beginDrain();
+      await connection.query('DO 0');
+      expect(reports).toBe(0);
+      await connection.query(end);
+      await drained();
+    });
+  });
+
+  it('keeps FOUND_ROWS() through two drains, and refuses where it cannot give it', async () => {
+    const connection = await connect(COUNT_THREE);
+    beginDrain();
+    await drained();
+    proxy.endDrain();
+    await connection.commit();
+    await switchOver();
+    await connection.commit();
+    await expect(connection.execute('SELECT FOUND_ROWS()')).rejects.toMatchObject({ errno: 1105 });
+    expect(await who(connection, 'SELECT FOUND_ROWS() AS name')).toBe('3');
+  });
+
+  it('refuses a FOUND_ROWS() that a replica has counted before a COMMIT, until the query is repeated', async () => {
+    const read = 'SELECT 1 UNION SELECT 2';
+    const connection = await connect(read, 'COMMIT');
+    await expect(connection.query('SELECT FOUND_ROWS()')).rejects.toMatchObject({ errno: 1105 });
+    await connection.query(read);
+    expect(await who(connection, 'SELECT FOUND_ROWS() AS name')).toBe('2');
+  });
+
+  it('answers SHOW WARNINGS after a read on a replica that stops', async () => {
+    const connection = await connect();
+    expect(await who(connection)).toBe('slave');
+    proxy.replicas();
+    expect(await rowsOf(connection, 'SHOW WARNINGS')).toEqual([]);
   });
 
   it('waits for a transaction that a failed statement has opened', async () => {
@@ -218,6 +270,10 @@ describe('a drain of the statement-aware port', () => {
     ['INSERT IGNORE INTO t (v) VALUES (1 / 0)', 'SELECT ROW_COUNT()'],
     ['INSERT IGNORE INTO t (v) VALUES (1 / 0);SHOW WARNINGS', 'SHOW WARNINGS'],
     ['SELECT SQL_CALC_FOUND_ROWS 1 UNION SELECT 2 UNION SELECT 3 LIMIT 1', 'SHOW WARNINGS;SELECT FOUND_ROWS()'],
+    [COUNT_THREE, 'COMMIT;SELECT FOUND_ROWS();SELECT FOUND_ROWS()'],
+    [COUNT_THREE, 'DELETE FROM t WHERE id = 0;SELECT FOUND_ROWS()'],
+    [COUNT_THREE, "UPDATE t SET v = '' WHERE id = 0;SELECT FOUND_ROWS()"],
+    ['SELECT 1 UNION SELECT 2', 'SHOW WARNINGS;SELECT FOUND_ROWS(), ROW_COUNT()'],
     [ON_MASTER, 'SELECT ROW_COUNT()'],
     ['INSERT INTO nowhere VALUES (1)', 'SHOW WARNINGS;SELECT ROW_COUNT()'],
     ['SELECT 1 / 0', 'SHOW WARNINGS'],
@@ -243,7 +299,8 @@ describe('a drain of the statement-aware port', () => {
     await expect(connection.query('SELECT LAST_INSERT_ID()')).rejects.toMatchObject({ errno: 1105 });
   });
 
-  it('ends only the session for which a view has taken a named lock', async () => {
+  it('ends only the session for which a view has taken a named lock, if the master cannot list locks', async () => {
+    mysqld = null;
     await servers.both(lockFunctionStatements('').join('; '));
     await servers.replica.query('SET GLOBAL read_only = OFF');
     await proxy.worker.close();
@@ -373,10 +430,39 @@ describe('the statement-aware port of a node that stops', () => {
     expect(await copiesOf('stop')).toEqual([1, 0]);
   });
 
+  it.each(['rw', 'split'] as const)('lets the holder of a named lock on the %s port finish', async (port) => {
+    const holder = (await dial(proxy, { ...PLAIN, port: proxy.worker.ports[port] })).on('error', () => {});
+    await holder.query("SET @got = GET_LOCK('job', 0)");
+    const closed = proxy.worker.closeBetweenTransactions(LEASE_MS);
+    expect(await who(holder, "SELECT RELEASE_LOCK('job') AS name")).toBe('1');
+    await expect(holder.query('DO 0')).rejects.toThrow();
+    await closed;
+  });
+
+  it('gives the lock of a holder that outlasts the limit to none of its waiters', async () => {
+    const holder = await connect("DO GET_LOCK('job', 0)");
+    const ended = new Promise((resolve) => holder.once('error', resolve));
+    const answers: Promise<string>[] = [];
+    for (const port of [proxy.worker.ports.rw, proxy.worker.ports.split]) {
+      const waiter = (await dial(proxy, { ...PLAIN, ...TLS, port })).on('error', () => {});
+      answers.push(who(waiter, "SELECT GET_LOCK('job', 60) AS name").catch(() => 'an error'));
+    }
+    await untilSessions(servers.master, 2, "state = 'User lock'");
+    await proxy.worker.closeBetweenTransactions(10);
+    await proxy.worker.close();
+    expect(await Promise.all(answers)).toEqual(['an error', 'an error']);
+    expect(await ended).toMatchObject({ message: expect.stringContaining('this node is stopping') });
+  });
+
   it('ends a transaction that outlasts the limit', async () => {
     const writer = await connect('BEGIN', "INSERT INTO t (v) VALUES ('slow')");
     await proxy.worker.closeBetweenTransactions(10);
-    await expect(writer.commit()).rejects.toThrow();
+    const received = (): number => proxy.worker.stats.split!.bytes.fromClients;
+    const before = received();
+    const refused = expect(writer.commit()).rejects.toThrow();
+    await until(() => received() > before, 'the COMMIT');
+    await proxy.worker.close();
+    await refused;
     expect(await copiesOf('slow')).toEqual([0, 0]);
   });
 });

@@ -65,7 +65,12 @@ class Trio {
   readonly #at: Record<number, Succession> = {};
   readonly drainer = new Drainer({
     clock: this.clock,
-    clients: { drainMs: () => 1000, sessions: async () => [], addresses: async () => new Map() },
+    clients: {
+      drainMs: () => 1000,
+      sessions: async () => [],
+      statesOf: async () => [],
+      addresses: async () => new Map(),
+    },
     isUp: (node) => !this.cut.has(node),
     changed: () => {},
   });
