@@ -56,12 +56,15 @@ export class DumpSource {
       },
       sendsHeader: proxy.sendsHeader,
       leaseLostMs: DEFAULT_PROXY_LIMITS.leaseLostMs,
+      // If the supervisor is gone, this process ends anyway.
+      send: (message) => process.send?.(message, undefined, undefined, () => {}),
       replicas: { hold: (node, request) => this.#holdOn(node, request), preferred: () => this.#preferred() },
       clock: systemClock,
       log,
     });
     process.on('message', (message: ToProxy) => {
       if (message.kind === 'view') this.#relay.setView(message.view);
+      if (message.kind === 'sessionStates') this.#relay.sessionStates.answered(message.ticket, message.states);
     });
   }
 

@@ -2,7 +2,7 @@
 
 import { LeaseGuard } from '../routing/lease-guard.ts';
 import type { Route } from '../routing/router.ts';
-import type { Backend, ProxyView } from '../routing/view.ts';
+import type { Backend, ProxyDrain, ProxyView } from '../routing/view.ts';
 import type { SplitHost } from '../split/host.ts';
 import type { SplitPort } from '../split/split-port.ts';
 
@@ -29,8 +29,10 @@ export function sessionHost(port: SplitPort, pinned: () => Backend | null): Spli
   return {
     ...port,
     replicaHealthyMs: 0,
-    // A switchover does not wait for the dump port, and a snapshot on a replica must not wait for a switchover.
-    drain: null,
+    // A snapshot on a replica and a switchover must not wait for each other.
+    get drain(): ProxyDrain | null {
+      return pinned() === null ? port.drain : null;
+    },
     successor: null,
     stopping: false,
     get view(): ProxyView {

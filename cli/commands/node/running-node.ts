@@ -172,7 +172,8 @@ function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): Prox
     },
     fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
     readsWithoutMajority: config.proxy.readsWithoutMajority,
-    workers: config.proxy.workers,
+    // The dump port reports in a drain like one more worker.
+    workers: config.proxy.workers + 1,
     lease: config.lease,
     clock: systemClock,
     log,
