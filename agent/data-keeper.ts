@@ -7,10 +7,12 @@ import { RelayLogWatch } from './applier/relay-log-watch.ts';
 import { ReplicaRepair } from './applier/replica-repair.ts';
 import { DamageWatch } from './health/damage-watch.ts';
 import { DamagedData } from './recovery/damaged-data.ts';
+import { DeclaredGtids } from './recovery/declared-gtids.ts';
 import type { Recloner } from './recovery/reclone.ts';
 import { becomeReplica } from './recovery/recovery.ts';
 import { RepairOrders } from './repair-orders.ts';
 import type { AgentContext } from './shared/context.ts';
+import { NeedsRepairError } from './shared/errors.ts';
 
 export class DataKeeper {
   readonly orders: RepairOrders | null;
@@ -22,6 +24,7 @@ export class DataKeeper {
   readonly repair = new ReplicaRepair();
   readonly crashes = new ApplierCrashes();
   readonly #context: AgentContext;
+  readonly #declaredGtids: DeclaredGtids;
   #attachedAt: MonoMs;
 
   constructor(context: AgentContext) {
@@ -32,6 +35,7 @@ export class DataKeeper {
     this.damageWatch = new DamageWatch(context);
     this.damagedData = new DamagedData(context, this.recloner);
     this.applierStop = new ApplierStop(log);
+    this.#declaredGtids = new DeclaredGtids(context);
     this.relayLog = new RelayLogWatch(context);
     this.#attachedAt = clock.now();
   }
@@ -67,7 +71,16 @@ export class DataKeeper {
     if (await this.#replacesCrashingData()) return;
     this.applierStop.setPermanent(false);
     await this.relayLog.requireNoGap();
-    await becomeReplica(context, reason).finally(() => this.relayLog.forget());
+    try {
+      await becomeReplica(context, reason);
+    } catch (error) {
+      const cause = error instanceof NeedsRepairError ? error.recloneCause : null;
+      if (cause?.kind === 'errant') await this.#declaredGtids.remove(cause.gtids);
+      throw error;
+    } finally {
+      this.relayLog.forget();
+    }
+    this.#declaredGtids.attached();
     await this.recloner?.settled(context);
     this.#attachedAt = context.clock.now();
   }

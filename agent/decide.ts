@@ -121,7 +121,7 @@ export type Action =
    * Kill and reap mysqld, release this node's open epoch, truncate the binlog and start mysqld. See xa.ts for
    * `logsReplicated`.
    */
-  | Readonly<{ do: 'recover'; reason: string; suspects: boolean; logsReplicated?: true; hasErrantGtids?: true }>
+  | Readonly<{ do: 'recover'; reason: string; suspects: boolean; logsReplicated?: true; errantGtids?: string }>
   /** mysqld runs, freshly recovered or adopted: compare it with the store and attach it as a replica. */
   | Readonly<{ do: 'becomeReplica'; reason: string }>
   /** Let readers into a replica that was kept offline. */
@@ -468,7 +468,7 @@ function decideMaster(o: Observation): Action {
   if (probe !== null && probe.pinned !== '') return kill(`pinned settings were changed: ${probe.pinned}`, true);
   if (mysqld.relation === 'extra' && mysqld.judged) {
     const reason = `mysqld has executed transactions that are not in the log: ${mysqld.extra}`;
-    return { do: 'recover', reason, suspects: false, hasErrantGtids: true };
+    return { do: 'recover', reason, suspects: false, errantGtids: mysqld.extra };
   }
   const diverged = divergence(mysqld);
   if (diverged !== null) return { do: 'fail', ...diverged };

@@ -4,6 +4,7 @@ import { adviceOf, PhxError } from '../base/errors.ts';
 import { unreachable } from '../base/invariant.ts';
 import type { Action, Observation } from './decide.ts';
 import type { AgentParts } from './parts.ts';
+import { areForeign } from './recovery/declared-gtids.ts';
 import { openForReads, recover, takeOffline } from './recovery/recovery.ts';
 import { closeReaders, demote } from './roles/demotion.ts';
 import { resumeEvents, stopEvents } from './roles/event-pause.ts';
@@ -31,7 +32,7 @@ export async function perform(
       if (state.role === 'master')
         context.timeline.trouble(Math.max(context.watch.silentMs, mastership.lease.unhealthy?.sinceMs ?? 0));
       stepDown(parts);
-      if (action.hasErrantGtids) await unlogged.pollBeforeEnd();
+      if (action.errantGtids) await unlogged.pollBeforeEnd(areForeign(context, action.errantGtids));
       await recover(context, action.reason, action.suspects, action.logsReplicated).finally(() => unlogged.load());
       state.ignored = await context.server.ignoredSettings();
       return;

@@ -307,6 +307,7 @@ export class Recloner {
     // The file decides, because the view may not show a new mark yet.
     const isMarked = (await server.unlogged.read()) !== null && ruleHolds('unlogged-data-is-kept');
     if (isMarked && cause.kind !== 'operator') {
+      if (cause.kind === 'errant' && this.#waitsFor !== 'operator') await server.unlogged.noteErrant(cause.gtids);
       this.#waitsFor = 'operator';
       const text = 'it keeps its data, which may hold writes that are not in the log';
       throw new SetbackError({ kind: 'keepsData', text }, reason);

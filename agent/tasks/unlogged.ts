@@ -3,7 +3,7 @@
 import { reasonOf } from '../../base/errors.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { UnloggedMark } from '../../proto/binlogsvr-types.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
+import { isServing, openEpoch, type TaskContext } from '../shared/context.ts';
 import { Interval, type Task, type Work } from './task.ts';
 import { type Occasion, type Query, UnloggedWrites } from './unlogged-writes.ts';
 
@@ -33,8 +33,10 @@ export class UnloggedWatch implements Task {
   get warnings(): readonly string[] {
     if (this.mark === null) return [];
     const { why, file } = this.mark;
+    const canCompare = isServing(this.#context) && this.#context.views.lastView?.members?.length !== 1;
+    if (!canCompare) return [why];
     return [
-      `${why}; phxsql verify compares its tables with those of the other nodes; if they are equal, remove ${file}`,
+      `${why}; phxsql verify --report-only compares its tables with those of the other nodes; if they are equal, take a new backup and remove ${file}`,
     ];
   }
 
@@ -71,8 +73,12 @@ export class UnloggedWatch implements Task {
     if (this.mark !== null) await this.#context.views.refresh();
   }
 
-  /** Reads a master's counters before they end with its mysqld. A mysqld that does not answer is not waited for. */
-  async pollBeforeEnd(): Promise<void> {
+  /**
+   * Reads a master's counters before they end with its mysqld. A mysqld that does not answer is not waited for. Foreign
+   * GTIDs show that a dump is being loaded, which may write until the last moment.
+   */
+  async pollBeforeEnd(hasForeignGtids = false): Promise<void> {
+    this.#isUnsaved ||= hasForeignGtids;
     await this.#poll('work', 'ifClientsCould', BEFORE_END_MS_MAX).catch((error: unknown) => {
       this.#context.log.debug('cannot look for the last unlogged writes', { reason: reasonOf(error) });
     });
@@ -81,10 +87,13 @@ export class UnloggedWatch implements Task {
   async #poll(connection: 'work' | 'runInBackground', occasion: Occasion, limitMs = STATEMENT_MS_MAX): Promise<void> {
     const { admin, server, watch } = this.#context;
     const query: Query = async (sql) => (await admin[connection]([sql], limitMs))[0] ?? [];
-    if (await this.#writes.poll(query, watch.pid, occasion)) this.#isUnsaved = true;
-    if (this.#isUnsaved) await server.unlogged.write(WHY);
-    this.#isUnsaved = false;
-    await this.load();
+    try {
+      if (await this.#writes.poll(query, watch.pid, occasion)) this.#isUnsaved = true;
+    } finally {
+      if (this.#isUnsaved) await server.unlogged.write(WHY);
+      this.#isUnsaved = false;
+      await this.load();
+    }
   }
 
   /** Further writes give the mark a new time, so that a repair which began before them does not end it. */

@@ -91,3 +91,17 @@ test('a load is ended with its privilege, a failover still happens, and only the
   expect(await marked()).toEqual([]);
   expect(globSync(`${cluster.nodeDir(id)}/mysql.set-aside-*/lost/t.ibd`)).toHaveLength(1);
 });
+
+test("a dump that sets another server's GTID_PURGED costs no node its data or its place", async () => {
+  await cluster.cli(['config', 'set', 'server.privileged_accounts=["root"]']);
+  const { id, pids } = await cluster.master();
+  await asRoot(`${GRANT} root`);
+  await asRoot(`${load('dumped')}; SET GLOBAL gtid_purged = '+3e11fa47-71ca-11e1-9e33-c80aa9429562:1-3'`);
+  await eventually('a restart', 60_000, () => !cluster.owns(pids.mysqld!));
+  await eventually('the GTIDs are removed', 120_000, async () =>
+    (await cluster.cli(['events'])).includes('GTID_PURGED'),
+  );
+  expect((await cluster.converged(120_000)).gtid).not.toContain('3e11fa47');
+  expect(await marked()).toEqual([id]);
+  expect(await cluster.adminQuery(id, 'TABLE dumped.t')).toEqual([{ id: 1 }]);
+});
