@@ -12,8 +12,8 @@ import { unloggedAdvice } from './unlogged-status.ts';
 export function keptDataAdvice(node: NodeState, status: ClusterStatus, where: string): string | null {
   const { id, keepsData } = node;
   const { master, nodes, voters } = status;
+  if (keepsData !== undefined && node.unlogged !== undefined) return unloggedAdvice(node, status, where);
   if (keepsData === undefined || master === null) return null;
-  if (node.unlogged !== undefined) return unloggedAdvice(node, status, where);
   const replace = `\`phxsql repair ${id} --from ${master}${where}\` copies the master's data and sets that of node ${id} aside`;
   const { stoppedAt } = keepsData;
   if (stoppedAt === null) return `If no node with its data can return, ${replace}.`;

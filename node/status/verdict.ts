@@ -283,7 +283,8 @@ function damageProblems({ damage = [], nodes, master, pause }: ClusterStatus, wh
 
 function unloggedProblems(node: NodeState, status: ClusterStatus, where: string): readonly Problem[] {
   const next = unloggedAdvice(node, status, where);
-  if (next === null) return [];
+  // A node that keeps its data is out of service, and gets the same advice there.
+  if (next === null || node.keepsData !== undefined) return [];
   return [{ level: 'error', check: 'unlogged', node: node.id, what: UNLOGGED_TEXT, next }];
 }
 

@@ -71,6 +71,7 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
     await delay(systemClock, POLL_MS);
   }
   const wanted = wrongNodes(first, named, from, whereFlag(flags));
+  if (named.length === 0) requireRepairable(first, wanted, from, whereFlag(flags));
   const left = [...wanted];
   while (left.length > 0) {
     const { status, replies } = await collector.poll(ASK_MS);
@@ -104,6 +105,35 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
   process.exit(0);
 }
 
+/** Checks the nodes that the command has chosen by itself, before it replaces any data. @throws PhxError MEMBER_REFUSED */
+export function requireRepairable(
+  { nodes }: ClusterStatus,
+  wanted: readonly number[],
+  from: number,
+  where: string,
+): void {
+  const marked = wanted.filter((id) => requireNode(nodes, id).unlogged !== undefined);
+  if (marked.length > 0) {
+    throw new PhxError(
+      'MEMBER_REFUSED',
+      `Cannot repair, because ${nodeList(marked)} may hold unlogged writes that node ${from} lacks.`,
+      {
+        hint: `To give them up, name the nodes: \`phxsql repair ${wanted.join(' ')} --from ${from}${where}\`. Those writes then remain only in mysql.set-aside-<time>.`,
+      },
+    );
+  }
+  const down = wanted.filter((id) => !requireNode(nodes, id).reachable);
+  if (down.length > 0 && requireNode(nodes, from).unlogged !== undefined) {
+    throw new PhxError(
+      'MEMBER_REFUSED',
+      `Cannot copy the writes of node ${from} to all nodes, because ${nodeList(down)} cannot be reached.`,
+      {
+        hint: `Start or remove ${nodeList(down)}, and run the command again. To re-clone only some nodes now, name them.`,
+      },
+    );
+  }
+}
+
 const othersWithData = ({ nodes }: ClusterStatus, node: number): readonly number[] =>
   nodes.filter(({ id, kind, state }) => id !== node && kind !== 'witness' && state !== 'removed').map(({ id }) => id);
 
@@ -120,7 +150,7 @@ async function endUnloggedMark(
     const { serving, unlogged } = requireNode((await collector.collect(ASK_MS)).nodes, id);
     if (serving && unlogged === undefined) {
       return say(
-        'All nodes have the unlogged writes now. Earlier backups, the archive and binlog clients lack them, so take a new backup.',
+        `All nodes now have the unlogged writes of node ${id}. Earlier backups, the archive and binlog clients lack them, so take a new backup.`,
       );
     }
     if (unlogged !== undefined && unlogged.foundAt !== foundAt) {

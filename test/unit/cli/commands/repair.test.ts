@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { nextStep } from '../../../../cli/commands/node/repair.ts';
+import { nextStep, requireRepairable } from '../../../../cli/commands/node/repair.ts';
 import type { MemberStatus } from '../../../../proto/binlogsvr-types.ts';
 
 const members = (learners: readonly number[]): MemberStatus[] =>
@@ -18,4 +18,17 @@ it.each<[string, number[], number[], string]>([
 
 it('refuses to repair a master that nobody can take over from', () => {
   expect(() => nextStep([1], 3, 1, members([2, 3]))).toThrow('no other node may be elected');
+});
+
+it.each([
+  [{ reachable: true, unlogged: {} }, 'node 2 may hold unlogged writes that node 1 lacks'],
+  [{ reachable: false }, 'node 2 cannot be reached'],
+])('unlogged writes are not spread if another node is like %j', (other, refusal) => {
+  const nodes = [
+    { id: 1, unlogged: {} },
+    { id: 2, ...other },
+    { id: 3, reachable: true },
+  ];
+  expect(() => requireRepairable({ nodes } as never, [2, 3], 1, '')).toThrow(refusal);
+  expect(() => requireRepairable({ nodes } as never, [3], 1, '')).not.toThrow();
 });
