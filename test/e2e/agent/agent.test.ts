@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
 import { FULL } from '../../support/tier.ts';
@@ -333,6 +333,8 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.startAgent();
     await node.isReplica();
     const admin = await node.admin();
+    // The orphan's start has marked this node, and a marked node would drop such a GTID.
+    rmSync(node.paths.unlogged, { force: true });
     await admin.query("SET GLOBAL gtid_purged = '+00000000-0000-0000-0000-0000000000ee:7'");
     await eventually('failed', 10_000, () => node.store.lastReport?.role === 'failed');
     expect(node.store.lastReport?.reason).toContain('00000000-0000-0000-0000-0000000000ee:7');
