@@ -171,9 +171,11 @@ export const EXAMPLES: readonly Step[] = [
   ...plain(`
     phxsql verify
     phxsql verify --table shop.orders --load 20
+    phxsql verify --report-only
     phxsql verify --json --report-only
     phxsql events --kind check
     phxsql repair --from 1
+    phxsql repair 1 --from 2
     phxsql upgrade finalize`),
   aside('mkdir -p /etc/bash_completion.d ~/.config/fish/completions'),
   ...plain(`
