@@ -84,6 +84,20 @@ test.each(['rm relay.0*', 'rm relay*'])('a replica that lags needs no clone afte
   expect(setAside(id)).toEqual([]);
 });
 
+test('a replica needs no clone if its relay logs are deleted while its mysqld is down', async () => {
+  const { id, pids } = await laggingReplica();
+  kill(pids.agent, 'SIGSTOP');
+  try {
+    kill(pids.mysqld);
+    await eventually('mysqld has ended', 30_000, () => !cluster.owns(pids.mysqld!));
+    shell(id, 'rm relay.0*');
+  } finally {
+    kill(pids.agent, 'SIGCONT');
+  }
+  await expectAllRows();
+  expect(setAside(id)).toEqual([]);
+});
+
 test('a replica that gives the name of a deleted relay log to a new one is re-cloned', async () => {
   const { id, pids, blocker } = await laggingReplica();
   const newest = () => relayLogs(id).at(-1);
