@@ -350,6 +350,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   ],
   [/^SELECT THREAD_ID FROM .*event_worker/, () => []],
   [/^SELECT 'WAITER' AS kind/, () => []],
+  [/^SELECT OBJECT_TYPE AS kind/, () => []],
   [/^KILL (\d+)$/, (mysqld, [, id]) => mysqld.killSession(Number(id))],
 ];
 
