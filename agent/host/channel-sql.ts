@@ -3,6 +3,7 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { describeApplierError } from '../../base/text/applier-text.ts';
 import { kindOfApplierError, parseApplierError } from '../../mysqld/applier/applier-errors.ts';
+import { APPLIER_THREADS } from '../../mysqld/applier/applier-threads.ts';
 import { blockedByXaIn } from '../../mysqld/applier/blocked-by-xa.ts';
 import type { Channel, Row } from '../../mysqld/mysqld-admin.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
@@ -26,8 +27,10 @@ export const CHANNEL_SQL = [
      FROM performance_schema.replication_applier_status_by_coordinator WHERE ${HAS_FAILED}
     ORDER BY coordinator, committed LIMIT 64`,
   // This finds metadata, global read, commit and backup locks. A wait for a row lock has no state of its own.
-  `SELECT PROCESSLIST_STATE AS state FROM performance_schema.threads
-    WHERE NAME RLIKE '^thread/sql/(replica|slave)_(worker|sql)$' AND PROCESSLIST_STATE LIKE 'Waiting for % lock' LIMIT 1`,
+  `SELECT t.PROCESSLIST_STATE AS state FROM performance_schema.metadata_locks w
+     STRAIGHT_JOIN (${APPLIER_THREADS}) a ON a.THREAD_ID = w.OWNER_THREAD_ID
+     STRAIGHT_JOIN performance_schema.threads t ON t.THREAD_ID = a.THREAD_ID
+    WHERE w.LOCK_STATUS = 'PENDING' AND t.PROCESSLIST_STATE LIKE 'Waiting for % lock' LIMIT 1`,
 ] as const;
 
 /** Reads the results of CHANNEL_SQL, which that of BLOCKED_BY_XA_SQL may follow. */

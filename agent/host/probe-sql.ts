@@ -19,10 +19,11 @@ const STATUS = {
 
 const STATUS_NAMES = Object.values(STATUS).map((name) => `'${name}'`);
 
+/** session_status shows these global counters too, and does not add up all sessions as global_status does. */
 const ALWAYS = `'executed', @@GLOBAL.gtid_executed, 'superReadOnly', @@GLOBAL.super_read_only,
   'offline', @@GLOBAL.offline_mode, 'logsReplicated', @@GLOBAL.log_replica_updates,
   'flushes', @@GLOBAL.innodb_flush_log_at_trx_commit, 'syncBinlog', @@GLOBAL.sync_binlog,
-  'status', (SELECT JSON_OBJECTAGG(VARIABLE_NAME, VARIABLE_VALUE) FROM performance_schema.global_status
+  'status', (SELECT JSON_OBJECTAGG(VARIABLE_NAME, VARIABLE_VALUE) FROM performance_schema.session_status
     WHERE VARIABLE_NAME IN (${STATUS_NAMES.join(', ')}))`;
 
 /** Returns an expression that gives these columns of a query as a JSON array, or NULL if it finds no rows. */

@@ -71,7 +71,7 @@ export const CHANNEL_EVERY_MS = 750;
 /** A mysqld whose probe is this late is pinged, before a master's renewals would stop (health.ts). */
 const OVERDUE_MS = 600;
 /**
- * Pings stand in for probes for at most this long. mysqld's status is a sum over all sessions, and with hundreds of
+ * Pings stand in for probes for at most this long. A probe needs locks that sessions hold briefly, and with hundreds of
  * them waiting for a core it can take longer than a lease although every client is served. The next master would have
  * the same load.
  */

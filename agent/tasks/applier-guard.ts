@@ -1,6 +1,7 @@
 // Finds the client sessions that block a replica's applier, and decides when to kill them.
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
+import { APPLIER_THREADS } from '../../mysqld/applier/applier-threads.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { excludes } from './lock-conflicts.ts';
@@ -23,18 +24,18 @@ const OF_A_CLIENT = `s.PROCESSLIST_ID IS NOT NULL AND s.NAME NOT IN (${APPLIERS}
  * Selects the holders of metadata locks on objects that the applier waits for, and the holders of rows that it needs.
  */
 export const BLOCKERS_SQL: readonly string[] = [
-  `SELECT w.OBJECT_TYPE AS type, CONCAT_WS('.', w.OBJECT_SCHEMA, w.OBJECT_NAME) AS object, w.LOCK_TYPE AS wanted,
+  `SELECT STRAIGHT_JOIN w.OBJECT_TYPE AS type, CONCAT_WS('.', w.OBJECT_SCHEMA, w.OBJECT_NAME) AS object, w.LOCK_TYPE AS wanted,
      h.LOCK_TYPE AS held, ${SESSION}
      FROM performance_schema.metadata_locks w
-     JOIN performance_schema.threads a ON a.THREAD_ID = w.OWNER_THREAD_ID AND a.NAME IN (${APPLIERS})
+     JOIN (${APPLIER_THREADS}) a ON a.THREAD_ID = w.OWNER_THREAD_ID
      JOIN performance_schema.metadata_locks h ON h.LOCK_STATUS = 'GRANTED' AND h.OBJECT_TYPE = w.OBJECT_TYPE
       AND h.OBJECT_SCHEMA <=> w.OBJECT_SCHEMA AND h.OBJECT_NAME <=> w.OBJECT_NAME
      JOIN performance_schema.threads s ON s.THREAD_ID = h.OWNER_THREAD_ID
      LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = s.THREAD_ID AND e.NESTING_EVENT_LEVEL = 0
     WHERE w.LOCK_STATUS = 'PENDING' AND ${OF_A_CLIENT} LIMIT ${ROWS_MAX}`,
-  `SELECT 'ROW' AS type, 'rows' AS object, '' AS wanted, '' AS held, ${SESSION}
+  `SELECT STRAIGHT_JOIN 'ROW' AS type, 'rows' AS object, '' AS wanted, '' AS held, ${SESSION}
      FROM performance_schema.data_lock_waits d
-     JOIN performance_schema.threads a ON a.THREAD_ID = d.REQUESTING_THREAD_ID AND a.NAME IN (${APPLIERS})
+     JOIN (${APPLIER_THREADS}) a ON a.THREAD_ID = d.REQUESTING_THREAD_ID
      JOIN performance_schema.threads s ON s.THREAD_ID = d.BLOCKING_THREAD_ID
      LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = s.THREAD_ID AND e.NESTING_EVENT_LEVEL = 0
     WHERE ${OF_A_CLIENT} LIMIT ${ROWS_MAX}`,

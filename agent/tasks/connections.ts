@@ -9,8 +9,8 @@ const STATEMENT_MS_MAX = 2_000;
 
 /** How many clients mysqld may have and has, and how many it has refused (error 1040) since it started. */
 export const CONNECTIONS_SQL = `SELECT @@GLOBAL.max_connections AS most,
-  (SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Threads_connected') AS open,
-  (SELECT VARIABLE_VALUE FROM performance_schema.global_status
+  (SELECT VARIABLE_VALUE FROM performance_schema.session_status WHERE VARIABLE_NAME = 'Threads_connected') AS open,
+  (SELECT VARIABLE_VALUE FROM performance_schema.session_status
     WHERE VARIABLE_NAME = 'Connection_errors_max_connections') AS refused`;
 
 /** Notices refused connections by comparing two checks. The count starts again when mysqld restarts. */

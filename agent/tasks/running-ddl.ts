@@ -19,6 +19,7 @@ export const SHOW_STAGES_SQL =
 /**
  * Selects the oldest running DDL statement. Its text is left out, because it may hold values and everybody may read
  * the status. The table is the one on which the statement holds or awaits a lock that is stronger than a reader's.
+ * DDL holds a lock on its schema or against backups, unless it still waits for a lock, so only such sessions are read.
  */
 export const RUNNING_DDL_SQL = `SELECT s.EVENT_NAME AS statement, s.TIMER_WAIT DIV 1000000000 AS ms,
     g.EVENT_NAME AS stage, g.WORK_COMPLETED AS done, g.WORK_ESTIMATED AS estimated,
@@ -28,7 +29,10 @@ export const RUNNING_DDL_SQL = `SELECT s.EVENT_NAME AS statement, s.TIMER_WAIT D
     (SELECT MIN(CONCAT(l.OBJECT_SCHEMA, '.', l.OBJECT_NAME)) FROM performance_schema.metadata_locks l
       WHERE l.OWNER_THREAD_ID = s.THREAD_ID AND l.OBJECT_TYPE = 'TABLE' AND l.OBJECT_NAME NOT LIKE '#sql%'
         AND l.LOCK_TYPE IN ('SHARED_UPGRADABLE', 'SHARED_NO_WRITE', 'SHARED_NO_READ_WRITE', 'EXCLUSIVE')) AS \`table\`
-  FROM performance_schema.events_statements_current s
+  FROM (SELECT OWNER_THREAD_ID AS thread FROM performance_schema.metadata_locks
+         WHERE OBJECT_TYPE IN ('BACKUP LOCK', 'SCHEMA') OR LOCK_STATUS = 'PENDING'
+         GROUP BY thread ORDER BY MAX(OBJECT_TYPE = 'BACKUP LOCK') DESC LIMIT 32) candidates
+  STRAIGHT_JOIN performance_schema.events_statements_current s ON s.THREAD_ID = candidates.thread
   LEFT JOIN performance_schema.events_stages_current g ON g.THREAD_ID = s.THREAD_ID AND g.END_EVENT_ID IS NULL
  WHERE s.END_EVENT_ID IS NULL AND s.TIMER_WAIT >= ${DDL_MS_MIN} * 1000000000
    AND s.EVENT_NAME RLIKE '^statement/sql/((alter|create|drop|rename)_(table|index|db)|truncate|optimize|analyze|repair)'

@@ -18,14 +18,19 @@ const PHASES: Readonly<Record<string, BusyWriter['phase']>> = {
 
 const STATES = Object.keys(PHASES).map((state) => `'${state}'`);
 
-export const BUSY_WRITERS_SQL = `SELECT t.THREAD_ID AS thread, t.PROCESSLIST_STATE AS state,
-    (SELECT MAX(s.EVENT_ID) FROM performance_schema.events_statements_current s
-      WHERE s.THREAD_ID = t.THREAD_ID) AS event
-  FROM performance_schema.threads t
+/**
+ * A write holds or awaits the GLOBAL metadata lock, and a commit the COMMIT lock. The query begins with those, so that
+ * it does not read thousands of idle sessions. A few writers are enough to show a stall.
+ */
+export const BUSY_WRITERS_SQL = `SELECT w.thread, t.PROCESSLIST_STATE AS state, w.event
+  FROM (SELECT OWNER_THREAD_ID AS thread, MAX(OWNER_EVENT_ID) AS event FROM performance_schema.metadata_locks
+         WHERE OBJECT_TYPE IN ('GLOBAL', 'COMMIT') GROUP BY thread
+         ORDER BY MAX(OBJECT_TYPE = 'COMMIT' OR LOCK_STATUS = 'PENDING') DESC, thread LIMIT 16) w
+  STRAIGHT_JOIN performance_schema.threads t ON t.THREAD_ID = w.thread
  WHERE t.TYPE = 'FOREGROUND' AND t.PROCESSLIST_USER <> '${INTERNAL_ACCOUNTS.agent}'
-   AND t.PROCESSLIST_STATE IN (${STATES.join(', ')}) LIMIT 64`;
+   AND t.PROCESSLIST_STATE IN (${STATES.join(', ')})`;
 
-/** Reads the result of BUSY_WRITERS_SQL. A session whose statements are not instrumented is left out. */
+/** Reads the result of BUSY_WRITERS_SQL. */
 export function busyWritersIn(rows: readonly Readonly<Record<string, unknown>>[]): readonly BusyWriter[] {
   return rows.flatMap(({ thread, event, state }) => {
     const phase = PHASES[String(state).toLowerCase()];
