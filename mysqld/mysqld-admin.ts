@@ -98,15 +98,20 @@ export interface MysqldAdmin {
   channelForWork(deadlineMs: number): Promise<Channel | null>;
   /** Runs the statements of a role change in one round trip. A missed deadline drops the connection. */
   work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
-  /** Runs background statements on their own connection. Rejects with BUSY while the previous ones are running. */
+  /**
+   * Runs background statements on their own connection. Rejects with BUSY while the previous ones are running.
+   * Statements that miss their deadline are killed, and are refused until they have ended.
+   */
   runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
-  /** Returns a further connection, for a lock that must end with it. It logs in at its first statement. */
-  ownConnection?(): Readonly<{ run: MysqldAdmin['work']; destroy(): void }>;
+  /** Returns a further connection of that kind, for a long query or a lock. It logs in at its first statement. */
+  ownConnection?(): OwnConnection;
   /** Whether somebody new can log in, within `deadlineMs`. */
   canLogIn(deadlineMs: number): Promise<boolean>;
   /** Lists the sessions whose commits wait, for the journal. */
   waiters(): Promise<readonly Waiter[]>;
 }
+
+export type OwnConnection = Readonly<{ run: MysqldAdmin['work']; destroy(): void }>;
 
 /** Returns the error number if the server itself sent the error, and null otherwise. */
 export function sqlErrno(error: unknown): number | null {

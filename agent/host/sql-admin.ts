@@ -88,7 +88,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     this.#ping = new AdminConnection(login, clock);
     this.#channel = new AdminConnection(login, clock);
     this.#work = new AdminConnection(login, clock);
-    this.#aside = new AdminConnection(login, clock);
+    this.#aside = this.ownConnection();
   }
 
   allowFor(slowdown: () => number): void {
@@ -225,13 +225,8 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     }
   }
 
-  async runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
-    try {
-      return await this.#run(this.#aside, statements, deadlineMs);
-    } catch (error) {
-      if (sqlErrno(error) === null) this.#aside.destroy();
-      throw error;
-    }
+  runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
+    return this.#run(this.#aside, statements, deadlineMs);
   }
 
   /** Runs on `lane`, and competes for the connection that mysqld reserves for administrators if it has to. */
@@ -273,7 +268,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   ownConnection(): AdminConnection {
-    return new AdminConnection(this.#login, this.#clock);
+    return new AdminConnection(this.#login, this.#clock, { killsOverdue: true });
   }
 
   async canLogIn(deadlineMs: number): Promise<boolean> {

@@ -18,6 +18,9 @@ export type MysqlLogin = Readonly<{ socket: string; user: string; password: stri
  * One connection to the local mysqld, for one statement at a time. It is opened on demand and then kept, because nobody
  * can log in while an ACL statement waits for its ack (docs/SCHEDULES.md 13). After a missed deadline the connection
  * stays busy until the statement ends, or until `destroy`.
+ *
+ * With `killsOverdue`, such a statement is killed on the server instead, and the next one gets a new session. The same
+ * statement is refused until the server has ended it, so that copies of a slow query never pile up.
  */
 export class AdminConnection {
   readonly #login: MysqlLogin;
@@ -25,9 +28,14 @@ export class AdminConnection {
   #connection: Connection | null = null;
   #opening: Promise<Connection> | null = null;
   #busy = false;
+  #isKilling = false;
   #generation = 0;
+  readonly #killsOverdue: boolean;
+  /** The sessions whose statements have missed their deadline and still run, by those statements. */
+  readonly #overdue = new Map<string, Connection>();
 
-  constructor(login: MysqlLogin, clock: Clock) {
+  constructor(login: MysqlLogin, clock: Clock, { killsOverdue = false }: Readonly<{ killsOverdue?: boolean }> = {}) {
+    this.#killsOverdue = killsOverdue;
     this.#login = login;
     this.#clock = clock;
   }
@@ -51,12 +59,54 @@ export class AdminConnection {
    */
   async run(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
     if (this.#busy) throw new PhxError('BUSY', 'ask mysqld: the previous statement has not finished');
+    if (this.#overdue.size > 0 && this.#overdue.has(statements.join())) {
+      void this.#kill(statements.join());
+      throw new PhxError('BUSY', `mysqld: ${excerpt(statements)}: the last attempt has not ended yet`);
+    }
     this.#busy = true;
     const generation = this.#generation;
     const work = this.#query(statements).finally(() => {
       if (generation === this.#generation) this.#busy = false;
     });
-    return await withDeadline(this.#clock, deadlineMs, `mysqld: ${excerpt(statements)}`, work);
+    try {
+      return await withDeadline(this.#clock, deadlineMs, `mysqld: ${excerpt(statements)}`, work);
+    } catch (error) {
+      const isOverdue = error instanceof PhxError && error.code === 'TIMEOUT' && generation === this.#generation;
+      if (isOverdue && this.#killsOverdue) this.#abandon(statements.join(), work);
+      throw error;
+    }
+  }
+
+  /** The session stays open, because its answer is the only sign that the statement has ended. */
+  #abandon(sql: string, work: Promise<unknown>): void {
+    const session = this.#connection;
+    this.#connection = null;
+    this.destroy();
+    if (session === null) return;
+    this.#overdue.set(sql, session);
+    const forget = (): void => {
+      this.#overdue.delete(sql);
+      session.destroy();
+    };
+    work.then(forget, forget);
+    void this.#kill(sql);
+  }
+
+  async #kill(sql: string): Promise<void> {
+    if (this.#isKilling) return;
+    this.#isKilling = true;
+    const killer = new AdminConnection(this.#login, this.#clock);
+    try {
+      await killer.connect();
+      // The id is read after the login, because a restarted mysqld would give it to somebody else.
+      const session = this.#overdue.get(sql);
+      if (session !== undefined) await killer.run([`KILL QUERY ${session.threadId}`], CONNECT_MS_MAX);
+    } catch {
+      // The next attempt to run the statement tries again.
+    } finally {
+      killer.destroy();
+      this.#isKilling = false;
+    }
   }
 
   /** Drops the connection. A running statement continues in the server. */
