@@ -2,6 +2,7 @@
 
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { openEpoch, type TaskContext } from '../shared/context.ts';
+import { Interval, type Task, type Work } from '../tasks/task.ts';
 import { StandbyAccounts } from './standby-accounts.ts';
 
 const STATEMENT_MS_MAX = 5_000;
@@ -11,32 +12,23 @@ const PRIVILEGES_EVERY_MS = 3_000;
 
 /** Runs the checks of standby-accounts.ts in the background, on the master of a standby cluster. */
 export class StandbyUpkeep {
-  readonly #context: TaskContext;
-  readonly #accounts: StandbyAccounts;
-  #passwordsDue = Number.NEGATIVE_INFINITY;
-  #privilegesDue = Number.NEGATIVE_INFINITY;
+  readonly passwords: Task;
+  readonly privileges: Task;
 
   constructor(context: TaskContext) {
-    this.#context = context;
-    this.#accounts = new StandbyAccounts(context.options.security, context.log);
-  }
-
-  /** Returns the work that is due now, or null. */
-  due(): (() => Promise<void>) | null {
-    const { admin, clock, watch } = this.#context;
-    if (!watch.standby || openEpoch(this.#context) === 0) return null;
+    const { admin, options, log } = context;
+    const accounts = new StandbyAccounts(options.security, log);
     const query: Query = async (sql) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
-    // Each pause counts from the end of the work, so that a slow check leaves time for the other tasks.
-    if (clock.now() >= this.#passwordsDue) {
-      return () =>
-        this.#accounts.restorePasswords(query).finally(() => {
-          this.#passwordsDue = clock.now() + PASSWORDS_EVERY_MS;
-        });
-    }
-    if (clock.now() < this.#privilegesDue) return null;
-    return () =>
-      this.#accounts.revokePrivileges(query, this.#context.options.privilegedAccounts?.()).finally(() => {
-        this.#privilegesDue = clock.now() + PRIVILEGES_EVERY_MS;
-      });
+    this.passwords = onStandbyMaster(context, PASSWORDS_EVERY_MS, () => accounts.restorePasswords(query));
+    this.privileges = onStandbyMaster(context, PRIVILEGES_EVERY_MS, () =>
+      accounts.revokePrivileges(query, options.privilegedAccounts?.()),
+    );
   }
+}
+
+/** Each pause counts from the end of the work, so that a slow check leaves time for the other tasks. */
+function onStandbyMaster(context: TaskContext, pauseMs: number, work: Work): Task {
+  const interval = new Interval(context.clock, pauseMs);
+  const run: Work = () => work().finally(() => interval.nextIn(pauseMs));
+  return { due: () => (context.watch.standby && openEpoch(context) !== 0 ? interval.due(run) : null) };
 }

@@ -18,29 +18,32 @@ const RUNNING_PER_CORE = 16;
 const OURS = Object.values(INTERNAL_ACCOUNTS).map(sqlText).join(', ');
 /** Statements are left out, because they hold values, and the page may be open to anybody. */
 const SESSION = 's.PROCESSLIST_ID AS id, s.PROCESSLIST_USER AS user, s.PROCESSLIST_HOST AS host';
-const QUICK = '/*+ MAX_EXECUTION_TIME(500) */';
+const QUICK = '/*+ MAX_EXECUTION_TIME(500) NO_MERGE() */ STRAIGHT_JOIN';
+/** Each lookup in `threads` visits all sessions. MySQL makes an indexed copy of this, and only if a row needs it. */
+const THREADS = `(SELECT THREAD_ID, PROCESSLIST_ID, PROCESSLIST_USER, PROCESSLIST_HOST, PROCESSLIST_TIME
+  FROM performance_schema.threads)`;
 
 export const ACTIVITY_SQL: readonly string[] = [
-  `SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM performance_schema.global_status
+  `SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM performance_schema.session_status
     WHERE VARIABLE_NAME IN ('Threads_running', 'Innodb_buffer_pool_reads', 'Innodb_buffer_pool_read_requests')`,
   `SELECT ${QUICK} ${SESSION}, e.TIMER_WAIT DIV 1000000000000 AS seconds
-     FROM performance_schema.events_transactions_current e JOIN performance_schema.threads s USING (THREAD_ID)
+     FROM performance_schema.events_transactions_current e JOIN ${THREADS} s USING (THREAD_ID)
     WHERE e.STATE = 'ACTIVE' AND s.PROCESSLIST_USER NOT IN (${OURS}) ORDER BY e.TIMER_WAIT DESC LIMIT 1`,
   // In a queue for one row everybody blocks those behind, so only a blocker that does not wait itself is named.
   `SELECT ${QUICK} ${SESSION}, COUNT(DISTINCT w.THREAD_ID) AS waiters, MAX(w.PROCESSLIST_TIME) AS seconds
      FROM performance_schema.data_lock_waits d
-     JOIN performance_schema.threads w ON w.THREAD_ID = d.REQUESTING_THREAD_ID
-     JOIN performance_schema.threads s ON s.THREAD_ID = d.BLOCKING_THREAD_ID
+     JOIN ${THREADS} w ON w.THREAD_ID = d.REQUESTING_THREAD_ID
+     JOIN ${THREADS} s ON s.THREAD_ID = d.BLOCKING_THREAD_ID
     WHERE d.BLOCKING_THREAD_ID NOT IN (SELECT REQUESTING_THREAD_ID FROM performance_schema.data_lock_waits)
     GROUP BY 1, 2, 3 ORDER BY seconds DESC LIMIT 1`,
   `SELECT ${QUICK} ${SESSION}, p.OBJECT_TYPE AS type, CONCAT_WS('.', p.OBJECT_SCHEMA, p.OBJECT_NAME) AS object,
           p.LOCK_TYPE AS wanted, h.LOCK_TYPE AS held, COUNT(DISTINCT w.THREAD_ID) AS waiters,
           MAX(w.PROCESSLIST_TIME) AS seconds
      FROM performance_schema.metadata_locks p
-     JOIN performance_schema.threads w ON w.THREAD_ID = p.OWNER_THREAD_ID
+     JOIN ${THREADS} w ON w.THREAD_ID = p.OWNER_THREAD_ID
      JOIN performance_schema.metadata_locks h ON h.LOCK_STATUS = 'GRANTED' AND h.OBJECT_TYPE = p.OBJECT_TYPE
       AND h.OBJECT_SCHEMA <=> p.OBJECT_SCHEMA AND h.OBJECT_NAME <=> p.OBJECT_NAME AND h.OWNER_THREAD_ID <> p.OWNER_THREAD_ID
-     JOIN performance_schema.threads s ON s.THREAD_ID = h.OWNER_THREAD_ID
+     JOIN ${THREADS} s ON s.THREAD_ID = h.OWNER_THREAD_ID
     WHERE p.LOCK_STATUS = 'PENDING' GROUP BY 1, 2, 3, 4, 5, 6, 7 ORDER BY seconds DESC LIMIT 64`,
 ];
 
@@ -102,9 +105,6 @@ function transactionNote(row: Row): ActivityNote {
 
 const EVERY_MS = 5_000;
 const STATEMENT_MS_MAX = 2_000;
-const AFTER_FAILURE_MS = 60_000;
-/** With thousands of sessions the queries take long. They get at most this share of the time. */
-const SHARE_MAX = 0.01;
 
 /** Polls the master's activity for the status. */
 export class ActivityWatch implements Task {
@@ -115,7 +115,7 @@ export class ActivityWatch implements Task {
 
   constructor(context: TaskContext) {
     this.#context = context;
-    this.#interval = new Interval(context.clock, AFTER_FAILURE_MS);
+    this.#interval = new Interval(context.clock, EVERY_MS);
     this.#activity = context.options.cores === undefined ? null : new Activity(context.options.cores);
   }
 
@@ -130,12 +130,10 @@ export class ActivityWatch implements Task {
 
   async #poll(activity: Activity): Promise<void> {
     const { admin, clock } = this.#context;
-    const began = clock.now();
     const results = await admin.runInBackground(ACTIVITY_SQL, STATEMENT_MS_MAX).catch((error: unknown) => {
       this.#notes = [];
       throw error;
     });
     this.#notes = activity.update(results, clock.now());
-    this.#interval.nextIn(Math.max(EVERY_MS, (clock.now() - began) / SHARE_MAX));
   }
 }

@@ -14,12 +14,12 @@ import { PrivilegeGuard } from './privilege-guard.ts';
 import { MasterDdlWatch, StageConsumer } from './running-ddl.ts';
 import { SetupWarnings } from './setup-warnings.ts';
 import { TableSurvey } from './table-survey.ts';
-import type { Task, Work } from './task.ts';
+import type { Duty } from './task.ts';
 import { UnloggedWatch } from './unlogged.ts';
 
 type Findings = Required<Pick<AgentReport, 'activity' | 'ddl' | 'dataBytes' | 'unreadable' | 'checksObjects'>>;
 
-/** Chooses the next task while the node is a master or a replica, and collects what the tasks have found. */
+/** Lists the tasks of a master or a replica, and collects what the tasks have found. */
 export class Housekeeping {
   readonly #context: TaskContext;
   readonly applier: ApplierWatch;
@@ -28,8 +28,7 @@ export class Housekeeping {
   readonly #masterDdl: MasterDdlWatch;
   readonly #activity: ActivityWatch;
   readonly #objects: ObjectCheck;
-  /** Of the tasks that are due, the first one runs. */
-  readonly #tasks: readonly Task[];
+  readonly #duties: readonly Duty[];
 
   constructor(context: TaskContext) {
     this.#context = context;
@@ -39,38 +38,35 @@ export class Housekeeping {
     this.#masterDdl = new MasterDdlWatch(context);
     this.#activity = new ActivityWatch(context);
     this.#objects = new ObjectCheck(context);
-    this.#tasks = [
-      this.applier,
-      new EventKeeper(context),
-      new PrivilegeGuard(context, this.unlogged),
-      new PasswordRotation(context),
-      this.#tables,
-      new StageConsumer(context),
-      this.unlogged,
-      new ConnectionWatch(context),
-      new SetupWarnings(context),
-      new ExecutedNote(context),
-      new CertificateReload(context),
-      this.#masterDdl,
-      this.#activity,
-      new AccountGuard(context),
-      this.#objects,
+    this.#duties = [
+      { name: 'applier', task: this.applier },
+      { name: 'events', task: new EventKeeper(context) },
+      { name: 'privileges', task: new PrivilegeGuard(context, this.unlogged), slowestMs: 2_000 },
+      { name: 'password_rotation', task: new PasswordRotation(context) },
+      { name: 'table_survey', task: this.#tables, slowestMs: 3_600_000, hasOwnConnection: true },
+      { name: 'stage_consumer', task: new StageConsumer(context) },
+      { name: 'unlogged_writes', task: this.unlogged, slowestMs: 10_000 },
+      { name: 'connections', task: new ConnectionWatch(context), slowestMs: 30_000 },
+      { name: 'setup_warnings', task: new SetupWarnings(context), slowestMs: 30_000 },
+      { name: 'executed_note', task: new ExecutedNote(context) },
+      { name: 'certificate', task: new CertificateReload(context) },
+      { name: 'running_ddl', task: this.#masterDdl, slowestMs: 5_000 },
+      { name: 'activity', task: this.#activity, slowestMs: 30_000 },
+      { name: 'service_accounts', task: new AccountGuard(context), slowestMs: 2_000 },
+      { name: 'object_check', task: this.#objects, hasOwnConnection: true },
     ];
   }
 
-  due(): Work | null {
-    if (!isServing(this.#context)) return null;
+  /** The tasks that may run now. Of those that are due, the first one runs. */
+  get duties(): readonly Duty[] {
+    if (!isServing(this.#context)) return [];
     // A successor is probed so often that all due tasks would run while the clients wait for it.
-    if (this.#context.views.view?.membership?.takesOver) return this.applier.due();
-    for (const task of this.#tasks) {
-      const work = task.due();
-      if (work !== null) return work;
-    }
-    return null;
+    const takesOver = this.#context.views.view?.membership?.takesOver;
+    return takesOver ? this.#duties.filter(({ task }) => task === this.applier) : this.#duties;
   }
 
   get warnings(): readonly string[] {
-    return this.#tasks.flatMap(({ warnings = [] }) => warnings).filter((warning) => warning !== '');
+    return this.#duties.flatMap(({ task }) => task.warnings ?? []).filter((warning) => warning !== '');
   }
 
   /** The fields of the agent's report that the tasks fill in. */

@@ -1,14 +1,13 @@
 // Measures the master's data, and warns about tables whose changes replicas apply slowly.
 
+import type { OwnConnection } from '../../mysqld/mysqld-admin.ts';
 import { SLOW_TABLES_SQL, slowTablesIn } from '../../mysqld/objects/keyless-tables.ts';
 import { openEpoch, type TaskContext } from '../shared/context.ts';
 import { Interval, type Task, type Work } from './task.ts';
 
 const EVERY_MS = 30_000;
-const STATEMENT_MS_MAX = 5_000;
-/** After a survey that failed or took this long, the next one comes much later. */
-const SLOW_MS = 1_000;
-const SELDOM_MS = 3_600_000;
+/** Each query reads the whole data dictionary, which takes about half a second with 10,000 tables. */
+const STATEMENT_MS_MAX = 120_000;
 
 const DATA_BYTES_SQL = 'SELECT SUM(FILE_SIZE) AS bytes FROM information_schema.INNODB_TABLESPACES';
 
@@ -17,11 +16,15 @@ export class TableSurvey implements Task {
   dataBytes = 0;
   readonly #context: TaskContext;
   readonly #interval: Interval;
+  readonly #connection: OwnConnection | undefined;
+  /** What mysqld had executed at the last survey. Nothing can have changed while that is the same. */
+  #surveyedAt: string | undefined;
   #slowTables = '';
 
   constructor(context: TaskContext) {
     this.#context = context;
-    this.#interval = new Interval(context.clock, SELDOM_MS);
+    this.#interval = new Interval(context.clock, EVERY_MS);
+    this.#connection = context.admin.ownConnection?.();
   }
 
   /** All nodes have the same tables, so only the master warns about them. */
@@ -30,15 +33,19 @@ export class TableSurvey implements Task {
   }
 
   due(): Work | null {
-    return openEpoch(this.#context) === 0 ? null : this.#interval.due(() => this.#survey());
+    const connection = this.#connection;
+    const executed = this.#context.watch.probe?.gtidExecuted;
+    if (connection === undefined || openEpoch(this.#context) === 0 || executed === this.#surveyedAt) return null;
+    return this.#interval.due(async () => {
+      await this.#survey(connection).finally(() => connection.destroy());
+      this.#surveyedAt = executed;
+    });
   }
 
-  async #survey(): Promise<void> {
-    const { admin, clock } = this.#context;
-    const began = clock.now();
-    const [rows = [], size = []] = await admin.runInBackground([SLOW_TABLES_SQL, DATA_BYTES_SQL], STATEMENT_MS_MAX);
-    this.dataBytes = Number(size[0]?.['bytes'] ?? 0);
+  async #survey(connection: OwnConnection): Promise<void> {
+    const [[size] = []] = await connection.run([DATA_BYTES_SQL], STATEMENT_MS_MAX);
+    this.dataBytes = Number(size?.['bytes'] ?? 0);
+    const [rows = []] = await connection.run([SLOW_TABLES_SQL], STATEMENT_MS_MAX);
     this.#slowTables = slowTablesIn(rows);
-    this.#interval.nextIn(clock.now() - began < SLOW_MS ? EVERY_MS : SELDOM_MS);
   }
 }

@@ -1,6 +1,7 @@
-// Runs the agent's background tasks in their order of importance.
+// Runs all periodic work of the agent apart from the probes, paces it by its cost, and counts that cost.
 
 import { reasonOf } from '../../base/errors.ts';
+import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { BatchedApply } from '../applier/batched-apply.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
 import type { TaskContext } from '../shared/context.ts';
@@ -8,78 +9,102 @@ import { StandbyUpkeep } from '../standby/standby-upkeep.ts';
 import { DeletionWatch } from './deletion-watch.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { SafetyChecks } from './safety-checks.ts';
+import type { Duty, Work } from './task.ts';
+import { Pace, TaskCosts } from './task-costs.ts';
 
 /**
- * Runs the agent's background tasks on mysqld, one at a time and on their own connection, so that they never delay a
- * role change. A task that fails runs again. Safety checks come first.
+ * The tasks take turns on one connection, which neither a probe nor a role change uses. A task that reads the whole
+ * data dictionary has a connection of its own, so that no safety check waits for it. A task that fails runs again.
  */
 export class TaskRunner {
   readonly housekeeping: Housekeeping;
   readonly batchedApply: BatchedApply;
-  readonly #safetyChecks: SafetyChecks;
+  readonly #context: TaskContext;
   readonly #deletions: DeletionWatch;
-  readonly #unsynced: UnsyncedUpkeep;
-  readonly #standby: StandbyUpkeep;
-  readonly #log: TaskContext['log'];
-  readonly #watch: TaskContext['watch'];
-  #busy = false;
-  /** Why a safety check last failed; '' once one has succeeded. */
-  #unguarded = '';
+  readonly #batches: Duty;
+  readonly #guards: readonly Duty[];
+  readonly #binlogSync: Duty;
+  readonly #costs: TaskCosts;
+  readonly #paces = new Map<Duty, Pace>();
+  readonly #running = new Set<Duty>();
+  /** The role and the mysqld process in which the paces were measured. */
+  #pacedFor = '';
+  #countedProbe: Probe | null = null;
+  /** Why a safety check last failed; null once one has succeeded. */
+  #unguarded: string | null = null;
 
   constructor(context: TaskContext) {
-    this.#safetyChecks = new SafetyChecks(context);
+    this.#context = context;
+    this.#costs = context.options.taskCosts ?? new TaskCosts();
     this.#deletions = new DeletionWatch(context);
-    this.#unsynced = new UnsyncedUpkeep(context);
-    this.#standby = new StandbyUpkeep(context);
     this.housekeeping = new Housekeeping(context);
     this.batchedApply = new BatchedApply(context);
-    this.#log = context.log;
-    this.#watch = context.watch;
+    const standby = new StandbyUpkeep(context);
+    this.#batches = { name: 'batched_apply', task: this.batchedApply };
+    this.#guards = [
+      { name: 'safety_checks', task: new SafetyChecks(context) },
+      { name: 'deleted_binlog', task: this.#deletions },
+      { name: 'standby_passwords', task: standby.passwords, slowestMs: 1_000 },
+      { name: 'standby_privileges', task: standby.privileges, slowestMs: 10_000 },
+    ];
+    this.#binlogSync = { name: 'binlog_sync', task: new UnsyncedUpkeep(context) };
   }
 
-  /** Called after each answered probe. */
+  /** Called after each probe. */
   update(): void {
+    const { watch, role } = this.#context;
+    this.#countProbe();
+    const situation = `${role()} ${watch.pid}`;
+    if (situation !== this.#pacedFor) this.#paces.clear();
+    this.#pacedFor = situation;
     this.#deletions.update();
-    if (this.#busy) return;
+    if (this.#isBusy) return;
     const batchWork = this.batchedApply.due();
-    if (batchWork === null) {
-      this.#startNext();
-      return;
-    }
-    // Under load there are holes after every probe, so the other work follows it and does not wait for a turn of its
-    // own.
-    this.#busy = true;
-    void batchWork()
-      .catch((error: unknown) =>
-        this.#log.debug('gtid_executed still has gaps from batched apply', { reason: reasonOf(error) }),
-      )
-      .then(() => {
-        this.#busy = false;
-        if (this.#watch.probe !== null) this.#startNext();
-      });
+    if (batchWork === null) this.#startNext();
+    // Under load there are holes after every probe, so the other work follows and does not wait for a turn of its own.
+    else void this.#run(this.#batches, batchWork).then(() => watch.probe !== null && this.#startNext());
+  }
+
+  get #isBusy(): boolean {
+    return this.#running.values().some((duty) => !duty.hasOwnConnection);
+  }
+
+  #countProbe(): void {
+    const { probe } = this.#context.watch;
+    if (probe !== null && probe !== this.#countedProbe) this.#costs.add('probe', probe.answeredAt - probe.askedAt);
+    this.#countedProbe = probe;
   }
 
   #startNext(): void {
-    const guard = this.#safetyChecks.due() ?? this.#deletions.due() ?? this.#standby.due();
-    const work = guard ?? this.housekeeping.due() ?? this.#unsynced.due();
-    if (work === null) return;
-    this.#busy = true;
-    work()
-      .then(() => {
-        if (guard !== null) this.#unguarded = '';
-      })
-      .catch((error: unknown) => {
-        if (guard === null) this.#log.debug('a maintenance task failed', { reason: reasonOf(error) });
-        else this.#warn(reasonOf(error));
-      })
-      .finally(() => {
-        this.#busy = false;
-      });
+    if (this.#isBusy) return;
+    const now = this.#context.clock.now();
+    for (const duty of [...this.#guards, ...this.housekeeping.duties, this.#binlogSync]) {
+      const work = this.#running.has(duty) || this.#paces.get(duty)?.isResting(now) ? null : duty.task.due();
+      if (work === null) continue;
+      void this.#run(duty, work);
+      return;
+    }
+  }
+
+  async #run(duty: Duty, work: Work): Promise<void> {
+    const { clock, log } = this.#context;
+    const pace = this.#paces.get(duty) ?? new Pace(duty.slowestMs ?? 0);
+    this.#paces.set(duty, pace);
+    this.#running.add(duty);
+    const began = clock.now();
+    const reason = await work().then(() => null, reasonOf);
+    const costMs = clock.now() - began;
+    this.#running.delete(duty);
+    pace.ran(began, costMs);
+    this.#costs.add(duty.name, costMs, reason !== null);
+    if (this.#guards.includes(duty)) this.#noteGuard(reason);
+    else if (reason !== null) log.debug('a maintenance task failed', { task: duty.name, reason });
   }
 
   /** Logs each reason only once, because the check is retried at once. */
-  #warn(reason: string): void {
-    if (reason !== this.#unguarded) this.#log.warn('a safety check on mysqld failed', { reason });
+  #noteGuard(reason: string | null): void {
+    if (reason !== null && reason !== this.#unguarded)
+      this.#context.log.warn('a safety check on mysqld failed', { reason });
     this.#unguarded = reason;
   }
 }

@@ -11,6 +11,17 @@ export type Task = Readonly<{
   warnings?: readonly string[];
 }>;
 
+/** A task, and how the runner treats it. */
+export type Duty = Readonly<{
+  /** The label of its metrics. */
+  name: string;
+  task: Task;
+  /** A costly task runs less often, but at least this often. Without this, it runs whenever it is due. */
+  slowestMs?: number;
+  /** The other tasks do not wait for one that has its own connection. */
+  hasOwnConnection?: true;
+}>;
+
 /** Says when periodic work is due. The first time it is due at once, and the interval counts from each start. */
 export class Interval {
   readonly #clock: Clock;

@@ -10,8 +10,6 @@ import { type Occasion, type Query, UnloggedWrites } from './unlogged-writes.ts'
 const EVERY_MS = 10_000;
 /** A crash makes mysqld forget its counters, so a master with privileged clients is polled more often. */
 const AT_RISK_EVERY_MS = 2_000;
-/** That takes at most this share of mysqld's time, however many sessions those clients have. */
-const AT_RISK_SHARE = 0.01;
 const STATEMENT_MS_MAX = 5_000;
 const BEFORE_END_MS_MAX = 500;
 
@@ -50,13 +48,10 @@ export class UnloggedWatch implements Task {
   }
 
   due(): Work | null {
-    const { views, clock } = this.#context;
-    if (this.#isSpread(views.view?.spreadMark)) return () => this.#end();
+    if (this.#isSpread(this.#context.views.view?.spreadMark)) return () => this.#end();
     return this.#interval.due(async () => {
-      const began = clock.now();
       await this.#poll('runInBackground', 'regular');
-      if (!this.#writes.clientsCould || openEpoch(this.#context) === 0) return;
-      this.#interval.nextIn(Math.min(EVERY_MS, Math.max(AT_RISK_EVERY_MS, (clock.now() - began) / AT_RISK_SHARE)));
+      if (this.#writes.clientsCould && openEpoch(this.#context) !== 0) this.#interval.nextIn(AT_RISK_EVERY_MS);
     });
   }
 

@@ -36,6 +36,12 @@ export const METRICS = {
     ...gauge('Longest event loop delay since the last scrape', 'process'),
     aggregate: 'max',
   },
+  phxsql_task_runs_total: counter(
+    "Runs of the agent's periodic task; `probe` counts the answered probes of mysqld",
+    'task',
+  ),
+  phxsql_task_failures_total: counter('Runs of the task that failed, or were killed at their time limit', 'task'),
+  phxsql_task_seconds_total: counter('Time that the runs of the task took, including their waits for mysqld', 'task'),
   phxsql_disk_free_bytes: gauge(
     'Space available on the disk of data_dir, and of the log store if that has its own',
     'path',

@@ -75,7 +75,7 @@ describe('the upkeep of an idle master', () => {
         },
       },
     } as unknown as TaskContext;
-    const parts = [new UnsyncedUpkeep(context), new Housekeeping(context)];
+    const parts = [new UnsyncedUpkeep(context), ...new Housekeeping(context).duties.map(({ task }) => task)];
     for (let ms = 0; ms < 120_000; ms += 500) {
       for (const part of parts) await part.due()?.();
       await clock.pass(500);

@@ -11,10 +11,12 @@ const STRANGER = { id: 77, user: 'repl', host: '10.0.0.9:1234' };
 let clock: HandClock;
 let said: string[];
 let told: string[];
-let probe: { superReadOnly: boolean; flushes: boolean; semiSync: { clients: number } };
+let probe: { gtidExecuted: string; superReadOnly: boolean; flushes: boolean; semiSync: { clients: number } };
 let newest: string;
 let strangers: Row[];
 let failure: string;
+let takesMs: (sql: string) => number;
+let surveys: number;
 let aside: TaskRunner;
 
 /** A master of epoch 3 whose events are to be looked at, among other chores. */
@@ -22,10 +24,12 @@ beforeEach(() => {
   clock = new HandClock();
   said = [];
   told = [];
-  probe = { superReadOnly: false, flushes: true, semiSync: { clients: 1 } };
+  probe = { gtidExecuted: '', superReadOnly: false, flushes: true, semiSync: { clients: 1 } };
   newest = 'binlog.000007';
   strangers = [];
   failure = '';
+  takesMs = () => 0;
+  surveys = 0;
   const context = {
     clock,
     role: () => 'master',
@@ -37,8 +41,15 @@ beforeEach(() => {
       processes: { current: () => null },
     },
     admin: {
+      // A survey never ends.
+      ownConnection: () => ({
+        run: ([sql = '']) => (sql.includes('INNODB_TABLESPACES') ? new Promise(() => surveys++) : []),
+        destroy: () => {},
+      }),
       runInBackground: async (statements: readonly string[]) => {
         said.push(...statements);
+        const ms = takesMs(statements.join());
+        if (ms > 0) await new Promise<void>((resolve) => clock.after(ms, resolve));
         if (failure !== '') throw new Error(failure);
         return statements.map((each) => (each.includes('Binlog Dump') ? strangers : []));
       },
@@ -99,4 +110,27 @@ test('a failing safety check is warned about once until it succeeds, and failing
   failure = 'no such table';
   await look();
   expect(told.at(-1)).toBe('debug: no such table');
+});
+
+async function runsWithin(ms: number, part: string): Promise<number> {
+  let runs = 0;
+  for (let passed = 0; passed < ms; passed += 200) if ((await look()).join().includes(part)) runs += 1;
+  return runs;
+}
+
+test('a task that is always slow runs less often, within its limit, and one slow run changes nothing', async () => {
+  const runsAt = async (costs: () => number): Promise<number> => {
+    takesMs = (sql) => (sql.includes('Threads_connected') ? costs() : 0);
+    await runsWithin(65_000, '');
+    return await runsWithin(120_000, 'Threads_connected');
+  };
+  let run = 0;
+  expect(await runsAt(() => (run++ % 2) * 1000)).toBe(12);
+  expect(await runsAt(() => 200)).toBe(6);
+  expect(await runsAt(() => 1000)).toBe(4);
+});
+
+test('a survey that takes long runs once, and the safety checks do not wait for it', async () => {
+  expect(await runsWithin(100_000, 'Binlog Dump')).toBe(10);
+  expect(surveys).toBe(1);
 });
