@@ -56,7 +56,7 @@ const NEED_TOOLS = [
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{accounts,agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
-  'test/e2e/cluster/{reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
+  'test/e2e/cluster/{reference,reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
   'test/e2e/{backup/partial-restore,backup/point-in-time,check/kept-data,failures/mistakes,failures/power-cut,standby/promotion}.test.ts',
 ];
 

@@ -4,10 +4,14 @@ import { existingCluster, passwordFileOf, statusSourceOf } from '../../cli/local
 import { RunningTarget } from '../../cli/running-target.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { canUseCgroups, limitCpu, limitMemory, throttleDisk } from '../support/faults/cgroups.ts';
+import { referenceCluster } from '../support/reference/copies.ts';
+import { Pools } from '../support/reference/pools.ts';
+import type { Size } from '../support/reference/shape.ts';
 
 /** Three or five nodes on this machine, started as a user starts them. Their network cannot be faulted. */
 export class MachineTarget extends RunningTarget {
   readonly cluster: TestCluster;
+  #pools: Pools | null = null;
   #restarted = Promise.resolve();
 
   constructor(cluster: TestCluster) {
@@ -34,12 +38,29 @@ export class MachineTarget extends RunningTarget {
     return new MachineTarget(cluster);
   }
 
+  /** Starts a copy of the reference database. Its pools keep making requests on the read-write and statement-aware ports. */
+  static async withReference(size: Size): Promise<MachineTarget> {
+    const target = new MachineTarget(await referenceCluster(size));
+    try {
+      await target.cluster.resume();
+      const { nodes } = await target.cluster.healthy();
+      target.#pools = new Pools({ size, ports: nodes.flatMap(({ rw, split }) => [rw, rw, split ?? rw]) });
+      await target.#pools.useAll();
+      await target.#pools.startTraffic();
+      return target;
+    } catch (error) {
+      await target[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
   get logs(): string {
     return join(this.cluster.dir, 'node-*', 'log');
   }
 
   override async [Symbol.asyncDispose](): Promise<void> {
     try {
+      await this.#pools?.[Symbol.asyncDispose]();
       await super[Symbol.asyncDispose]();
     } finally {
       await this.destroyCluster();

@@ -3,6 +3,7 @@
  * history. `npm run chaos -- --check FILE` judges a recorded history. The exit status is 0 if nothing was found, 1 if
  * something was found or not checked, and 2 if the run was not possible.
  */
+
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,6 +15,7 @@ import { runChaos } from '../../chaos/run/run.ts';
 import { kindsOf } from '../../chaos/run/schedule.ts';
 import { summarize, summaryText } from '../../chaos/run/summary.ts';
 import type { ChaosTarget } from '../../chaos/run/target.ts';
+import { SIZES, type Size } from '../support/reference/shape.ts';
 import { DockerTarget } from './docker/target.ts';
 import { MachineTarget } from './machine-target.ts';
 
@@ -37,6 +39,7 @@ const USAGE = `usage: npm run chaos -- [--minutes M] [--seed S] [--faults F,…]
   --target T     ${Object.entries(TARGETS)
     .map(([name, { what }]) => `${name}: ${what}`)
     .join('; ')} (default machine)
+  --size SIZE    start the target machine with the reference database and its pools: small, usual or large
   --out DIR      for history.jsonl, report.html, verdict.json (default chaos-results/TARGET-SEED)
   --pace MS      between two operations of a client (default 40)
   --consistency C  [split] consistency of the target machine: node (default), global, or session, which must fail the check of node
@@ -66,6 +69,7 @@ async function main(): Promise<number> {
       out: { type: 'string' },
       pace: { type: 'string' },
       consistency: { type: 'string', default: 'node' },
+      size: { type: 'string' },
       check: { type: 'string' },
       help: { type: 'boolean' },
     },
@@ -81,12 +85,14 @@ async function main(): Promise<number> {
   }
   const target = Object.hasOwn(TARGETS, values.target) ? TARGETS[values.target] : undefined;
   const [minutes, seed, nodes, pace] = [values.minutes, values.seed, values.nodes, values.pace ?? '40'].map(Number);
+  const isUsualCluster = values.target === 'machine' && nodes === 3 && values.consistency === 'node';
   if (
     target === undefined ||
     !(minutes! > 0) ||
     !Number.isSafeInteger(seed) ||
     (nodes !== 3 && nodes !== 5) ||
     !(pace! > 0) ||
+    (values.size !== undefined && !(Object.hasOwn(SIZES, values.size) && isUsualCluster)) ||
     !(values.target === 'machine' ? ['session', 'node', 'global'] : ['node']).includes(values.consistency)
   ) {
     console.error(USAGE);
@@ -101,10 +107,10 @@ async function main(): Promise<number> {
   const interrupted = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => interrupted.abort());
   console.log(`starting: ${target.what}`);
-  await using cluster = await target.start(
-    nodes,
-    `[split]\nconsistency = "${values.consistency}"\n[proxy]\nworkers = 2\n`,
-  );
+  const config = `[split]\nconsistency = "${values.consistency}"\n[proxy]\nworkers = 2\n`;
+  await using cluster = await (values.size === undefined
+    ? target.start(nodes, config)
+    : MachineTarget.withReference(values.size as Size));
   const summary = await runChaos({
     target: cluster,
     kinds,

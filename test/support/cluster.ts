@@ -27,7 +27,7 @@ import { eventually } from './wait.ts';
 const run = promisify(execFile);
 export const BIN = fileURLToPath(new URL('../../bin/phxsql.js', import.meta.url));
 /** The program that starts clusters. It is the build from build.ts, or the sources for benchmarks and chaos runs. */
-const PROGRAM = process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
+const program = (): string => process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
 
 const STATUS_MS = 5000;
 
@@ -91,7 +91,7 @@ let portOffset = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);
 export class TestCluster implements AsyncDisposable {
   readonly dir: string;
   #env: NodeJS.ProcessEnv;
-  #program = PROGRAM;
+  #program = program();
   readonly offset: number;
   /** The status collector and the files it was made from. It is replaced when nodes are added or removed. */
   #collector: { readonly written: string; readonly asks: StatusCollector } | null = null;
@@ -172,8 +172,10 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Wraps a cluster that was created some other way. */
-  static at(dir: string, offset: number): TestCluster {
-    return new TestCluster(dir, offset);
+  static at(dir: string, offset: number, { defaultCheck = false } = {}): TestCluster {
+    const cluster = new TestCluster(dir, offset);
+    if (defaultCheck) delete cluster.#env['PHXSQL_CHECK_PAUSE_MS'];
+    return cluster;
   }
 
   /** Runs `phxsql ARGS --dir DIR`. On a non-zero exit it rejects with the command's output. */
