@@ -1,0 +1,175 @@
+// The measurements of `npm run bench:size`, in the order in which they run.
+
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { readJournal } from '../../../node/journal/journal-file.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { BUFFER_POOL, PATIENTLY, referenceServer, STEP_MS_MAX } from '../../support/reference/copies.ts';
+import { countOf, range } from '../../support/reference/shape.ts';
+import { longestGap, median, Writers } from '../../support/workloads/writers.ts';
+import { totalOf, watchCpu } from '../proc-usage.ts';
+import { processesOf } from '../rigs/ours.ts';
+import { type PortKind, type Subject, secondsOf } from './subject.ts';
+import type { Figures } from './targets.ts';
+
+const IDLE = { settleMs: 30_000, measureMs: 30_000 } as const;
+/** The check gets a switchover after this time, which is more often than its target asks for. */
+const CHECK_HALF_MS = 60_000;
+const WRITER_PAUSE_MS = 20;
+
+async function idle(subject: Subject): Promise<Figures> {
+  await subject.pools('rw');
+  await pause(IDLE.settleMs);
+  const used = watchCpu(processesOf(await subject.healthy()));
+  const seconds = await secondsOf(() => pause(IDLE.measureMs));
+  const percent = Object.fromEntries(Object.entries(used()).map(([role, cpu]) => [role, (100 * cpu) / seconds]));
+  console.log(
+    `  ${Object.entries(percent)
+      .map(([role, share]) => `${role} ${share.toFixed(1)} %`)
+      .join(', ')}`,
+  );
+  return { idleMaster: totalOf(percent, /master$/), idleReplica: totalOf(percent, /replicas$/) / 2 };
+}
+
+async function commands(subject: Subject): Promise<Figures> {
+  await subject.pools('rw');
+  const times: number[] = [];
+  for (const _ of range(5)) times.push(await subject.run('status'));
+  return { status: median(times), doctor: await subject.run('doctor') };
+}
+
+/** Returns the longest pause of a client that writes during `work`, and its errors. It throws if a row is lost. */
+async function whileWriting(
+  subject: Subject,
+  kind: PortKind,
+  work: () => Promise<unknown>,
+): Promise<Readonly<{ seconds: number; errors: readonly string[] }>> {
+  const { cluster } = subject;
+  const writer = await Writers.start(cluster, 1, await subject.ports(kind), 'probe.acked', WRITER_PAUSE_MS);
+  try {
+    await writer.firstAckAfter(0, STEP_MS_MAX);
+    await work();
+    await writer.firstAckAfter(Date.now(), STEP_MS_MAX);
+  } finally {
+    await writer.stop();
+  }
+  const { lost } = await writer.check((await cluster.master()).id);
+  if (lost.length > 0) throw new Error(`${lost.length} acknowledged rows are lost.`);
+  return { seconds: longestGap(writer.ackTimes) / 1000, errors: writer.errors };
+}
+
+async function crash(subject: Subject): Promise<Figures> {
+  const pools = await subject.pools('rw');
+  const { master, epoch } = await subject.healthy();
+  let poolsBack = 0;
+  const { seconds } = await whileWriting(subject, 'rw', async () => {
+    await subject.cluster.killMysqld(master as number);
+    poolsBack = await secondsOf(async () => console.log(' ', await pools.useAll(countOf(subject.size, 'connections'))));
+  });
+  return { crashPause: seconds, poolsBack, masterChanges: (await subject.healthy()).epoch - epoch };
+}
+
+async function killedSince(cluster: TestCluster, since: number): Promise<number> {
+  const journals = await Promise.all([1, 2, 3].map((id) => readJournal(cluster.nodeDir(id), since, 100_000)));
+  return journals.flat().filter(({ kind, facts }) => kind === 'mysqld' && /SIGKILL/.test(String(facts['how']))).length;
+}
+
+async function planned(subject: Subject): Promise<Figures> {
+  const pools = await subject.pools('split');
+  const began = Date.now();
+  const pauses: number[] = [];
+  const errors: string[] = [];
+  /** Afterwards every connection is used, so that the next master has all of them too. */
+  const underTraffic = async (work: () => Promise<unknown>): Promise<number> => {
+    await pools.startTraffic();
+    const written = await whileWriting(subject, 'split', work);
+    const failed = Object.entries(await pools.useAll()).flatMap(([reason, count]) => range(count).map(() => reason));
+    errors.push(...written.errors, ...failed);
+    console.log(`  Writes paused for ${written.seconds} s.`, ...new Set([...written.errors, ...failed]));
+    return written.seconds;
+  };
+  for (const _ of range(5)) pauses.push(await underTraffic(() => subject.run('switchover', '--yes')));
+  await subject.run('config', 'set', 'innodb_read_io_threads=3');
+  const mysqlds = async (): Promise<Set<number | null>> =>
+    new Set((await subject.healthy()).nodes.map(({ pids }) => pids.mysqld));
+  const before = await mysqlds();
+  let apply = 0;
+  await underTraffic(async () => {
+    apply = await subject.run('config', 'apply', '--yes');
+  });
+  if (!before.isDisjointFrom(await mysqlds())) throw new Error('config apply has not restarted every mysqld.');
+  const killed = await killedSince(subject.cluster, began);
+  return {
+    medianPause: median(pauses),
+    longestPause: Math.max(...pauses),
+    apply,
+    killed,
+    failedRequests: errors.length,
+  };
+}
+
+async function aReplica(subject: Subject): Promise<string> {
+  await subject.closePools();
+  const { nodes, master } = await subject.healthy();
+  return String(nodes.find(({ id }) => id !== master)?.id);
+}
+
+async function start(subject: Subject): Promise<Figures> {
+  const replica = await aReplica(subject);
+  await subject.run('node', 'stop', replica);
+  const ours = await subject.run('node', 'start', replica);
+  using home = mkdtempDisposableSync(join(tmpdir(), 'phx-stock-'));
+  const stock = await referenceServer(subject.size, home.path);
+  const stockStart = await secondsOf(() => stock.start([`--innodb-buffer-pool-size=${BUFFER_POOL}`]));
+  await stock.kill();
+  return { start: ours, stockStart };
+}
+
+async function reclone(subject: Subject): Promise<Figures> {
+  return { reclone: await subject.run('node', 'restart', await aReplica(subject), '--new-data', ...PATIENTLY) };
+}
+
+async function verify(subject: Subject): Promise<Figures> {
+  await subject.closePools();
+  return { verify: await subject.run('verify') };
+}
+
+async function backup(subject: Subject): Promise<Figures> {
+  await subject.closePools();
+  using work = mkdtempDisposableSync(join(tmpdir(), 'phx-size-backup-'));
+  const target = join(work.path, 'target');
+  const seconds = await subject.run('backup', 'create', '--to', target);
+  const into = ['--dir', join(work.path, 'restored'), '--port-offset', String(TestCluster.nextOffset())];
+  const restore = await secondsOf(() => subject.cluster.cliAt(['restore', '--from', target, ...into], STEP_MS_MAX));
+  return { backup: seconds, restore };
+}
+
+/** Tables and rows both take time, so the estimate is by whichever of them is further behind. */
+async function check(subject: Subject): Promise<Figures> {
+  const { cluster, size } = subject;
+  if (size === 'empty') return {};
+  await subject.closePools();
+  await subject.run('config', 'set', 'check.enabled=true');
+  const progress = async () => {
+    const { pass, lastPass } = await cluster.untilCheck('a pass', (each) => (each.pass ?? each.lastPass) !== null);
+    return {
+      ...((lastPass ?? pass) as NonNullable<typeof pass>),
+      at: lastPass ? Date.parse(lastPass.endedAt) : Date.now(),
+    };
+  };
+  const first = await progress();
+  await pause(CHECK_HALF_MS);
+  await subject.run('switchover', '--yes');
+  await pause(CHECK_HALF_MS);
+  const last = await progress();
+  console.log(' ', first, last);
+  const share = Math.min(
+    (last.tables - first.tables) / countOf(size, 'tables'),
+    (last.rows - first.rows) / countOf(size, 'bigRows'),
+  );
+  return { passRestarts: Number(last.beganAt !== first.beganAt), passHours: (last.at - first.at) / 3_600_000 / share };
+}
+
+export const STEPS = { idle, commands, crash, planned, start, reclone, verify, backup, check } as const;
