@@ -95,13 +95,14 @@ function mastershipText({ cluster, master, mastership }: ClusterStatus): readonl
   return [`Node ${master} has been the master of cluster ${cluster} since ${since} (${mastership.why}).`];
 }
 
-function failoverText({ master, flow, pause, voters }: ClusterStatus): readonly string[] {
+function failoverText({ master, flow, pause, voters, nodes }: ClusterStatus): readonly string[] {
   if (pause !== undefined || master === null || flow === null || flow.candidate === null) return [];
   const { candidate, candidateLagMs, predictedFailoverMs } = flow;
   const when = predictedFailoverMs === null ? '' : ` in about ${durationText(predictedFailoverMs)}`;
   const lag = candidateLagMs === null || candidateLagMs === 0 ? '' : ` (it lags ${durationText(candidateLagMs)})`;
   // Without the master's vote there may be no majority.
-  const what = (voters.reachable - 1) * 2 > voters.total ? 'the master' : "only the master's mysqld";
+  const cutOff = nodes.filter((node) => node.cutOff && node.kind !== 'learner').length;
+  const what = (voters.reachable - cutOff - 1) * 2 > voters.total ? 'the master' : "only the master's mysqld";
   return [`If ${what} fails, node ${candidate} takes over${when}${lag}.`];
 }
 

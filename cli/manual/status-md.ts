@@ -107,6 +107,7 @@ export const MEANINGS: Readonly<Record<string, string>> = {
   'nodes[].chosenIndex': 'The last entry of the log that it knows to be committed.',
   'nodes[].lagMs':
     'How far its MySQL is behind the cluster. It is null if the node is cut off, or has not caught up since it started.',
+  'nodes[].cutOff': 'It is present if the node answers, but hears neither a majority nor the master.',
   'nodes[].lagAtLeastMs': 'How far its MySQL is behind its own log. It is present only while `lagMs` is unknown.',
   'nodes[].log.firstRetained': 'The oldest entry that it can still serve.',
   'nodes[].log.keepMs': 'The value of `keep_hours`.',

@@ -13,7 +13,7 @@ import type {
   View,
 } from '../../proto/binlogsvr-types.ts';
 import type { CallFailure } from '../../proto/call-failure.ts';
-import { knownLagOf } from '../../proto/view-lag.ts';
+import { isCutOff, knownLagOf } from '../../proto/view-lag.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
 import { addressNote } from './address-status.ts';
 import { applierWarnings, describeDdl } from './applier-status.ts';
@@ -22,7 +22,7 @@ import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type DamageStatus, damageStatusOf } from './damage-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
-import { leftBehindWarnings, shownLagOf } from './left-behind.ts';
+import { brokenLinkWarnings, leftBehindWarnings, shownLagOf } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import { failureOf, type Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
@@ -153,6 +153,8 @@ export type NodeState = Readonly<{
   lagMs: number | null;
   /** It is present if a replica cannot know its lag, and its MySQL is behind even its own log. */
   lagAtLeastMs?: number;
+  /** It is present if the node answers, but hears neither a majority nor the master. */
+  cutOff?: true;
   /** How much of the log it keeps on disk, and for whom. */
   log: PurgeStatus | null;
   pids: NodePids;
@@ -218,6 +220,7 @@ export function mergeStatus(
   const warnings = [
     ...(backup?.warnings ?? []).map(ofCluster),
     ...leftBehindWarnings([...views.values()]),
+    ...(master !== null && 'id' in master ? brokenLinkWarnings(replies, master.id) : []),
     ...applierWarnings([...views.values()]).map(ofCluster),
     ...[...views.values()].flatMap(warningsOf),
     ...[...replies].flatMap(certificateWarnings),
@@ -455,6 +458,7 @@ function nodeState(
     chosenIndex: view.chosenIndex,
     lagMs: shownLagOf({ ...view, lagMs }, newest === null ? [] : [newest]),
     ...(knownLagOf(view) === null && lagMs > 0 && view.agent?.servingReads ? { lagAtLeastMs: Math.round(lagMs) } : {}),
+    ...(isCutOff(view) ? { cutOff: true } : {}),
     log: purge,
     pids: parsePids(pidsJson) ?? livePids,
   };

@@ -75,7 +75,10 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     for (const path of ['/replica?lag=60m', '/ready?majority=optional', '/health', '/live'])
       expect(await codeOf(replica, path), path).toBe(200);
     expect(await metric(replica, 'replication_lag_known')).toBe(0);
-    expect((await statusOf(replica)).nodes.find(({ id }) => id === replica)?.lagMs).toBeNull();
+    expect((await statusOf(replica)).nodes.find(({ id }) => id === replica)).toMatchObject({
+      lagMs: null,
+      cutOff: true,
+    });
     await until('a lag beyond the limit', async () => (await metric(replica, 'replication_lag_seconds')) > 12);
     expect(await codeOf(replica, '/replica')).toBe(503);
     // The node cannot tell this from the loss of both others, so its port goes on serving.

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isLeftBehind } from '../../../../node/status/left-behind.ts';
+import { brokenLinkWarnings, isLeftBehind } from '../../../../node/status/left-behind.ts';
 import type { View } from '../../../../proto/binlogsvr-types.ts';
 
 const view = (epoch: number, renewal: number, leaseRemainingMs = 0): View =>
@@ -13,4 +13,14 @@ it.each([
   ['has no master to follow', view(4, 80), view(4, 100), false],
 ])('tells whether a node is left behind that %s', (_, node, other, expected) => {
   expect(isLeftBehind(node, [node, other])).toBe(expected);
+});
+
+it('names a voter only if it and the master both miss the link between them', () => {
+  const reply = (...missing: number[]) => ({
+    status: { view: { membership: { kind: 'voter' } }, peers: missing.map((node) => ({ node, connected: false })) },
+  });
+  const replies = [reply(2, 3, 4), reply(3), reply(1), { error: 'connection refused' }];
+  expect(brokenLinkWarnings(new Map(replies.map((each, i) => [i + 1, each])) as never, 1)).toEqual([
+    { node: 3, text: expect.stringContaining('cannot reach the master, node 1') },
+  ]);
 });
