@@ -49,7 +49,7 @@ export class MysqldProgress {
     const { contact, state, self } = this.#replicatedLog;
     const isWitness =
       this.#report === null && state.members.some(({ node, kind }) => node === self.node && kind === 'witness');
-    const hasNothingToApply = isWitness || this.#report?.role === 'master';
+    const hasNothingToApply = isWitness || (this.#report?.role === 'master' && state.master === self.node);
     const staleness = contact.stalenessAt(hasNothingToApply ? state.appliedIndex : this.executedIndex);
     return staleness.cutOff || staleness.unbounded || staleness.ms - this.lagMs >= STALE_MS_MIN ? staleness : null;
   }
