@@ -73,5 +73,5 @@ export function xaUnlogged(
   const found = new Set([...prepared, ...(view.xa?.prepared ?? []).map(({ xid }) => xid)]);
   if (found.size === 0) return null;
   const [first] = found;
-  return `XA transactions are prepared (${first}${found.size > 1 ? ` and ${found.size - 1} more` : ''}), and this mysqld would not write their commit or rollback to its binlog`;
+  return `XA transactions are prepared (${first}${found.size > 1 ? ` and ${found.size - 1} more` : ''}), and this mysqld would not write their commit or rollback to its binlog until it has restarted; if a switchover is refused for that, give it a longer --timeout`;
 }

@@ -108,7 +108,10 @@ export class CatchUp {
       if (needsReadOnly && !isReadOnly) {
         const [why, hint] = upstream.doubt ?? (upstream.isReplica ? NOT_DETACHED : NOT_READ_ONLY);
         const { lacks } = await this.#lacking(executed);
-        await this.#pause(`${why}, and ${lacks.isEmpty ? 'the standby has caught up' : behindText(lacks)}`, hint);
+        await this.#pause(
+          `${why}, ${lacks.isEmpty ? 'although the standby has caught up' : `and ${behindText(lacks)}`}`,
+          hint,
+        );
         continue;
       }
       if (upstream.doubt !== null) {
