@@ -18,8 +18,8 @@ export const STEPS = 8;
  *                     max   2 max
  *
  * Without a candidate there is no delay. No node could take over however slowly clients write, and waiting for a
- * replica that is down or being cloned would turn its outage into one of the master. Lag that a long DDL causes does
- * not count either (binlogsvr/election/excused-lag.ts).
+ * replica that is down or being cloned would turn its outage into one of the master. Lag that a DDL or one large
+ * transaction causes does not count either (binlogsvr/election/excused-lag.ts).
  */
 export class FlowControl {
   readonly #policy: FlowPolicy;

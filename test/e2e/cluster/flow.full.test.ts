@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { kill, type Status, TestCluster } from '../../support/cluster.ts';
+import { twoSlowTransactions } from '../../support/faults/slow-applier.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
@@ -40,11 +41,10 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
   test('commits are delayed, within the limit, only while no candidate keeps up', async () => {
     const before = await cluster.healthy();
     const writers = await Writers.start(cluster, 4, [before.nodes[0]!.rw], 'flow.rows');
-    // This uses the agent's account, whose sessions are not killed.
-    const locks = await Promise.all(replicasOf(before).map(({ id }) => cluster.admin(id)));
     try {
       await writers.firstAckAfter(Date.now(), 10_000);
-      for (const lock of locks) await lock.query('LOCK TABLES flow.rows READ');
+      using slow = await twoSlowTransactions(cluster);
+      slow.finishFirst();
       const flow = await flowThat('the longest delay', 30_000, ({ delayMs }) => delayMs === 500);
       expect(flow.candidateLagMs).toBeGreaterThan(1_000);
       const since = writers.ackTimes.length;
@@ -53,10 +53,9 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
       const rate = (writers.ackTimes.length - since) / 5;
       expect(rate).toBeGreaterThan(1);
       expect(rate).toBeLessThan(40);
-      for (const lock of locks) await lock.query('UNLOCK TABLES');
+      slow[Symbol.dispose]();
       await flowThat('no delay', 30_000, ({ delayMs }) => delayMs === 0);
     } finally {
-      for (const lock of locks) lock.destroy();
       await writers.stop();
     }
     expect(writers.errors).toEqual([]);

@@ -10,7 +10,9 @@ import {
   differenceOfReplicas,
   withBacklog,
 } from '../../support/differential/copies.ts';
+import { twoSlowTransactions } from '../../support/faults/slow-applier.ts';
 import { count } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
 
 const SESSIONS = 8;
 const TRANSACTIONS = 300;
@@ -173,4 +175,16 @@ test('a child row is not inserted ahead of the delete of its parent, if the pare
   await withBacklog(cluster, () => cluster.sql(rw, `USE keyless_parent; ${pairs.join(';')}`));
   expect(await differenceOfReplicas(cluster, 'keyless_parent')).toBeNull();
   expect(await countRescues(cluster)).toBe(0);
+});
+
+test('one long transaction on the replicas delays no commit, but a second one behind it does', async () => {
+  const delayMs = async (): Promise<number | undefined> => {
+    await cluster.sql((await cluster.master()).rw, 'CREATE DATABASE IF NOT EXISTS slow');
+    return (await cluster.status()).flow?.delayMs;
+  };
+  await cluster.converged();
+  using slow = await twoSlowTransactions(cluster);
+  expect([await delayMs(), await delayMs()]).toEqual([0, 0]);
+  slow.finishFirst();
+  await eventually('a delay', 30_000, async () => Boolean(await delayMs()));
 });

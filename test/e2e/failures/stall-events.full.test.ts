@@ -5,6 +5,7 @@ import type { MergedEntry } from '../../../node/journal/merge.ts';
 import { allPids } from '../../../node/process/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { GreyFaults } from '../../support/faults/grey.ts';
+import { twoSlowTransactions } from '../../support/faults/slow-applier.ts';
 import { StallingDisk } from '../../support/faults/stalling-disk.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -183,8 +184,6 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
   test('flow control is one period, however many commits it delays', async () => {
     await prepare(2);
     await cluster.healthy();
-    // The agent does not kill the sessions of its own account.
-    const locks = await Promise.all(replicas.map(({ id }) => cluster.admin(id)));
     await eventually('no delay', 30_000, async () => (await cluster.status()).flow?.delayMs === 0);
     // The large transaction before may have begun a period too, which ends a little after its last delay.
     await eventually('every period has ended', 30_000, async () => {
@@ -192,13 +191,12 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
       return states.findLast((state) => state.endsWith('throttled')) !== 'throttled';
     });
     const since = Date.now();
-    try {
-      for (const lock of locks) await lock.query('LOCK TABLES stalls.t READ');
+    {
+      using slow = await twoSlowTransactions(cluster);
+      slow.finishFirst();
       await recorded(since, 'throttled', /no replica/);
       const before = writers.ackTimes.length;
       await eventually('delayed commits', 30_000, () => writers.ackTimes.length > before + 6);
-    } finally {
-      for (const lock of locks) lock.destroy();
     }
     await recorded(since, 'unthrottled', /no replica/);
     expect((await events(since)).map(({ facts }) => facts['state'])).toEqual(['throttled', 'unthrottled']);
