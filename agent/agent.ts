@@ -183,6 +183,7 @@ class AgentRunner implements Agent {
     const { context, state, mastership, candidacy, data, tasks } = this.#parts;
     data.probed();
     if (!state.stopping) tasks.update();
+    context.events.update();
     mastership.stalls?.probed();
     context.views.probed();
     this.#rest.wake();

@@ -4,6 +4,7 @@ import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import { AgentState } from './agent-state.ts';
 import { Candidacy } from './candidacy.ts';
 import { DataKeeper } from './data-keeper.ts';
+import { EventScheduler } from './events/event-scheduler.ts';
 import { Slowdown } from './health/slowdown.ts';
 import { SuspendDetector } from './health/suspend-detector.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
@@ -52,6 +53,9 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
     watch: new MysqldWatch({ admin, clock, log, changed: loop.onProbe }),
     views,
     timeline: new Timeline(clock, log, options.durations),
+    get events() {
+      return events;
+    },
     clock,
     log,
     role: () => state.role,
@@ -65,6 +69,7 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
     expose: (change) => (state.expose(change) ? views.push() : Promise.resolve()),
   };
   const mastership = new Mastership(context, slowdown);
+  const events: EventScheduler = new EventScheduler(context, () => mastership.eventsAreStopped || state.stopping);
   return {
     context,
     state,

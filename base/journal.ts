@@ -20,6 +20,7 @@ export const EVENT_KINDS = [
   'verify',
   'check', // the background check found that nodes differ or cannot read a table, or that this has ended
   'backup', // a scheduled backup ended, or the log could not be archived
+  'scheduler', // scheduled events ran late, or may not have run
 ] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 
@@ -33,6 +34,7 @@ const WARNINGS: ReadonlySet<EventKind> = new Set([
   'store',
   'process',
   'check',
+  'scheduler',
 ]);
 
 /** Returns the level at which the event appears in the log. */

@@ -5,7 +5,7 @@ import type { UnloggedMark } from '../proto/binlogsvr-types.ts';
 import type { DamageNotes } from './damage/damage-notes.ts';
 import type { BinlogIndex } from './datadir/binlog-index.ts';
 import type { TruncationPlan } from './datadir/binlog-truncation.ts';
-import type { MysqldAdmin, Row } from './mysqld-admin.ts';
+import type { MysqldAdmin } from './mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from './mysqld-host.ts';
 
 /** The binlog files on disk. They are truncated or discarded only while no mysqld runs. */
@@ -200,9 +200,6 @@ export interface MysqldServer {
 
   /** The record that this version of MySQL has opened all objects of the data (tasks/object-check.ts). */
   checkedVersion: Readonly<{ isCurrent: () => Promise<boolean>; save: () => Promise<void> }>;
-
-  /** Returns the rows of OVERDUE_SQL (objects/event-states.ts). */
-  overdueEvents(): Promise<readonly Row[]>;
 
   /** Whether an operator has asked for this data to be replaced (`phxsql node restart --new-data`). */
   unwanted(): Promise<boolean>;

@@ -29,7 +29,6 @@ import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/mys
 import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
 import { type NodePaths, nodePaths } from '../../mysqld/host/node-paths.ts';
 import { prepareSocketPath } from '../../mysqld/host/socket-path.ts';
-import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { mysqldCommand, mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../../mysqld/mysqld-host.ts';
 import type {
@@ -40,7 +39,6 @@ import type {
   StandbyHost,
   StartOptions,
 } from '../../mysqld/mysqld-server.ts';
-import { OVERDUE_SQL } from '../../mysqld/objects/event-states.ts';
 import { NO_SERVER_SETTINGS, type ServerSettings } from '../../mysqld/objects/server-objects.ts';
 import { renderMyCnf, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { placeholderFor } from '../mysqld/binlog-numbers.ts';
@@ -66,7 +64,6 @@ import { localStandby } from './standby/local-standby.ts';
 const START_BYTES_MIN = 64 * 1024 * 1024;
 /** An empty data directory opens in a second or two, but a large buffer pool takes longer. */
 const TRIAL_MS_MAX = 120_000;
-const EVENTS_MS_MAX = 5_000;
 
 export type LocalMysqldOptions = Readonly<{
   self: NodeAddress;
@@ -274,14 +271,6 @@ export class LocalMysqld implements MysqldServer {
     await guard.reset();
     const { file, args } = mysqldCommand(mysqlInstall, myCnf, [guard.option]);
     return host.start({ file, args, cwd: datadir, logFile: outputLog });
-  }
-
-  async overdueEvents(): Promise<readonly Row[]> {
-    const [rows = []] = await this.admin.work([OVERDUE_SQL], EVENTS_MS_MAX).catch((error: unknown) => {
-      if (sqlErrno(error) === null) throw error;
-      return []; // A server that cannot list its events must still be able to become master.
-    });
-    return rows;
   }
 
   unwanted(): Promise<boolean> {

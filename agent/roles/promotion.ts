@@ -5,7 +5,6 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { makeAccounts } from '../../mysqld/accounts/accounts.ts';
 import type { Probe } from '../../mysqld/mysqld-admin.ts';
-import { setEventStates } from '../../mysqld/objects/event-states.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { closeBatchHoles } from '../applier/batched-apply.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
@@ -28,7 +27,7 @@ const RELEASE_MS_MAX = 3_000;
 
 /**
  * Writes are enabled first, and clients are let in last. On the master of a standby cluster only the agent and the
- * applier may write, so it keeps read_only and the applier's settings, and runs no events.
+ * applier may write, so it keeps read_only and the applier's settings.
  */
 export function openStatements(
   isStandby: boolean,
@@ -37,7 +36,7 @@ export function openStatements(
   const unlessStandby = (...statements: readonly string[]): readonly string[] => (isStandby ? [] : statements);
   return {
     writes: ['SET GLOBAL super_read_only = OFF', ...unlessStandby('SET GLOBAL read_only = OFF')],
-    clients: [...unlessStandby(...masterSettings, 'SET GLOBAL event_scheduler = ON'), 'SET GLOBAL offline_mode = OFF'],
+    clients: [...unlessStandby(...masterSettings), 'SET GLOBAL offline_mode = OFF'],
   };
 }
 
@@ -54,7 +53,7 @@ export class GivenUp extends Error {
  *     ─► marker on disk and no sync at a commit (recovery/unsynced-master.ts), or redo flushed, now and at each commit
  *     ─► executed set equals the log's ── no ──► Release (docs/SCHEDULES.md 29: no loop)
  *     ─► sync attached for this epoch, exactly one semi-sync client ── not in time ──► Release
- *     ─► super_read_only off ─► accounts that are missing ─► event scheduler ─► offline off ─► RW ports may come
+ *     ─► super_read_only off ─► accounts that are missing ─► offline off ─► RW ports may come
  *
  * Nothing can be written until super_read_only goes off. From then on, any doubt means SIGKILL. The lease is renewed
  * all the while. Only the successor in a switchover has a `preparation`.
@@ -187,14 +186,13 @@ async function open(context: AgentContext, known: Setup | undefined): Promise<vo
   const { writes, clients } = openStatements(watch.standby, server.startup.masterSettings);
   const setup = known ?? (await readSetup(context));
   const { missing } = setup;
-  const overdue = watch.standby ? [] : setup.overdue;
-  if (missing.length === 0 && overdue.length === 0) {
+  context.events.replicatedUntil(setup.lastCommit);
+  if (missing.length === 0) {
     await admin.work([...writes, ...clients], STATEMENT_MS_MAX);
     return;
   }
   await admin.work(writes, STATEMENT_MS_MAX);
-  if (missing.length > 0) await makeAccounts(server, missing, options.security, log);
-  await setEventStates(overdue, (statements) => admin.work(statements, STATEMENT_MS_MAX), log);
+  await makeAccounts(server, missing, options.security, log);
   await admin.work(clients, STATEMENT_MS_MAX);
 }
 

@@ -85,6 +85,16 @@ export type Exposure = Readonly<{
   reachable: boolean;
 }>;
 
+/** Starts and stops the master's scheduled events (events/event-scheduler.ts). */
+export type EventControl = Readonly<{
+  /** Starts them if they should be running. It is called after each probe. */
+  update(): void;
+  /** Stops them for a switchover. They start again when the node is a master that is not being drained. */
+  stop(): Promise<void>;
+  /** Takes the time of the last commit that this node has replicated, by the clock of its master. */
+  replicatedUntil(second: number): void;
+}>;
+
 /** What the parts of the agent share. Only parts.ts makes one. */
 export type AgentContext = Readonly<{
   options: AgentOptions;
@@ -93,6 +103,7 @@ export type AgentContext = Readonly<{
   watch: MysqldWatch;
   views: ViewKeeper;
   timeline: Timeline;
+  events: EventControl;
   clock: Clock;
   log: Logger;
   role(): AgentRole;

@@ -9,13 +9,7 @@ import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
 import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
-import {
-  EVENTS_SQL,
-  overdueStates,
-  type RunStatements,
-  setEventStates,
-  statesToLog,
-} from '../../mysqld/objects/event-states.ts';
+import { EVENTS_SQL, type RunStatements, setEventStates, statesToLog } from '../../mysqld/objects/event-states.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import {
   encodeSource,
@@ -314,7 +308,6 @@ export class SourceFollower {
     const { log, server, views, watch } = context;
     const { writes, clients } = openStatements(false, server.startup.masterSettings);
     const run: RunStatements = (statements) => this.#run(statements, STATEMENT_MS_MAX, signal);
-    await setEventStates(overdueStates(await server.overdueEvents()), run, log);
     await run([...writes, ...clients]).catch(asUnsafe('open mysqld for writes'));
     this.#isOpen = true;
     log.event('role', 'the standby cluster accepts writes now', {});

@@ -1,8 +1,8 @@
-/** Decides which scheduled events need an ALTER EVENT, and runs that statement. event-keeper.ts says when. */
+/** Decides which scheduled events need an ALTER EVENT, and runs that statement. agent/events says when. */
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { eventKey, identityOf } from '../../mysql/binlog/event-statement.ts';
-import type { Row } from '../mysqld-admin.ts';
+import { type Row, sqlErrno } from '../mysqld-admin.ts';
 import { AGENT_SQL_MODE, sqlText } from '../sql-text.ts';
 
 export const EVENTS_SQL = `SELECT EVENT_SCHEMA AS s, EVENT_NAME AS e, STATUS AS status,
@@ -10,28 +10,31 @@ export const EVENTS_SQL = `SELECT EVENT_SCHEMA AS s, EVENT_NAME AS e, STATUS AS 
     AND EXECUTE_AT < CONVERT_TZ(UTC_TIMESTAMP(), '+00:00', TIME_ZONE)) AS past
   FROM information_schema.EVENTS`;
 
-/**
- * MySQL disables a preserved one-time event when it has run, and does not log that. A copy of the data from before
- * then still has the event enabled, and its scheduler would run it again.
- */
-export const OVERDUE_SQL = `${EVENTS_SQL}
-  WHERE STATUS = 'ENABLED' AND ORIGINATOR <> @@server_id AND @@event_scheduler = 'OFF' HAVING past`;
-
 /** Undoes what showEvent and eventStatements change in the session. */
 export const RESET_SESSION: readonly string[] = [
-  `SET SESSION sql_mode = '${AGENT_SQL_MODE}', time_zone = DEFAULT`,
+  `SET SESSION sql_mode = '${AGENT_SQL_MODE}', time_zone = DEFAULT, timestamp = DEFAULT`,
   'SET NAMES utf8mb4',
 ];
 
 /** `was` matches the present state as SHOW CREATE EVENT spells it, and `state` is the one to set. */
-export type EventState = Readonly<{ name: string; was: RegExp; state: 'ENABLE' | 'DISABLE' }>;
+export type EventState = Readonly<{
+  name: string;
+  was: RegExp;
+  state: 'ENABLE' | 'DISABLE';
+  /** MySQL computes the event's next run from this time, in place of the present. */
+  timestamp?: number;
+}>;
 
-const nameOf = (row: Row): string => eventKey({ schema: String(row['s']), name: String(row['e']) });
+export const nameOf = (row: Row): string => eventKey({ schema: String(row['s']), name: String(row['e']) });
 const keyOf = (row: Row): string => identityOf(nameOf(row));
 
-/** `rows` answer OVERDUE_SQL. */
-export const overdueStates = (rows: readonly Row[]): readonly EventState[] =>
-  rows.map((row) => ({ name: nameOf(row), was: /^ENABLE$/, state: 'DISABLE' }));
+const isReplicated = (row: Row): boolean => /^(?:REPLICA_?SIDE|SLAVE_?SIDE)_DISABLED$/.test(String(row['status']));
+
+/** Returns the events that are enabled on this master, or are still to be enabled. */
+export function runnableEvents(rows: readonly Row[], disabled: readonly string[]): readonly Row[] {
+  const listed = new Set(disabled.map(identityOf));
+  return rows.filter((row) => row['status'] === 'ENABLED' || (isReplicated(row) && !listed.has(keyOf(row))));
+}
 
 /** The change that resumes an event which a restore has paused (paused-events.ts). */
 export const pausedState = (row: Row): EventState => ({ name: nameOf(row), was: /^DISABLE$/, state: 'ENABLE' });
@@ -52,12 +55,10 @@ export function statesToPause(rows: readonly Row[]): readonly (EventState & Read
  */
 export function statesToRestore(rows: readonly Row[], disabled: readonly string[]): readonly EventState[] {
   const listed = new Set(disabled.map(identityOf));
-  const replicated = rows
-    .filter((row) => /^(?:REPLICA_?SIDE|SLAVE_?SIDE)_DISABLED$/.test(String(row['status'])))
-    .map((row): EventState => {
-      const state = listed.has(keyOf(row)) || Number(row['past']) === 1 ? 'DISABLE' : 'ENABLE';
-      return { name: nameOf(row), was: /^DISABLE ON /, state };
-    });
+  const replicated = rows.filter(isReplicated).map((row): EventState => {
+    const state = listed.has(keyOf(row)) || Number(row['past']) === 1 ? 'DISABLE' : 'ENABLE';
+    return { name: nameOf(row), was: /^DISABLE ON /, state };
+  });
   return [...replicated, ...statesToLog(rows, disabled).filter(({ state }) => state === 'DISABLE')];
 }
 
@@ -95,7 +96,10 @@ const SHOWN = new RegExp(
  * all of these are repeated. So is the body: if a client replaces the event at this moment, the new body must not run
  * with the old definer's privileges. It comes from SHOW CREATE EVENT, because information_schema loses escapes.
  */
-export function eventStatements({ name, was, state }: EventState, shown: Row | undefined): readonly string[] {
+export function eventStatements(
+  { name, was, state, timestamp }: EventState,
+  shown: Row | undefined,
+): readonly string[] {
   const text = (column: string): string => String(shown?.[column] ?? '');
   const found = SHOWN.exec(text('Create Event'))?.groups;
   if (found === undefined) throw new Error(`SHOW CREATE EVENT says: ${text('Create Event').slice(0, 100)}`);
@@ -103,6 +107,7 @@ export function eventStatements({ name, was, state }: EventState, shown: Row | u
   return [
     `SET SESSION sql_mode = ${sqlText(text('sql_mode'))}, time_zone = ${sqlText(text('time_zone'))}`,
     `SET SESSION collation_connection = ${sqlText(text('collation_connection'))}`,
+    ...(timestamp === undefined ? [] : [`SET SESSION timestamp = ${timestamp}`]),
     `ALTER ${found['definer']} EVENT ${name} ${state} DO ${found['body']}`,
   ];
 }
@@ -110,20 +115,39 @@ export function eventStatements({ name, was, state }: EventState, shown: Row | u
 /** Runs statements on one connection, and returns the rows of each. */
 export type RunStatements = (statements: readonly string[]) => Promise<readonly (readonly Row[])[]>;
 
-/** A timeout or a lost connection is thrown, so that the caller tries again. What MySQL refuses is only logged. */
+const ER_LOCK_WAIT_TIMEOUT = 1205;
+const ER_LOCK_DEADLOCK = 1213;
+
+export const isLockError = (error: unknown): boolean =>
+  sqlErrno(error) === ER_LOCK_WAIT_TIMEOUT || sqlErrno(error) === ER_LOCK_DEADLOCK;
+
+/**
+ * Returns how many events it has altered. A timeout, a deadlock or a lost connection is thrown, so that the caller tries
+ * again. What MySQL refuses goes to the journal.
+ */
 export async function setEventStates(
   events: Iterable<EventState>,
   run: RunStatements,
-  log: Pick<Logger, 'warn'>,
-): Promise<void> {
+  log: Pick<Logger, 'event'>,
+): Promise<number> {
+  let altered = 0;
   for (const event of events) {
     try {
       const statements = eventStatements(event, (await run(showEvent(event))).at(-1)?.[0]);
-      if (statements.length > 0) await run(statements);
+      if (statements.length > 0) {
+        await run(statements);
+        altered += 1;
+      }
     } catch (error) {
       if (error instanceof PhxError) throw error;
-      log.warn('cannot set the state of an event', { event: event.name, reason: reasonOf(error) });
+      if (isLockError(error)) {
+        await run(RESET_SESSION);
+        throw error;
+      }
+      const message = `cannot ${event.state.toLowerCase()} a scheduled event`;
+      log.event('scheduler', message, { name: event.name, reason: reasonOf(error) });
     }
     await run(RESET_SESSION);
   }
+  return altered;
 }

@@ -124,6 +124,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     watch,
     views,
     timeline: new Timeline(clock, log),
+    events: { update: () => {}, stop: async () => {}, replicatedUntil: () => {} },
     clock,
     log,
     role: () => role,

@@ -9,8 +9,11 @@ import { afterDefinition, type DisabledEvents } from '../../../binlogsvr/state/d
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { eventKey, identityOf } from '../../../mysql/binlog/event-statement.ts';
 import { quotedName } from '../../../mysql/sql/quoted-name.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import { dueAfter, SCHEDULES_SQL, timestampFor } from '../../../mysqld/objects/event-schedule.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { count } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
 import { randomEventCase, SCHEMAS, VARIABLES_SQL } from './event-generator.ts';
 
 const SEED = Number(process.env['PHXSQL_EVENT_SEED'] ?? 1);
@@ -104,4 +107,51 @@ test("the lock under which a master sets the events' states keeps out other sess
   await keeper.query('ALTER EVENT d.e ENABLE');
   await keeper.end();
   await server.query('ALTER EVENT d.e DISABLE');
+});
+
+test('we compute the same times as the scheduler, which makes up for a run after the timestamp of ALTER EVENT', async () => {
+  await using server = await writableMysqld(0);
+  await using connections = new AsyncDisposableStack();
+  const session = connections.adopt(await createConnection(server.connectionOptions()), (each) => each.end());
+  const query = async (sql: string): Promise<Row[]> => (await session.query(sql))[0] as Row[];
+  const now = Math.floor(Date.now() / 1000);
+  const intervals = [
+    ...['100003 SECOND', '1667 MINUTE', '29 HOUR', '3 DAY', '2 WEEK', '1 MONTH', '1 QUARTER', '1 YEAR'],
+    ...["'1-2' YEAR_MONTH", "'1 2' DAY_HOUR", "'1 2:3' DAY_MINUTE", "'1 2:3:4' DAY_SECOND"],
+    ...["'30:7' HOUR_MINUTE", "'30:7:9' HOUR_SECOND", "'2000:7' MINUTE_SECOND"],
+  ];
+  await query('CREATE DATABASE d');
+  await query('CREATE TABLE d.runs (name TEXT)');
+  await query('SET GLOBAL event_scheduler = ON');
+  await query("SET time_zone = '+05:30', timestamp = UNIX_TIMESTAMP('2020-01-01')");
+  for (const [i, interval] of intervals.entries()) {
+    // None is due during the test. The months begin on a day that others lack.
+    const time = `FROM_UNIXTIME(${now - 100.5 * 86_400})`;
+    const starts = /MONTH|QUARTER|YEAR/.test(interval) ? `TIMESTAMP('2020-01-31', TIME(${time}))` : time;
+    for (const name of [`missed${i}`, `done${i}`]) {
+      await query(`CREATE EVENT d.${name} ON SCHEDULE EVERY ${interval} STARTS ${starts}
+        ON COMPLETION PRESERVE DISABLE DO INSERT INTO runs VALUES ('${name}')`);
+    }
+  }
+  await query('SET time_zone = DEFAULT, timestamp = DEFAULT');
+  // Each pair is enabled at its last time and a second before, so only the exact time has one run and not the other.
+  for (const row of await query(`${SCHEDULES_SQL} ORDER BY e`)) {
+    let last = 0;
+    while (dueAfter(row, last) < now) last = dueAfter(row, last);
+    await query(
+      `SET time_zone = '+05:30', timestamp = ${timestampFor(row, last - Number(String(row['e']).startsWith('missed')))}`,
+    );
+    await query(`ALTER EVENT d.${row['e']} ENABLE`);
+  }
+  await query('SET timestamp = DEFAULT');
+  await eventually('the missed runs', 30_000, async () => {
+    const runs = (await query('SELECT name FROM d.runs')).map(({ name }) => name);
+    expect(runs.sort().join()).toBe(
+      intervals
+        .map((_, i) => `missed${i}`)
+        .sort()
+        .join(),
+    );
+    return true;
+  });
 });

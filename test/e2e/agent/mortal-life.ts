@@ -118,7 +118,6 @@ export class MortalLife {
       tryEmpty: this.#still(() => real.tryEmpty()),
       note: this.#still((gtids) => real.note(gtids)),
       noted: this.#still(() => real.noted()),
-      overdueEvents: this.#still(() => real.overdueEvents()),
       unwanted: this.#still(() => real.unwanted()),
       diskWrites: this.#still(() => real.diskWrites()),
       certificateStamp: this.#still(() => real.certificateStamp()),

@@ -349,6 +349,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
         .map(({ id, user }) => ({ id, user })),
   ],
   [/^SELECT THREAD_ID FROM .*event_worker/, () => []],
+  [/^SELECT (EVENT_SCHEMA |.*IMMEDIATE_COMMIT_TIMESTAMP)/, () => []],
   [/^SELECT 'WAITER' AS kind/, () => []],
   [/^SELECT OBJECT_TYPE AS kind/, () => []],
   [/^KILL (\d+)$/, (mysqld, [, id]) => mysqld.killSession(Number(id))],

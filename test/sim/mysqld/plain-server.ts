@@ -1,6 +1,5 @@
 // The members of MysqldServer that the simulator and the scripts have in common.
 
-import type { Row } from '../../../mysqld/mysqld-admin.ts';
 import type {
   LastCommitNote,
   MysqldServer,
@@ -98,10 +97,6 @@ export abstract class PlainServer {
   }
 
   async tryEmpty(): Promise<void> {}
-
-  async overdueEvents(): Promise<readonly Row[]> {
-    return [];
-  }
 
   async unwanted(): Promise<boolean> {
     return false;

@@ -30,7 +30,7 @@ test('a promotion stops the channel, records the end, opens writes, and only the
     clock: systemClock,
     log: { event: () => {} },
     options: { client: { keepSource }, security: { clusterSecret: 'secret' }, syncMaster: true },
-    server: { startup: { masterSettings: [] }, overdueEvents: async () => [] },
+    server: { startup: { masterSettings: [] } },
     views: { view, push: async () => {} },
     watch,
   } as unknown as AgentContext);
