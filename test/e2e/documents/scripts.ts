@@ -407,6 +407,8 @@ export const DEVELOPERS: readonly Step[] = [
   { command: 'npm run bench -- --report', codes: [2] },
   until('npm run bench -- --soak', /inserts\/s/),
   until('npm run bench:switchover', / 1: \d+ ms/),
+  until('npm run chaos -- --size usual', /Building|\d+ s: \d+ ok/),
+  until('npm run bench:size', /empty: idle/),
   until('npm run bench:recovery', /run 1: \d/),
   until('node test/bench/probes/applier-deadlock.ts', /The longest standstill was \d+ ms/),
   until('npm run bench:proposals', /renewals only: \d/),
