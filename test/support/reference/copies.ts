@@ -4,6 +4,7 @@ import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { passwordFileOf } from '../../../cli/local/cluster-dir.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { runToEnd, TestCluster } from '../cluster.ts';
 import { testMysqlInstall } from '../mysqld.ts';
@@ -62,12 +63,16 @@ export async function referenceServer(size: Size, home: string): Promise<PlainSe
 /** The cluster adopts a stock server, as a user's would. */
 function builtCluster(size: Size): Promise<string> {
   return cached(`${size}-cluster`, async (home) => {
-    const { datadir } = await referenceServer(size, home);
+    const server = await referenceServer(size, home);
+    await server.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
+    await server.query('CREATE DATABASE probe').finally(() => server.stop());
+    const { datadir } = server;
     const settings = join(home, 'settings.toml');
     writeFileSync(settings, `[mysqld]\ninnodb_buffer_pool_size = "${BUFFER_POOL}"\n`);
     const cluster = TestCluster.at(join(home, 'cluster'), PORT_OFFSET, { defaultCheck: true });
     const run = (...args: string[]): Promise<string> => cluster.cli(args, STEP_MS_MAX);
     await run('init', '--adopt', '--datadir', datadir, '--settings', settings, '--port-offset', String(PORT_OFFSET));
+    writeFileSync(passwordFileOf(cluster.dir), TEST_ROOT_PASSWORD, { mode: 0o600 });
     try {
       await run('cluster', 'start', '--detach', ...PATIENTLY);
       await run('member', 'add', ...PATIENTLY);
