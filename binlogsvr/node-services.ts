@@ -252,6 +252,7 @@ export class NodeServices {
       spreadMark: this.check.spreadMark,
       repair: this.check.order,
       drain: this.drainer.announced,
+      drainNotice: this.drainer.notice,
       allProxiesDrain: this.drainer.isHeededBy(replicatedLog.state.members),
       replaceDamaged: this.#damage.replaceReason,
       pause: pauseAt(replicatedLog.state, this.#clock.wall()),

@@ -49,6 +49,9 @@ function statesSql(ids: readonly number[] | null): string {
     WHERE NAME IN ('transaction', '${LOCK_INSTRUMENT}') AND ENABLED = 'YES'`;
 }
 
+const ROWS_CHANGED_SQL = 'SELECT trx_mysql_thread_id, trx_rows_modified FROM information_schema.INNODB_TRX';
+const COUNT_SQL = "SELECT COUNT(*) FROM performance_schema.threads WHERE TYPE = 'FOREGROUND'";
+
 /** This adds the statements, which take as long to read as all the rest. */
 const SESSIONS_SQL = `${statesSql(null)}
   UNION ALL SELECT IF(END_EVENT_ID IS NULL, 'statement', 'justPrepared'), THREAD_ID,
@@ -101,6 +104,18 @@ export class MysqldSessions {
       return sessionsIn(await this.#read(SESSIONS_SQL));
     });
     return this.#nextList;
+  }
+
+  /** Counts all connections, including the cluster's own. */
+  async count(): Promise<number> {
+    const [row] = await this.#enqueue(() => this.#query(COUNT_SQL));
+    return Number(row?.[0]);
+  }
+
+  /** Returns how many rows each open transaction has changed, by the id in the process list. */
+  async rowsChanged(): Promise<ReadonlyMap<number, number>> {
+    const rows = await this.#enqueue(() => this.#query(ROWS_CHANGED_SQL));
+    return new Map(rows.map(([id, count]) => [Number(id), Number(count)]));
   }
 
   /** Takes ids of the process list. For a few of them it is much cheaper than `list`. */

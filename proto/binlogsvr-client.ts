@@ -3,7 +3,7 @@
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { SettingsChange } from '../base/cluster-settings.ts';
 import { PhxError } from '../base/errors.ts';
-import type { SessionState } from '../base/messages/drain.ts';
+import { FINISH_MS_MAX, NOTICE_MS_MAX, type SessionState } from '../base/messages/drain.ts';
 import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import { Newest } from '../base/newest.ts';
 import type { Security } from '../base/topology.ts';
@@ -41,7 +41,7 @@ import { type ViewUpdate, withProgress } from './view-progress.ts';
 
 const COMPARE_BATCH = 1000;
 /** A switchover that has started succeeds or fails within this time. */
-const SWITCHOVER_END_MS = 15_000;
+const SWITCHOVER_END_MS = NOTICE_MS_MAX + FINISH_MS_MAX;
 
 type Reply<T> = (error: ServiceError | null, reply?: T) => void;
 type Unary = (request: object, metadata: Metadata, options: CallOptions, reply: Reply<unknown>) => ClientUnaryCall;

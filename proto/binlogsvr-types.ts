@@ -194,6 +194,7 @@ export type View = Message<
     repair?: RepairOrder | null;
     pause?: Pause | null;
     drain?: Drain | null;
+    drainNotice?: Drain | null;
   }
 >;
 

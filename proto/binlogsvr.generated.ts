@@ -204,6 +204,11 @@ export interface BusySession {
    */
   'statement': (string);
   'statementMs': (number);
+  /**
+   * How many rows its transaction has changed. Only a BusySessionsReply has this, and older builds omit it.
+   */
+  'rowsChanged'?: (number);
+  '_rowsChanged'?: "rowsChanged";
 }
 
 export interface BusySessionsReply {
@@ -1310,6 +1315,11 @@ export interface View {
    * All other nodes have cloned this one since its UnloggedMark had this time, so that mark may end. The default is 0.
    */
   'spreadMark': (number);
+  /**
+   * A master with many sessions has this before a drain. The proxies take their idle sessions off it and off its
+   * successor, and answer as in a drain. Older builds ignore it.
+   */
+  'drainNotice': (Drain | null);
 }
 
 export interface Xa {

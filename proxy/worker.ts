@@ -100,7 +100,8 @@ export class ProxyWorker implements AsyncDisposable {
     this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
     this.#ro = new ProxyPort({ kind: 'ro', ...common, fallback: this.#fallback });
     this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split });
-    this.#reporter = new DrainReporter(this.#allPorts, (phase) => send({ kind: 'drained', phase }));
+    // The clients of the relayed ports notice that their idle sessions are closed, so those are swept last.
+    this.#reporter = new DrainReporter(this.#allPorts.toReversed(), clock, (phase) => send({ kind: 'drained', phase }));
   }
 
   async listen(listen: ProxyWorkerOptions['listen']): Promise<void> {

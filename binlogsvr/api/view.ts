@@ -46,6 +46,7 @@ export type ViewFacts = Readonly<{
   pause?: Pause | null;
   trust?: Trust;
   drain?: Drain | null;
+  drainNotice?: Drain | null;
   allProxiesDrain?: boolean;
   replaceDamaged?: string;
   spreadMark?: number;
@@ -94,6 +95,7 @@ export function buildView(facts: ViewFacts): View {
     repair: facts.repair ?? null,
     pause: facts.pause ?? null,
     drain: facts.drain ?? null,
+    drainNotice: facts.drainNotice ?? null,
     allProxiesDrain: facts.allProxiesDrain ?? false,
   };
 }
@@ -122,6 +124,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.repair?.id !== b.repair?.id ||
     a.pause?.since !== b.pause?.since ||
     differ(a.drain ?? null, b.drain ?? null) ||
+    a.drainNotice?.id !== b.drainNotice?.id ||
     a.configVersion !== b.configVersion ||
     differ(a.membership ?? null, b.membership ?? null, 'standInMs') ||
     (a.membership?.standInMs ?? 0) > 0 !== (b.membership?.standInMs ?? 0) > 0 ||

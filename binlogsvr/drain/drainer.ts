@@ -3,7 +3,7 @@
 import { delay } from '../../base/async.ts';
 import { monoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
-import { LAST_ANSWERS_MS, type SessionState } from '../../base/messages/drain.ts';
+import { LAST_ANSWERS_MS, NOTICE_MS_MAX, type SessionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MysqldSession } from '../../mysql/mysqld-sessions.ts';
 import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
@@ -13,12 +13,24 @@ import type { Member } from '../state/values.ts';
 
 /** Nothing announces the end of a transaction that passes through no proxy, so mysqld is asked this often. */
 const DIRECT_POLL_MS = 10;
+/** A drain deals with this many idle sessions in some tens of milliseconds, so they need not leave before it. */
+export const FEW_SESSIONS_MAX = 200;
+/** After a notice, the master waits for as long as the number of its sessions falls within this time. */
+const NOTICE_QUIET_MS = 2000;
+/** mysqld has ended the threads of closed sessions when their number does not fall within this time. */
+const SETTLED_MS = 50;
+/** An overdue drain goes on for at most this long while sessions keep leaving. Clients wait meanwhile. */
+const OVERDUE_MS_MAX = 5000;
 
 /** What the enclosing process knows about the clients of this node's mysqld. */
 export type Clients = Readonly<{
   /** The setting `[proxy] drain_ms`. */
   drainMs: () => number;
   sessions: () => Promise<readonly MysqldSession[]>;
+  /** Counts the connections, which is much cheaper than `sessions`. */
+  count: () => Promise<number>;
+  /** Returns how many rows each open transaction has changed, by the id in the process list. */
+  rowsChanged: () => Promise<ReadonlyMap<number, number>>;
   statesOf: (ids: readonly number[]) => Promise<readonly SessionState[]>;
   /** Asks the proxies of these nodes for the real addresses, by the id in the process list. It never rejects. */
   addresses: (nodes: readonly number[]) => Promise<ReadonlyMap<number, string>>;
@@ -36,6 +48,7 @@ export type DrainerPort = Readonly<{
 /**
  * Announces a drain in the master's view, and waits for the proxies and then for the sessions that bypass them.
  *
+ *   with many sessions: notice ─► the proxies have taken the idle ones away, while clients go on writing
  *   announced ─► all proxies have reported ─► mysqld shows none of the transactions that were open ─► done
  *        └─ limit ─► overdue: the proxies deliver the last answers ─► the remaining sessions are named ─► done
  *
@@ -48,6 +61,7 @@ export class Drainer {
   readonly #subscribers = new Set<{ readonly node: number; servesUntil: number }>();
   readonly #drained = new Set<number>();
   #announced: Drain | null = null;
+  #notice: Drain | null = null;
 
   constructor(port: DrainerPort) {
     this.#p = port;
@@ -55,6 +69,10 @@ export class Drainer {
 
   get announced(): Drain | null {
     return this.#announced;
+  }
+
+  get notice(): Drain | null {
+    return this.#notice;
   }
 
   get configuredMs(): number {
@@ -90,13 +108,14 @@ export class Drainer {
   }
 
   reported({ id, overdue, node }: Drained): void {
-    if (id !== this.#announced?.id || overdue !== this.#announced.overdue) return;
+    const phase = this.#announced ?? this.#notice;
+    if (id !== phase?.id || overdue !== phase.overdue) return;
     this.#drained.add(node);
     this.poke();
   }
 
   poke(): void {
-    if (this.#announced !== null) this.#conditions.poke(this.#p.clock.now());
+    if (this.#announced !== null || this.#notice !== null) this.#conditions.poke(this.#p.clock.now());
   }
 
   async statesOf(ids: readonly number[]): Promise<readonly SessionState[]> {
@@ -104,8 +123,28 @@ export class Drainer {
   }
 
   async busySessions(): Promise<BusySessionsReply> {
-    const [busy, addresses] = await Promise.all([this.#busy(), this.#addresses()]);
-    return { sessions: named(busy, addresses), drainMs: this.configuredMs };
+    const [busy, rows] = await Promise.all([this.#busy(), this.#p.clients?.rowsChanged()]);
+    const addresses = busy.length === 0 ? undefined : await this.#addresses();
+    const sessions = named(busy, addresses).map((each) => ({ ...each, rowsChanged: rows?.get(each.id) ?? 0 }));
+    return { sessions, drainMs: this.configuredMs };
+  }
+
+  /**
+   * Has the proxies take their idle sessions away, if there are many. It holds no client and ends no open work. It
+   * returns how many sessions are left, or null if it gave no notice or cannot tell.
+   * @throws PhxError CANCELLED when `signal` fires
+   */
+  async giveNotice(id: number, to: number, signal: AbortSignal): Promise<number | null> {
+    const { clock, changed } = this.#p;
+    const sessions = await this.#count();
+    if (sessions === null || sessions <= FEW_SESSIONS_MAX || signal.aborted) return null;
+    const deadline = clock.now() + NOTICE_MS_MAX;
+    this.#notice = { id, to, overdue: false };
+    this.#drained.clear();
+    changed();
+    await this.#whileSessionsLeave(() => this.#untilReported(clock.now() + NOTICE_QUIET_MS, signal), deadline);
+    await this.#whileSessionsLeave(() => delay(clock, SETTLED_MS, signal).then(() => false), deadline);
+    return await this.#count();
   }
 
   /** The proxies go on holding their clients until `end`. @throws PhxError CANCELLED when `signal` fires */
@@ -115,13 +154,9 @@ export class Drainer {
     await this.#busy().catch(() => {});
     const began = clock.now();
     const deadline = began + limitMs;
-    const isDrained = await this.#announce({ id, to, overdue: false }, deadline, signal);
-    const [addresses] = isDrained
-      ? []
-      : await Promise.all([
-          this.#addresses(),
-          this.#announce({ id, to, overdue: true }, clock.now() + LAST_ANSWERS_MS, signal),
-        ]);
+    this.#announce({ id, to, overdue: false }, signal);
+    const isDrained = await this.#untilReported(deadline, signal);
+    const [addresses] = isDrained ? [] : await Promise.all([this.#addresses(), this.#lastAnswers(id, to, signal)]);
     const rest = await this.#unfinished(deadline, signal).then(
       (sessions) => ({ ended: named(sessions, addresses), problem: '' }),
       (error: unknown) => ({ ended: [], problem: `mysqld did not list its sessions: ${reasonOf(error)}` }),
@@ -131,17 +166,45 @@ export class Drainer {
 
   end(): void {
     this.#announced = null;
+    this.#notice = null;
     this.#p.changed();
   }
 
-  /** Returns true if all proxies have reported by the deadline. */
-  #announce(drain: Drain, deadline: number, signal: AbortSignal): Promise<boolean> {
-    const { clock, changed } = this.#p;
-    if (!signal.aborted) {
-      this.#announced = drain;
-      this.#drained.clear();
-      changed();
+  #announce(drain: Drain, signal: AbortSignal): void {
+    if (signal.aborted) return;
+    this.#announced = drain;
+    this.#notice = null;
+    this.#drained.clear();
+    this.#p.changed();
+  }
+
+  /** Thousands of sessions without open work may still be leaving, and would lose their state if they were ended. */
+  async #lastAnswers(id: number, to: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#p;
+    this.#announce({ id, to, overdue: true }, signal);
+    const wait = (): Promise<boolean> => this.#untilReported(clock.now() + LAST_ANSWERS_MS, signal);
+    await this.#whileSessionsLeave(wait, clock.now() + OVERDUE_MS_MAX);
+  }
+
+  /** Repeats `wait` until it returns true, or until mysqld has as many sessions after it as before. */
+  async #whileSessionsLeave(wait: () => Promise<boolean>, deadline: number): Promise<void> {
+    let [before, isDone] = await Promise.all([this.#count(), wait()]);
+    while (!isDone && this.#p.clock.now() < deadline) {
+      const after = await this.#count();
+      if (before === null || after === null || after >= before) return;
+      before = after;
+      isDone = await wait();
     }
+  }
+
+  /** Returns null if mysqld does not answer. The drain reports that. */
+  async #count(): Promise<number | null> {
+    return (await this.#p.clients?.count().catch(() => null)) ?? null;
+  }
+
+  /** Returns true if all proxies have reported the current phase by the deadline. */
+  #untilReported(deadline: number, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#p;
     const all = (): boolean => this.#proxies().every((node) => this.#drained.has(node));
     // A timer may fire just before the clock shows its time.
     const cancel = clock.after(Math.max(0, deadline - clock.now()), () => this.#conditions.poke(monoMs(deadline)));

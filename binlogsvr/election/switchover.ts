@@ -4,7 +4,7 @@ import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import type { Suspect } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
-import { DRAIN_MS_MAX } from '../../base/messages/drain.ts';
+import { DRAIN_MS_MAX, NOTICE_MS_MAX } from '../../base/messages/drain.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { AgentReport, DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
@@ -20,7 +20,11 @@ const CHOICE_MS = 500;
 /** At most this share of the timeout is spent waiting for the successor to catch up. */
 const READY_SHARE = 0.5;
 /** At the deadline the order is withdrawn. An agent that has already begun finishes within this time. */
-const END_MS = 10_000;
+const END_MS = 25_000;
+/** Clients wait this long for a successor that is still applying what was committed during the drain. */
+const CATCH_UP_MS_MAX = 3000;
+/** After idle sessions have left, the successor gets this long to come close again. Writes go on meanwhile. */
+const CLOSE_AGAIN_MS = 5000;
 /** A drain is called off if the successor has not agreed for this long. */
 const DISAGREES_MS_MAX = 2000;
 /** A successor's agreement may be older than an XA PREPARE. It gets this long to object, before sessions are ended. */
@@ -64,8 +68,8 @@ export type SwitchoverPort = Readonly<{
  * Runs a planned switchover on the master's node. Nothing is closed until the successor has nearly caught up and has
  * agreed. After the drain, the agent closes mysqld and asks for the transfer.
  *
- *   choose ─► agreed, close behind ─► drain ─► order ──► agent: closes, Transfer ──► another epoch
- *                 └─ refused, late: nothing was done             └─ undone: the master goes on
+ *   choose ─► agreed, close behind ─► notice ─► drain ─► order ──► agent: closes, Transfer ──► another epoch
+ *                 └─ refused, late: nothing was done                       └─ undone: the master goes on
  */
 export class Switchover {
   readonly #p: SwitchoverPort;
@@ -211,21 +215,13 @@ export class Switchover {
     if (agent() === null)
       throw refused('the agent of this master does not answer, so its mysqld cannot be made read-only');
     const over = (): boolean => !(state().open && state().master === self && state().epoch === epoch);
-    const close = (): boolean => {
-      const word = succession.wordOf(to, epoch);
-      return word !== null && word.refusal === '' && word.lagMs <= SUCCESSOR_LAG_MS_MAX;
-    };
-    await succession.until([to], epoch, () => over() || close(), readyBy);
-    if (!over() && !close()) {
-      const lagMs = Math.round(succession.wordOf(to, epoch)?.lagMs ?? 0);
-      const late =
-        lagMs > SUCCESSOR_LAG_MS_MAX ? ` (${lagMs} ms behind, at most ${SUCCESSOR_LAG_MS_MAX} are allowed)` : '';
-      throw refused(`nothing was done: ${succession.objection(to, epoch)}${late}`);
-    }
+    await this.#untilClose(to, epoch, readyBy, over, 'nothing was done');
     this.#requireAllLogged();
+    const leftMs = attempt.deadline - clock.now();
+    await this.#giveNotice(to, epoch, over);
     const id = this.#freshId();
     const drain = await this.#drain(id, to, attempt, over);
-    const deadline = attempt.deadline + drain.tookMs;
+    const deadline = clock.now() + leftMs;
     recordEnded(log, drain);
     attempt.onDrained?.(drain);
     const undone = (): AgentReport | null => (agent()?.undoneId === id ? agent() : null);
@@ -254,18 +250,78 @@ export class Switchover {
       throw refused(`the transfer failed and the master stepped down: node ${master} ${open ? 'is' : 'was'} elected`);
   }
 
-  /** Keeps asking the successor meanwhile, so that no transaction is ended for a switchover that cannot succeed. */
-  async #drain(id: number, to: NodeId, { epoch, drainMs }: Attempt, over: () => boolean): Promise<DrainResult> {
-    const { drainer, succession, clock, state, peer, self } = this.#p;
+  /** Waits until the successor agrees and has nearly caught up. `harm` begins the refusal if it does not. */
+  async #untilClose(to: NodeId, epoch: number, deadline: number, over: () => boolean, harm: string): Promise<void> {
+    const { succession } = this.#p;
+    const close = (): boolean => {
+      const word = succession.wordOf(to, epoch);
+      return word !== null && word.refusal === '' && word.lagMs <= SUCCESSOR_LAG_MS_MAX;
+    };
+    await succession.until([to], epoch, () => over() || close(), deadline);
+    if (over() || close()) return;
+    const lagMs = Math.round(succession.wordOf(to, epoch)?.lagMs ?? 0);
+    const late =
+      lagMs > SUCCESSOR_LAG_MS_MAX ? ` (${lagMs} ms behind, at most ${SUCCESSOR_LAG_MS_MAX} are allowed)` : '';
+    throw refused(`${harm}: ${succession.objection(to, epoch)}${late}`);
+  }
+
+  /** Lets idle sessions leave before the pause. The successor may fall behind meanwhile. */
+  async #giveNotice(to: NodeId, epoch: number, over: () => boolean): Promise<void> {
+    const { drainer, succession, clock, log } = this.#p;
+    const began = clock.now();
     const abort = new AbortController();
-    const draining = drainer.drain(id, to, drainMs, abort.signal);
+    const isDone = this.#settled(
+      drainer.giveNotice(this.#freshId(), to, abort.signal).then((sessionsLeft) => {
+        const tookMs = Math.round(clock.now() - began);
+        if (sessionsLeft !== null) log.info('idle sessions have left before the drain', { tookMs, sessionsLeft });
+      }),
+    );
+    await succession
+      .until([to], epoch, () => isDone() || over() || !this.#isConnected(to), began + NOTICE_MS_MAX)
+      .finally(() => abort.abort());
+    if (drainer.notice !== null) {
+      await this.#untilClose(to, epoch, clock.now() + CLOSE_AGAIN_MS, over, 'only idle connections were closed');
+    }
+  }
+
+  /** Returns a condition for `succession.until`, which holds once `work` has succeeded or failed. */
+  #settled(work: Promise<unknown>): () => boolean {
     let isDone = false;
     const done = (): void => {
       isDone = true;
-      succession.poke();
+      this.#p.succession.poke();
     };
-    draining.then(done, done);
-    const isConnected = (): boolean => peer(to, memberAt(state(), to)?.storeId ?? '').connected;
+    work.then(done, done);
+    return () => isDone;
+  }
+
+  #isConnected(node: NodeId): boolean {
+    const { peer, state } = this.#p;
+    return peer(node, memberAt(state(), node)?.storeId ?? '').connected;
+  }
+
+  /** A large transaction may have committed during the drain. The transfer would fail after sessions were ended. */
+  async #requireCaughtUp(to: NodeId, epoch: number, over: () => boolean): Promise<void> {
+    const { succession, state, clock } = this.#p;
+    const { lastTransactionIndex } = state();
+    const hasAll = (): boolean => (succession.wordOf(to, epoch)?.executed ?? 0) >= lastTransactionIndex;
+    if (await succession.until([to], epoch, () => over() || hasAll(), clock.now() + CATCH_UP_MS_MAX)) return;
+    throw refused(this.#calledOff(to, succession.objection(to, epoch)));
+  }
+
+  /** Records the event, and returns the reason for the refusal. */
+  #calledOff(to: NodeId, why: string): string {
+    this.#p.log.event('session', 'a switchover was called off during its drain', { to, reason: why });
+    return `it was called off during the drain, and no transaction was ended: ${why}`;
+  }
+
+  /** Keeps asking the successor meanwhile, so that no transaction is ended for a switchover that cannot succeed. */
+  async #drain(id: number, to: NodeId, { epoch, drainMs }: Attempt, over: () => boolean): Promise<DrainResult> {
+    const { drainer, succession, clock, state, self } = this.#p;
+    const abort = new AbortController();
+    const draining = drainer.drain(id, to, drainMs, abort.signal);
+    const isDone = this.#settled(draining);
+    const isConnected = (): boolean => this.#isConnected(to);
     const agrees = (): boolean => succession.wordOf(to, epoch)?.refusal === '';
     const hasPreparedXa = (): boolean => state().xa.prepared.length > 0;
     const { appliedIndex } = state();
@@ -275,15 +331,14 @@ export class Switchover {
     try {
       for (let isLastCheck = false; !isLastCheck; ) {
         // A successor objects while an XA transaction is prepared, which is open work like any other.
-        await until(() => isDone || (!agrees() && !hasPreparedXa()), 2 * DRAIN_MS_MAX);
-        isLastCheck = isDone;
+        await until(() => isDone() || (!agrees() && !hasPreparedXa()), 2 * DRAIN_MS_MAX);
+        isLastCheck = isDone();
         if (isLastCheck && hasNewXa()) await until(() => !agrees() || !hasNewXa(), SEES_XA_MS);
         if (!agrees()) await until(agrees, DISAGREES_MS_MAX);
         if (over()) throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master during the drain`);
         if (!isConnected() || !agrees()) {
           const why = isConnected() ? succession.objection(to, epoch) : `node ${to} does not answer`;
-          this.#p.log.event('session', 'a switchover was called off during its drain', { to, reason: why });
-          const calledOff = `it was called off during the drain, and no transaction was ended: ${why}`;
+          const calledOff = this.#calledOff(to, why);
           if (!isConnected() || !hasPreparedXa()) throw refused(calledOff);
           abort.abort();
           drainer.end();
@@ -291,7 +346,10 @@ export class Switchover {
           throw refused(`${calledOff}. ${XA_ADVICE}`);
         }
       }
-      return await draining;
+      const drain = await draining;
+      // After a short drain that ends nothing, the successor catches up while the agent closes mysqld.
+      if (drain.ended.length > 0 || drain.tookMs > SUCCESSOR_LAG_MS_MAX) await this.#requireCaughtUp(to, epoch, over);
+      return drain;
     } finally {
       abort.abort();
     }

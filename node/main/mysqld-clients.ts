@@ -31,6 +31,8 @@ export function mysqldClients(
     // A supervisor of an older release, which may start this process during an upgrade, does not know the setting.
     drainMs: () => live.now.proxy.drainMs ?? DEFAULT_DRAIN_MS,
     sessions: () => sessions.list(),
+    count: () => sessions.count(),
+    rowsChanged: () => sessions.rowsChanged(),
     statesOf: (ids) => sessions.statesOf(ids),
     addresses: async (nodes) => {
       const asked = nodesOf(members(), live.now.nodes).filter(({ id }) => nodes.includes(id));

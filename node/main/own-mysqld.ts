@@ -5,7 +5,8 @@ import type { QueryResult } from '../../mysql/protocol/result-reader.ts';
 import type { ConnectSource, SourceConnection } from '../../sync/source-connection.ts';
 
 const LOGIN_MS_MAX = 5_000;
-const ANSWER_MS_MAX = 1_000;
+/** A busy mysqld takes over a second to list thousands of sessions. */
+const ANSWER_MS_MAX = 3_000;
 const KEEP_MS = 5_000;
 /** The session must not inherit the application's defaults. */
 const OWN_SETTINGS = "SET SESSION autocommit = 1, sql_mode = '', sql_select_limit = 1000000, sql_big_selects = 1";

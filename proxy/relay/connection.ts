@@ -228,6 +228,10 @@ export class ProxyConnection implements WireOwner {
     else if (this.#state === 'spliced') this.#splice?.closeBetweenTransactions(reason, isOverdue, options);
   }
 
+  looksIdleSince(time: number): boolean {
+    return this.#state === 'spliced' && this.#splice?.looksIdleSince(time) === true;
+  }
+
   /** Takes `closeBetweenTransactions` back, if that is still possible. */
   keepOpen(): void {
     this.#splice?.keepOpen();

@@ -1,11 +1,17 @@
 // Decides which sessions of a relayed port must close between transactions, and tells when they have.
 
+import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
+import { BATCH_MAX, type Departure } from '../routing/idle-sweep.ts';
 import type { SessionStates } from '../routing/session-states.ts';
-import { NO_VIEW, type ProxyView, samePhase } from '../routing/view.ts';
+import { NO_VIEW, type ProxyDrain, type ProxyView, samePhase } from '../routing/view.ts';
 import type { ProxyConnection } from './connection.ts';
 
 export const NODE_STOPS = 'this node is stopping';
+/** The pause between two questions about a closed session doubles up to this. */
+const ENDED_POLL_MS_MAX = 512;
+
+const switchingOver = ({ from, to }: ProxyDrain): string => `node ${from} is switching over to node ${to}`;
 
 export class PortDrain {
   readonly #connections: ReadonlySet<ProxyConnection>;
@@ -37,8 +43,35 @@ export class PortDrain {
   whyClosing(node: number): string {
     const { drain, stopping } = this.#view;
     if (this.isStopping) return NODE_STOPS;
-    if (node === drain?.from || node === drain?.to) return `node ${drain.from} is switching over to node ${drain.to}`;
+    if (node === drain?.from || node === drain?.to) return switchingOver(drain);
     return stopping?.includes(node) ? `mysqld of node ${node} is stopping` : '';
+  }
+
+  departures(notice: ProxyDrain, idleSince: number): readonly Departure[] {
+    let closed = 0;
+    return [...this.#connections].flatMap((connection) => {
+      const { node, session } = connection;
+      const isAffected = node === notice.from || node === notice.to;
+      if (session === null || !isAffected || !connection.looksIdleSince(idleSince)) return [];
+      // mysqld's answer stays true for as long as the client sends nothing.
+      const state = this.#states.of(node, session.connectionId);
+      return async () => {
+        const isIdle = (await state) === 'idle' && connection.looksIdleSince(idleSince);
+        if (!isIdle || !samePhase(this.#view.drainNotice, notice)) return;
+        const options = { clock: this.#clock, ask: () => state, setBusy: () => {} };
+        connection.closeBetweenTransactions(switchingOver(notice), false, options);
+        closed += 1;
+        if (closed % BATCH_MAX === 0) await this.#untilEnded(node, session.connectionId);
+      };
+    });
+  }
+
+  /** Closing is much cheaper for the proxy than for mysqld, which commits nothing while a thousand threads end at once. */
+  async #untilEnded(node: number, id: number): Promise<void> {
+    for (let ms = 1; ms <= ENDED_POLL_MS_MAX; ms *= 2) {
+      await delay(this.#clock, ms);
+      if ((await this.#states.of(node, id)) === 'unknown') return;
+    }
   }
 
   drained(): Promise<void> {

@@ -12,6 +12,7 @@ import type { Logins } from '../net/logins.ts';
 import type { Networks } from '../net/networks.ts';
 import type { Wire } from '../net/wire.ts';
 import type { DrainablePort } from '../routing/drain-reporter.ts';
+import type { Departure } from '../routing/idle-sweep.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import {
@@ -23,7 +24,7 @@ import {
   routeWrite,
 } from '../routing/router.ts';
 import type { SessionStates } from '../routing/session-states.ts';
-import { NO_VIEW, type ProxyView } from '../routing/view.ts';
+import { NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
 import { NODE_STOPS, PortDrain } from './port-drain.ts';
 
@@ -155,6 +156,10 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     // This comes after the cuts, so that the end of a drain releases nothing to a former master.
     this.#drain.setView(view);
     for (const connection of [...this.#waiting]) connection.retry();
+  }
+
+  departures(notice: ProxyDrain, idleSince: number): readonly Departure[] {
+    return this.#drain.departures(notice, idleSince);
   }
 
   drained(): Promise<void> {

@@ -97,7 +97,7 @@ export class Splice implements WireOwner, ReadHolder {
     const session: GatedSession = {
       tracker: this.#tracker,
       sentAt: () => this.#sentAt,
-      isFlushed: () => !this.#client.queued && this.#held?.empty !== false,
+      isFlushed: () => this.#isFlushed,
       pass: (bytes) => {
         this.#client.resume();
         this.#toServer(bytes);
@@ -106,6 +106,16 @@ export class Splice implements WireOwner, ReadHolder {
     };
     this.#gate ??= new Gate(session, options);
     this.#gate.setOverdue(isOverdue);
+  }
+
+  /** True if the client has sent nothing after `time`, and the packets show neither a statement nor open work. */
+  looksIdleSince(time: number): boolean {
+    const { state, loggedIn } = this.#tracker;
+    return this.#gate === null && this.#sentAt <= time && loggedIn && (state ?? 'idle') === 'idle' && this.#isFlushed;
+  }
+
+  get #isFlushed(): boolean {
+    return !this.#client.queued && this.#held?.empty !== false;
   }
 
   keepOpen(): void {

@@ -20,7 +20,15 @@ import {
 } from './master-view.ts';
 import { NodeWatch } from './node-watch.ts';
 import type { Confirmation } from './read-confirmer.ts';
-import { type FromProxy, NO_VIEW, type ProxyView, type StatesQuestion, samePhase, type ToProxy } from './view.ts';
+import {
+  type FromProxy,
+  NO_VIEW,
+  type ProxyView,
+  phaseOf,
+  type StatesQuestion,
+  samePhase,
+  type ToProxy,
+} from './view.ts';
 
 /** Views that differ only in the lease bound are published at most this often. */
 const LEASE_NEWS_MS = 100;
@@ -132,7 +140,7 @@ export class ClusterWatch implements AsyncDisposable {
   }
 
   async #workerDrained(phase: DrainPhase): Promise<void> {
-    const { drain } = this.#view;
+    const drain = phaseOf(this.#view);
     if (drain === undefined || !samePhase(drain, phase)) return;
     this.#drainedWorkers += 1;
     if (this.#drainedWorkers < this.#workers) return;
@@ -303,7 +311,7 @@ export class ClusterWatch implements AsyncDisposable {
     this.#checkAt(isTooSoon ? now : nextChangeAt(this.#known, now, wall), now);
     if (isTooSoon || (isRenewal && next.readUntil === before.readUntil)) return;
     this.#toldAt = now;
-    if (!samePhase(before.drain, next.drain)) this.#drainedWorkers = 0;
+    if (!samePhase(phaseOf(before), phaseOf(next))) this.#drainedWorkers = 0;
     this.#view = { seq: before.seq + 1, ...next };
     if (before.epoch !== next.epoch || before.master?.node !== next.master?.node) {
       const fields = { epoch: next.epoch, master: next.master?.node ?? null, reason: next.reason };

@@ -8,7 +8,7 @@ import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { idStepOf } from '../net/connection-ids.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import { isFresh, lostReplicasOf, nextChangeOf, replicasOf, servesReads } from './replica-health.ts';
-import { type ProxyView, samePhase } from './view.ts';
+import { type ProxyView, phaseOf, samePhase } from './view.ts';
 
 export const MASTER_VIEW_TIMES: MasterViewTimes = {
   leaseMarginMs: 30,
@@ -188,10 +188,15 @@ export function nextChangeAt({ lease, nodes, times }: ClusterKnown, now: MonoMs,
   return at;
 }
 
-function drainOf({ nodes, elected, epoch, closed, times }: ClusterKnown, now: MonoMs): Pick<ProxyView, 'drain'> {
+function drainOf(
+  { nodes, elected, epoch, closed, times }: ClusterKnown,
+  now: MonoMs,
+): Pick<ProxyView, 'drain' | 'drainNotice'> {
   const master = nodes.find(({ address }) => address.id === elected);
-  if (closed || !master?.view?.drain || master.view.epoch !== epoch || !isFresh(times, master, now)) return {};
-  return { drain: { ...master.view.drain, from: elected } };
+  if (closed || master?.view?.epoch !== epoch || !isFresh(times, master, now)) return {};
+  const { drain, drainNotice } = master.view;
+  if (drain) return { drain: { ...drain, from: elected } };
+  return drainNotice ? { drainNotice: { ...drainNotice, from: elected } } : {};
 }
 
 function stoppingOf({ nodes, times }: ClusterKnown, now: MonoMs): Pick<ProxyView, 'stopping'> {
@@ -232,7 +237,7 @@ export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): 
     a.master?.node === b.master?.node &&
     a.reason === b.reason &&
     a.idStep === b.idStep &&
-    samePhase(a.drain, b.drain) &&
+    samePhase(phaseOf(a), phaseOf(b)) &&
     a.stopping?.join() === b.stopping?.join() &&
     a.lostReplicas.length === b.lostReplicas.length &&
     a.lostReplicas.every(({ node }, i) => node === b.lostReplicas[i]?.node) &&

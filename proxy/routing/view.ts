@@ -17,6 +17,10 @@ export type LostReplica = Readonly<{ node: number; reason: string }>;
  */
 export type ProxyDrain = Readonly<{ id: number; from: number; to: number; overdue: boolean }>;
 
+/** Returns the phase of a switchover that the proxies have to answer. */
+export const phaseOf = (view: Pick<ProxyView, 'drain' | 'drainNotice'>): ProxyDrain | undefined =>
+  view.drain ?? view.drainNotice;
+
 export const samePhase = (a: DrainPhase | undefined, b: DrainPhase | undefined): boolean =>
   a?.id === b?.id && a?.overdue === b?.overdue;
 
@@ -56,6 +60,8 @@ export type ProxyView = Readonly<{
   closed?: string;
   /** It ends with the epoch, when the switchover is undone, or when the master falls silent. */
   drain?: ProxyDrain;
+  /** A drain is about to begin, so idle sessions leave now (idle-sweep.ts). It has an id of its own. */
+  drainNotice?: ProxyDrain;
   /** The nodes whose mysqld is about to stop. Their read-only sessions close between transactions. */
   stopping?: readonly number[];
 }>;

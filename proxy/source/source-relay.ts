@@ -40,7 +40,7 @@ export class SourceRelay implements SqlRelay {
 
   constructor({ replicas, leaseLostMs, send = () => {}, ...options }: SourceRelayOptions) {
     this.sessionStates = new SessionStates(options.clock, send);
-    this.#reporter = new DrainReporter([this], (phase) => send({ kind: 'drained', phase }));
+    this.#reporter = new DrainReporter([this], options.clock, (phase) => send({ kind: 'drained', phase }));
     this.#leaseLostMs = leaseLostMs;
     this.#guard = new SnapshotGuard(options.clock);
     const port = new SplitPort({

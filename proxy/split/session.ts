@@ -8,6 +8,8 @@ import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeSessionOver } from '../net/client-error.ts';
 import type { HeaderSource } from '../net/proxy-header.ts';
+import type { Departure } from '../routing/idle-sweep.ts';
+import type { ProxyDrain } from '../routing/view.ts';
 import { LoginRefused, portError } from './accounts/login-errors.ts';
 import { Commands } from './commands.ts';
 import type { BackendSession } from './connections/backend-session.ts';
@@ -93,6 +95,16 @@ export class SplitSession {
     const { master, replica } = this.nodes;
     this.#lastNode = master || replica || this.#lastNode;
     this.#account?.servers.onView();
+  }
+
+  departure(notice: ProxyDrain, idleSince: number): Departure | null {
+    const servers = this.#account?.servers;
+    if (servers === undefined) return null;
+    const leaveMaster = servers.master.drain.departure(idleSince);
+    return async () => {
+      await leaveMaster?.();
+      if (this.#stage === 'idle') servers.replica.leaveBefore(notice, idleSince);
+    };
   }
 
   /** A client that is still logging in has nothing on the master, and tries the next one if it loses this one. */

@@ -9,6 +9,7 @@ import { ConnectionIds } from '../net/connection-ids.ts';
 import type { Logins } from '../net/logins.ts';
 import type { Networks } from '../net/networks.ts';
 import type { DrainablePort } from '../routing/drain-reporter.ts';
+import type { Departure } from '../routing/idle-sweep.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing/router.ts';
@@ -203,6 +204,10 @@ export class SplitPort implements SplitHost, DrainablePort {
   /** Called when the lease bound has passed long ago without any news. */
   leaseLost(reason: string): void {
     for (const session of [...this.#sessions.keys()]) session.leaseLost(reason);
+  }
+
+  departures(notice: ProxyDrain, idleSince: number): readonly Departure[] {
+    return [...this.#sessions.keys()].flatMap((session) => session.departure(notice, idleSince) ?? []);
   }
 
   async drained(): Promise<void> {

@@ -1,7 +1,7 @@
 // Opens, keeps up to date and drops a client's session on a replica.
 
 import { COMMAND } from '../../../mysql/protocol/command.ts';
-import type { Backend } from '../../routing/view.ts';
+import type { Backend, ProxyDrain } from '../../routing/view.ts';
 import { isPassing } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
@@ -130,6 +130,15 @@ export class ReplicaLink {
     const isPromoted = !readOnly && (node === successor?.node || node === view.elected);
     if (isPromoted && lastStatement.serverFor(false) === this.session) return true;
     return this.hasCursor || (lastStatement.mayHaveWarnings && lastStatement.serverFor(true) === this.session);
+  }
+
+  /** Ends an idle session now, if the coming switchover would end it in its pause. */
+  leaveBefore({ from, to }: ProxyDrain, idleSince: number): void {
+    const { session } = this;
+    if (session === null || session.usedAt > idleSince || session.connection.busy || this.hasCursor) return;
+    const { node } = session.target;
+    const staysOnSuccessor = this.#hasResults || this.#client.lastStatement.serverFor(false) === session;
+    if (node === from || (node === to && !staysOnSuccessor)) this.drop();
   }
 
   /** Ends the session if the port's new view forbids it. */

@@ -1,6 +1,7 @@
 // Takes one client's session off a master that is about to switch over.
 
 import { reasonOf } from '../../../base/errors.ts';
+import type { Departure } from '../../routing/idle-sweep.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { askLastResults } from '../state/last-results.ts';
 import { readPendingState } from '../state/master-reports.ts';
@@ -78,14 +79,35 @@ export class SessionDrain {
     const master = this.#host.drain === null ? null : this.#link.session;
     if (master !== null && (this.#claimed || !this.holds)) return;
     if (master !== null && (this.#canMove || this.#link.mustAskForLocks)) {
-      this.#leaving = this.#leave(master).then(() => {
-        this.#leaving = null;
-        this.advance();
-      });
+      void this.#beginToLeave(master, this.#link.askForLocks());
       return;
     }
     this.#onDrained?.();
     this.#onDrained = null;
+  }
+
+  /** Lets an idle session leave before the drain. If its client comes back meanwhile, it gets a new session there. */
+  departure(idleSince: number): Departure | null {
+    const master = this.#link.session;
+    if (master === null) return null;
+    const looksIdle = (): boolean =>
+      this.#link.session === master && master.usedAt <= idleSince && !this.#claimed && !this.leaving && this.#canMove;
+    if (!looksIdle()) return null;
+    // mysqld's answer stays true for as long as the client sends it nothing.
+    const state = this.#host.sessionStates.of(master.target.node, master.connection.greeting.connectionId);
+    return async () => {
+      if ((await state) === 'idle' && looksIdle()) await this.#beginToLeave(master, Promise.resolve());
+    };
+  }
+
+  #beginToLeave(master: BackendSession, locksAreKnown: Promise<void>): Promise<void> {
+    this.#leaving = locksAreKnown
+      .then(() => this.#leave(master))
+      .then(() => {
+        this.#leaving = null;
+        this.advance();
+      });
+    return this.#leaving;
   }
 
   get #canMove(): boolean {
@@ -96,7 +118,6 @@ export class SessionDrain {
   async #leave(master: BackendSession): Promise<void> {
     const client = this.#client;
     try {
-      await this.#link.askForLocks();
       if (!this.#canMove || this.#link.session !== master) return;
       // A statement that failed may have opened a transaction or changed the session without saying so.
       const rowCountCleared = client.unreported || master.rowCountCleared;

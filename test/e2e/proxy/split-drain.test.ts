@@ -119,6 +119,53 @@ afterEach(async () => {
   await servers.replicate();
 });
 
+describe('the notice before a drain', () => {
+  it.each([{}, TLS])('takes only idle sessions off the master, and holds nobody, with %j', async (options) => {
+    const open = async (port: 'rw' | 'split', sql: string): Promise<Connection> => {
+      const login = { host: '127.0.0.1', port: proxy.worker.ports[port], ...PLAIN, ...options };
+      const connection = (await createConnection(login)).on('error', () => {});
+      onTestFinished(() => connection.destroy());
+      await connection.query(sql);
+      return connection;
+    };
+    const staying = [
+      await open('rw', 'BEGIN'),
+      await open('rw', "DO GET_LOCK('relayed', 0)"),
+      await open('split', 'BEGIN'),
+      await open('split', 'SET @v = 1'),
+      await open('split', 'SELECT * FROM locking'),
+    ];
+    const [relayed, moved] = [await open('rw', 'DO 0'), await open('split', 'DO LAST_INSERT_ID(7)')];
+    const prepared = await moved.prepare('SELECT LAST_INSERT_ID() + ? AS n');
+    await untilSessions(servers.master, 0, 'time < 3');
+    reports = 0;
+    proxy.set({ drainNotice: { id: 1, from: 1, to: 2, overdue: false } });
+    await drained();
+    await untilSessions(servers.master, staying.length);
+    for (const connection of staying) await connection.query('DO 0');
+    expect(await servers.master.query("SELECT IS_FREE_LOCK('l') + IS_FREE_LOCK('relayed') AS n")).toEqual([{ n: 0 }]);
+    await expect(relayed.query('DO 0')).rejects.toThrow();
+    expect((await prepared.execute([1]))[0]).toEqual([{ n: 8 }]);
+    await open('rw', 'DO 0');
+  });
+
+  it.each(['rw', 'split'] as const)('spares a session of the %s port that takes a lock meanwhile', async (port) => {
+    const connection = await createConnection({ host: '127.0.0.1', port: proxy.worker.ports[port], ...PLAIN, ...TLS });
+    onTestFinished(() => connection.destroy());
+    await connection.on('error', () => {}).query('DO 0');
+    await untilSessions(servers.master, 0, 'time < 3');
+    mysqld = new MysqldSessions(async (sql) => {
+      const rows = await servers.master.query(sql);
+      await connection.query('SELECT * FROM locking');
+      return rows.map(Object.values);
+    });
+    reports = 0;
+    proxy.set({ drainNotice: { id: 1, from: 1, to: 2, overdue: false } });
+    await drained();
+    expect(await rowsOf(connection, "SELECT RELEASE_LOCK('l') AS held")).toEqual([{ held: 1 }]);
+  });
+});
+
 describe('a drain of the statement-aware port', () => {
   it('asks once after a failover whether stored code takes locks, and waits for a slow answer', async () => {
     const seconds = (1.2 * DEFAULT_SPLIT_LIMITS.backendConnectMs) / 1000;

@@ -58,6 +58,7 @@ class Trio {
   readonly executed: Record<number, number> = { 1: 9, 2: 9, 3: 9 };
   readonly lagMs: Record<number, number> = { 1: 0, 2: 0, 3: 0 };
   suspects = suspectsOf();
+  sessions = 0;
   readonly cut = new Set<number>();
   readonly standing = new Candidacy(this.clock);
   /** What node 1's agent does with an order. */
@@ -68,6 +69,8 @@ class Trio {
     clients: {
       drainMs: () => 1000,
       sessions: async () => [],
+      count: async () => this.sessions,
+      rowsChanged: async () => new Map(),
       statesOf: async () => [],
       addresses: async () => new Map(),
     },
@@ -358,5 +361,56 @@ describe('a master that may hold unlogged writes', () => {
     without('unlogged-master-stays');
     const cluster = marked();
     expect(await cluster.of(cluster.service.switchover(2, 5000))).toMatchObject({ accepted: true, master: 2 });
+  });
+});
+
+describe('a master with many sessions', () => {
+  let nodes: Trio;
+  beforeEach(() => {
+    nodes = new Trio();
+    nodes.sessions = 5000;
+    nodes.drainer.addProxies(1);
+  });
+
+  async function letSessionsLeave(ms: number): Promise<void> {
+    for (let passed = 0; passed < ms; passed += 100) {
+      nodes.sessions -= 10;
+      await nodes.clock.run(100);
+    }
+  }
+
+  test('holds no client while idle sessions keep leaving, and does not count that time', async () => {
+    const outcome = nodes.service.switchover(2, 2000);
+    await letSessionsLeave(20_000);
+    expect(nodes.drainer).toMatchObject({ notice: { to: 2 }, announced: null });
+    expect(await nodes.of(outcome)).toMatchObject({ accepted: true });
+  });
+
+  test('goes on without a proxy that hangs or does not know the notice', async () => {
+    expect(await nodes.of(nodes.service.switchover(2, 2000), 4000)).toMatchObject({ accepted: true });
+  });
+
+  test('does not drain if the successor has failed meanwhile', async () => {
+    const outcome = nodes.service.switchover(2, 2000);
+    await letSessionsLeave(1000);
+    nodes.lagMs[2] = 5000;
+    expect(await nodes.of(outcome)).toMatchObject({ reason: expect.stringContaining('only idle connections') });
+    expect(nodes.drainer.notice).toBeNull();
+  });
+
+  test('ends no session while others are still leaving an overdue drain', async () => {
+    const outcome = nodes.service.switchover(2, 2000);
+    await nodes.clock.run(2500);
+    await letSessionsLeave(3000);
+    expect(nodes.drainer.announced).toMatchObject({ overdue: true });
+    expect(await nodes.of(outcome)).toMatchObject({ accepted: true });
+  });
+
+  test('ends no session if the successor cannot apply what was committed in the drain', async () => {
+    const outcome = nodes.service.switchover(2, 2000);
+    await nodes.clock.run(2500);
+    nodes.state = { ...nodes.state, lastTransactionIndex: instanceId(20) };
+    const reason = expect.stringContaining('no transaction was ended: node 2 has executed 9 of 20');
+    expect(await nodes.of(outcome)).toMatchObject({ accepted: false, reason });
   });
 });
