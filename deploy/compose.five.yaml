@@ -11,7 +11,7 @@ x-node: &node
   depends_on:
     setup: { condition: service_completed_successfully }
   restart: unless-stopped
-  stop_grace_period: 45s
+  stop_grace_period: 10m
   # Docker resolves these names to the nodes that are running.
   networks:
     phxsql: { aliases: [phxsql, "${PHXSQL_ALIAS:-mysql}"] }

@@ -22,8 +22,8 @@ x-node: &node
   depends_on:
     setup: { condition: service_completed_successfully }
   restart: unless-stopped
-  # A master closes its sessions and steps down, and mysqld shuts down cleanly. Each step has a time limit.
-  stop_grace_period: 45s
+  # A stop usually takes seconds, but mysqld may need minutes to flush a large buffer pool. The node kills one that hangs.
+  stop_grace_period: 10m
   # Docker resolves these names to the nodes that are running.
   networks:
     phxsql: { aliases: [phxsql, "${PHXSQL_ALIAS:-mysql}"] }

@@ -13,7 +13,7 @@ import { asUnsafe, attach } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
-import { killLockWaiters, killSessions } from './sessions.ts';
+import { killLockWaiters, killSessions, URGENT_MS_MAX } from './sessions.ts';
 
 const REPORT_MS_MAX = 1_000;
 const READ_ONLY_MS_MAX = 1_500;
@@ -68,24 +68,32 @@ export async function follow(context: AgentContext): Promise<void> {
  * Ensures that no client can read or write and that no commit waits, or throws MysqldUnsafeError. `drainMs` is 0 if the
  * epoch accepts no more appends, because a waiting commit would then wait for ever.
  */
-export async function quiesce(
-  context: AgentContext,
-  drainMs: number,
-  readOnlyMs = READ_ONLY_MS_MAX + drainMs,
-): Promise<Probe> {
-  const { admin, clock, watch } = context;
+export async function quiesce(context: AgentContext, drainMs: number): Promise<void> {
+  const readOnlyMs = READ_ONLY_MS_MAX + drainMs;
   if (drainMs === 0 && (await probeOf(context)).semiSync.waiting > 0)
     throw new MysqldUnsafeError('commits are waiting that can no longer reach the log');
+  await closeSessions(context, readOnlyMs, URGENT_MS_MAX);
+  await setReadOnly(context, readOnlyMs);
+  await untilNoCommitWaits(context, drainMs);
+}
+
+/** Ends all that could begin a write, and returns the ids of the sessions that may still be finishing. */
+export async function closeSessions(
+  context: AgentContext,
+  applierMs: number,
+  sessionsMs: number,
+): Promise<readonly number[]> {
+  const { admin, watch } = context;
   // An applier writes in spite of super_read_only.
-  if (watch.standby) await admin.work([STOP_FOLLOWING], readOnlyMs).catch(asUnsafe('stop following the source'));
-  await killLockWaiters(context);
+  if (watch.standby) await admin.work([STOP_FOLLOWING], applierMs).catch(asUnsafe('stop following the source'));
+  await killLockWaiters(context, sessionsMs);
   // Events write too. Also, MySQL 9.7.4 loses ten seconds if a SHUTDOWN finds the scheduler running here.
-  await killSessions(
-    context,
-    [INTERNAL_ACCOUNTS.sync],
-    ['SET GLOBAL offline_mode = ON', 'SET GLOBAL event_scheduler = OFF'],
-  );
-  // This waits for running statements. Those of killed sessions end either soon or never.
+  const statements = ['SET GLOBAL offline_mode = ON', 'SET GLOBAL event_scheduler = OFF'];
+  return await killSessions(context, [INTERNAL_ACCOUNTS.sync], sessionsMs, statements);
+}
+
+/** This waits a second for running statements, including those of killed sessions. */
+export async function setReadOnly({ admin }: AgentContext, readOnlyMs: number): Promise<void> {
   await admin
     .work(
       [
@@ -96,6 +104,10 @@ export async function quiesce(
       readOnlyMs,
     )
     .catch(asUnsafe('make mysqld read-only'));
+}
+
+export async function untilNoCommitWaits(context: AgentContext, drainMs: number): Promise<Probe> {
+  const { clock } = context;
   const end = clock.now() + drainMs;
   for (;;) {
     const probe = await probeOf(context);
@@ -114,7 +126,7 @@ export async function closeReaders(context: AgentContext, reason: string): Promi
   context.say(`${reason}: closing the sessions of its readers`);
   log.event('session', 'closing the sessions of readers', { reason });
   watch.excuse(); // Whatever the outcome, wait before doing this again.
-  await killSessions(context, [INTERNAL_ACCOUNTS.sync]);
+  await killSessions(context, [INTERNAL_ACCOUNTS.sync], URGENT_MS_MAX);
 }
 
 /** Ends the epoch before its lease does. No commit may be waiting, and every session must be closed. */

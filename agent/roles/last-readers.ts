@@ -8,7 +8,7 @@ import { within } from './demotion.ts';
 
 /** An idle session may still get a statement from a proxy that has not heard the news yet. */
 const PROXIES_HEAR_MS = 250;
-const ASK_MS_MAX = 1_000;
+const ASK_MS_MAX = 3_000;
 const POLL_MS = 20;
 
 /**

@@ -7,9 +7,11 @@ import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { MysqldUnsafeError } from '../shared/errors.ts';
-import { follow, probeOf, quiesce, releaseEpoch, within } from './demotion.ts';
+import { follow, probeOf, quiesce, releaseEpoch, untilNoCommitWaits, within } from './demotion.ts';
 import { stopEvents } from './event-pause.ts';
+import { progressOfMysqld } from './progress.ts';
 import { openStatements, untilFirstWrite } from './promotion.ts';
+import { awaitRollbacks, closeAsPlanned } from './rollbacks.ts';
 
 /** Proxies that do not drain need about this long to stop sending new sessions here. Their open sessions keep writing. */
 const PROXIES_MS = 100;
@@ -35,6 +37,7 @@ export type UndoReason = string;
  *     │          │ refused                             └─unknown───► release: of the two the log takes one ─► replica
  *     └─ failed ─┴─► undone: open again, master as before
  *
+ * super_read_only comes after the transfer if only the rollback of a killed statement is in its way (rollbacks.ts).
  * Once a transfer may be in the log, there is no way back (docs/SCHEDULES.md 7, 8, 15).
  *
  * @throws MysqldUnsafeError if mysqld has to be killed
@@ -51,12 +54,14 @@ export async function switchOver(
   context.become('demoting', `switchover to node ${to} in progress`);
   log.info('starting a switchover', order);
   const reported = within(context, REPORT_MS_MAX, context.expose({ servingWrites: false }));
+  let isRollingBack = false;
   try {
     if (!eventsAreStopped) await stopEvents(context);
     if (!views.view?.allProxiesDrain) await reported.then(() => delay(clock, PROXIES_MS));
     timeline.former.mark('closing');
     if (ruleHolds('transfer-after-closing')) {
-      const probe = await quiesce(context, DRAIN_MS_MAX, READ_ONLY_MS_MAX);
+      isRollingBack = (await closeAsPlanned(context, READ_ONLY_MS_MAX)) === 'rolling back';
+      const probe = await untilNoCommitWaits(context, DRAIN_MS_MAX);
       timeline.former.mark('closed');
       await drained(context, probe);
       await beforeTransfer();
@@ -84,8 +89,19 @@ export async function switchOver(
   }
   timeline.former.finish(epoch + 1, end);
   await successorWrites;
+  if (isRollingBack) await finishRollbacks(context);
   await follow(context);
   return '';
+}
+
+/** A failover may need this node. It then kills mysqld, which rolls back in the background after its restart. */
+async function finishRollbacks(context: AgentContext): Promise<void> {
+  void context.expose({ attachEpoch: 0 });
+  await awaitRollbacks(context, progressOfMysqld(context, Number.POSITIVE_INFINITY), () => {
+    const { view } = context.views;
+    if (context.stopping()) return 'the node is stopping'; // The stop goes on waiting.
+    return view !== null && (!view.open || view.takeoverDue) ? 'there is no master, and a rollback still runs' : null;
+  });
 }
 
 /** Waits until mysqld has executed exactly what the log holds. */

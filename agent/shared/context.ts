@@ -2,6 +2,7 @@
 
 import type { SettingsReport } from '../../base/cluster-settings.ts';
 import type { Clock, Logger, Random } from '../../base/ports.ts';
+import type { ProcessWork } from '../../base/system/process-work.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../../base/topology.ts';
 import type { RecloneOptions } from '../../mysqld/clone/clone-host.ts';
 import type { MysqldAdmin } from '../../mysqld/mysqld-admin.ts';
@@ -68,6 +69,8 @@ export type AgentOptions = Readonly<{
   reclone?: RecloneOptions;
   /** Returns how long this process has waited for a processor. If absent, no limit allows for an overloaded host. */
   waitedMs?: () => number;
+  /** If absent, planned work cannot see that mysqld makes progress, and waits only for a fixed time. */
+  workOf?: (pid: number) => ProcessWork;
   /** The number of processors. If absent, the master does not report what its mysqld is doing. */
   cores?: number;
   /** If this or `waitedMs` is absent, the master does not watch for stalled commits. */

@@ -2,6 +2,7 @@
 import { rmSync } from 'node:fs';
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
+import { whenFrozen } from '../../node/process/frozen.ts';
 import { readLivePids } from '../../node/process/pids-file.ts';
 import {
   identify,
@@ -71,10 +72,13 @@ async function endOrderly(
   for (const id of ids) signalProcess(id, 'SIGTERM');
   const deadline = clock.now() + timeoutMs;
   let nextProgress = clock.now() + PROGRESS_MS;
-  while (ids.some(isAlive) && clock.now() < deadline) {
+  const awaited = new Set(ids);
+  const cancels = ids.map((id) => whenFrozen(id.pid, clock, () => awaited.delete(id)));
+  while (awaited.values().some(isAlive) && clock.now() < deadline) {
     await delay(clock, 50);
     if (clock.now() < nextProgress) continue;
     nextProgress = clock.now() + PROGRESS_MS;
     progress(`waiting; processes left: ${processesOf(dir).length}`);
   }
+  for (const cancel of cancels) cancel();
 }

@@ -6,12 +6,14 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { recordKillInStop } from '../../base/messages/shutdown.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { programArgs } from '../../node/entry.ts';
+import { JournalFile } from '../../node/journal/journal-file.ts';
 import { Child } from '../../node/process/child.ts';
 import { Launcher } from '../../node/process/launcher.ts';
-import { knownProcesses } from '../../node/process/pids-file.ts';
+import { knownProcesses, readLivePids } from '../../node/process/pids-file.ts';
 import {
   type DirKind,
   describeProcess,
@@ -20,6 +22,7 @@ import {
   type ProcessId,
   runsDirectory,
 } from '../../node/process/processes.ts';
+import { CLIENTS_MS, STOP_MS } from '../../node/process/stop-times.ts';
 import { type Cluster, configFileOf, nodeDirOf, nodeDirsIn, readCluster } from './cluster-dir.ts';
 
 export type ManagerOptions = Readonly<{
@@ -35,8 +38,8 @@ export type ManagerOptions = Readonly<{
 export const NODE_RESTART_MS = 500;
 /** How often the manager reads cluster.json for added and removed nodes. */
 export const FOLLOW_MS = 300;
-/** Longer than the sum of a supervisor's own limits (stop-times.ts). */
-export const NODE_STOP_MS = 45_000;
+/** The sum of a supervisor's own limits. A stop takes this long only while mysqld keeps working. */
+export const NODE_STOP_MS = Object.values<number>(STOP_MS).reduce((sum, ms) => sum + ms, CLIENTS_MS.total);
 /** A process that SIGKILL does not end by then hangs in the kernel (a stalled disk). */
 export const KILL_MS = 15_000;
 
@@ -129,7 +132,7 @@ export class Manager {
       this.#nodes.delete(id);
       this.#leaving.add(id);
       log.info('stopping a node that was removed or marked as stopped', { node: id });
-      void node.stop(NODE_STOP_MS).then(() => {
+      void this.#stopNode(id, node).then(() => {
         this.#leaving.delete(id);
         this.#publishNodes();
       });
@@ -144,11 +147,23 @@ export class Manager {
     }
   }
 
+  #stopNode(id: NodeId, node: Child): Promise<void> {
+    const nodeDir = nodeDirOf(this.#options.dir, id);
+    return node.stop(NODE_STOP_MS, () => {
+      if (readLivePids(nodeDir).mysqld === null) return;
+      const journal = new JournalFile(nodeDir, 'supervisor', id, this.#options.clock);
+      recordKillInStop(
+        { event: (kind, what, facts = {}) => journal.record(kind, what, facts) },
+        'its node did not stop',
+      );
+    });
+  }
+
   async #stopAll(progress: (line: string) => void): Promise<void> {
     this.#cancelFollow();
     await Promise.all(
-      [...this.#nodes.values()].map(async (node) => {
-        await node.stop(NODE_STOP_MS);
+      [...this.#nodes].map(async ([id, node]) => {
+        await this.#stopNode(id, node);
         progress(`${node.name} stopped`);
       }),
     );

@@ -114,7 +114,8 @@ spec:
       labels: { app: phxsql }
     spec:
       # A master switches over, and mysqld shuts down cleanly.
-      terminationGracePeriodSeconds: 60
+      # mysqld may need minutes to flush a large buffer pool. The node kills one that hangs.
+      terminationGracePeriodSeconds: 600
       # Kubernetes would otherwise set variables such as PHXSQL_SPLIT_PORT, which look like misspelt settings.
       enableServiceLinks: false
       securityContext:

@@ -8,6 +8,7 @@ import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
 import { isServing } from '../../agent/shared/context.ts';
 import { noDurations } from '../../agent/shared/timeline.ts';
 import { TaskCosts } from '../../agent/tasks/task-costs.ts';
+import { workOf } from '../../base/system/process-work.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
 import { rpcAddress } from '../../base/topology.ts';
@@ -84,6 +85,7 @@ export async function runAgent(): Promise<void> {
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),
     cores: availableParallelism(),
     waitedMs: waitedForProcessorMs,
+    workOf,
     clock,
     random: systemRandom,
     log,

@@ -6,6 +6,7 @@ import { atNextBeat } from '../../base/heartbeat.ts';
 import { isAliveMessage } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { closeOutput, outputTo } from '../files.ts';
+import { whenFrozen } from './frozen.ts';
 import type { Command, Launcher } from './launcher.ts';
 import { ASK_EVERY_MS, asked, HEARD, isFrozen, type Liveness, NOT_ASKED, type Patience } from './liveness.ts';
 import { identify, type ProcessId, signalProcess } from './processes.ts';
@@ -193,20 +194,21 @@ export class Child {
     return true;
   }
 
-  /** Sends SIGTERM, and SIGKILL after `timeoutMs`. The child is not restarted. */
-  async stop(timeoutMs: number): Promise<void> {
+  /** Sends SIGTERM, and SIGKILL after `timeoutMs` or once it is found frozen. The child is not restarted. */
+  async stop(timeoutMs: number, onKill: () => void = () => {}): Promise<void> {
+    const { clock, log } = this.#options;
+    const began = clock.now();
     const gone = this.#begun();
     this.#signal('SIGTERM');
-    const cancel = this.#options.clock.after(timeoutMs, () => {
-      this.#options.log.warn('process does not stop: killed', {
-        process: this.name,
-        child: this.pid,
-        afterMs: timeoutMs,
-      });
+    const kill = (): void => {
+      const afterMs = Math.round(clock.now() - began);
+      log.warn('process does not stop: killed', { process: this.name, child: this.pid, afterMs });
+      onKill();
       this.#signal('SIGKILL');
-    });
+    };
+    const cancels = [clock.after(timeoutMs, kill), ...(this.pid === null ? [] : [whenFrozen(this.pid, clock, kill)])];
     await gone;
-    cancel();
+    for (const cancel of cancels) cancel();
   }
 
   /** Sends SIGKILL and resolves when the child is gone. It is not restarted. */

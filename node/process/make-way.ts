@@ -16,10 +16,12 @@ export const isMakeWay = (message: unknown): boolean => (message as { kind?: unk
 
 /** When all nodes are stopped at once, the others have this long to get their signal too. */
 const TOGETHER_MS = 100;
+/** After the transfer, the successor gets this long to open for writes. */
+const OPENING_MS = 2000;
 const POLL_MS = 20;
 
 export type WayFacts = Readonly<{
-  view: Pick<View, 'node' | 'open' | 'master' | 'pause' | 'members'>;
+  view: Pick<View, 'node' | 'open' | 'master' | 'pause' | 'members' | 'drain' | 'drainNotice'>;
   /** What this node's proxies know. A replica leaves this view as soon as it begins to stop. */
   routing: Pick<ProxyView, 'master' | 'replicas'>;
   connected: readonly Pick<PeerHello, 'node' | 'runs'>[];
@@ -59,7 +61,7 @@ export function hasSuccessor({ view, routing, connected, mysqlVersion }: WayFact
  */
 export async function makeWay({ facts, switchover, clock, log }: WayPort): Promise<void> {
   const canSwitch = (): boolean => isMaster(facts()) && hasSuccessor(facts());
-  const deadline = clock.now() + STOP_MS.switchover;
+  let deadline = clock.now() + STOP_MS.switchover;
   if (!canSwitch()) return;
   await delay(clock, TOGETHER_MS);
   if (!canSwitch()) return;
@@ -73,8 +75,11 @@ export async function makeWay({ facts, switchover, clock, log }: WayPort): Promi
       refusal = reasonOf(error);
     },
   );
+  const latest = deadline + STOP_MS.sessions;
   while (refusal === null && clock.now() < deadline) {
     const { view, routing } = facts();
+    // Stopping the agent now would turn a switchover that is under way into a failover.
+    if (view.drain || view.drainNotice) deadline = Math.min(latest, Math.max(deadline, clock.now() + OPENING_MS));
     if (routing.master !== null && routing.master.node !== view.node) return;
     if (routing.replicas.length === 0 && isMaster(facts())) refusal = 'no replica is left';
     else await delay(clock, POLL_MS);

@@ -1,3 +1,6 @@
+import { FINISH_MS_MAX, NOTICE_MS_MAX } from '../../base/messages/drain.ts';
+import { MYSQLD_STOP_MS_MAX } from '../../base/messages/shutdown.ts';
+
 /** How many milliseconds the clients of a node that stops are given. */
 export const CLIENTS_MS = {
   /** The ports stay open for this long after the readiness check has begun to fail, so that a load balancer sees it. */
@@ -10,8 +13,10 @@ export const CLIENTS_MS = {
 export const STOP_MS = {
   /** A master switches over first. Half of this time may go into waiting for a replica to catch up. */
   switchover: 8000,
+  /** A switchover that has begun to let its sessions go gets this much more. */
+  sessions: NOTICE_MS_MAX + FINISH_MS_MAX,
   /** Covers the last reads, closing the sessions, releasing the lease and mysqld's own shutdown. */
-  agent: 20_000,
+  agent: MYSQLD_STOP_MS_MAX + 45_000,
   /** A worker that waits for its clients gets their time as well, which passes while the agent stops. */
   proxy: 3000,
   binlogsvr: 5000,

@@ -193,3 +193,12 @@ describe('the systemd unit', () => {
     expect(seconds * 1000).toBeGreaterThan(NODE_STOP_MS);
   });
 });
+
+test.each([
+  ['compose.yaml', /stop_grace_period: (\d+)m$/m, 60_000],
+  ['compose.five.yaml', /stop_grace_period: (\d+)m$/m, 60_000],
+  ['kubernetes/phxsql.yaml', /terminationGracePeriodSeconds: (\d+)$/m, 1000],
+  ['helm/phxsql/templates/statefulset.yaml', /terminationGracePeriodSeconds: (\d+)$/m, 1000],
+])('%s gives a node more time than it needs to stop', (file, setting, unitMs) => {
+  expect(Number(setting.exec(read(file))?.[1]) * unitMs).toBeGreaterThan(NODE_STOP_MS);
+});

@@ -48,7 +48,8 @@ spec:
     spec:
       {{- include "phxsql.pod" . | nindent 6 }}
       serviceAccountName: {{ include "phxsql.name" . }}-node
-      terminationGracePeriodSeconds: 60
+      # mysqld may need minutes to flush a large buffer pool. The node kills one that hangs.
+      terminationGracePeriodSeconds: 600
       {{- if ne $placement.hosts "none" }}
       {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "phxsql.nodeLabels" . | fromYaml)) }}
       affinity:
