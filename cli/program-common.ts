@@ -20,7 +20,8 @@ const SWITCHING: ReadonlySet<string> = new Set([
 
 /** Gives --yes to the commands that may switch over. */
 export function addYesFlags(command: Command): void {
-  if (SWITCHING.has(nameOf(command))) command.option('--yes', 'do not ask before a switchover ends a long statement');
+  if (SWITCHING.has(nameOf(command)))
+    command.option('--yes', 'go on even if that interrupts a long statement or a large transaction');
   for (const each of command.commands) addYesFlags(each);
 }
 

@@ -20,6 +20,8 @@ const FIRST_MS_MAX = 5_000;
 const ASKED_MAX = 3;
 /** How long to wait for the first write, which never comes on an idle cluster. */
 const TIMELINE_MS_MAX = 1500;
+/** The former master has usually become a replica by then. */
+const FOLLOWS_MS_MAX = 1500;
 
 export type SwitchoverResult = Readonly<{
   result: 'done' | 'refused' | 'unknown';
@@ -36,6 +38,8 @@ export type SwitchoverResult = Readonly<{
   timeline: LastFailover | null;
   /** Null if it did not get as far as ending sessions, or if the master runs an older release. */
   drain: DrainResult | null;
+  /** The nodes whose mysqld was killed or has crashed meanwhile. It is absent if there are none. */
+  killed?: readonly number[];
 }>;
 
 /** With `force`, the master switches over even if it may hold writes that are not in the log. */
@@ -76,7 +80,8 @@ export async function requestSwitchover(
   ): Promise<SwitchoverResult> => {
     const tookMs = Math.round(systemClock.now() - began);
     const timeline = result === 'done' ? await awaitTimeline(collector, now.epoch) : null;
-    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, drain, ...warningOf(now.to) };
+    const harm = result === 'refused' && drain === null ? {} : await aftermath(collector, before, progress);
+    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, drain, ...warningOf(now.to), ...harm };
   };
   let outcome: SwitchoverOutcome;
   try {
@@ -91,12 +96,34 @@ export async function requestSwitchover(
   if (outcome.accepted && drain === null) progress('The former master runs an older release, which does not drain.');
   if (!outcome.accepted) return await end('refused', outcome.reason, now);
   progress(`Node ${outcome.master} is elected, and is opening for writes.`);
-  const deadline = began + timeoutMs + (drain?.tookMs ?? 0);
+  // The time in which the master let its sessions go does not count.
+  const deadline = systemClock.now() + timeoutMs;
   await untilOpened(collector, outcome, Math.min(OPENING_MS_MAX, deadline - systemClock.now()));
   const status = await serving(collector, outcome.epoch, deadline);
   if (status.master === outcome.master) return await end('done', '', now);
   const reason = status.nodes.find(({ id }) => id === outcome.master)?.reason ?? '';
   return await end('unknown', `node ${outcome.master} was elected but does not accept writes yet: ${reason}`, now);
+}
+
+/** Says which mysqlds have not survived, and why the former master is not a replica yet. */
+async function aftermath(
+  collector: StatusCollector,
+  before: ClusterStatus,
+  progress: (line: string) => void,
+): Promise<Pick<SwitchoverResult, 'killed'>> {
+  for (const deadline = systemClock.now() + FOLLOWS_MS_MAX; ; await delay(systemClock, POLL_MS)) {
+    const { nodes } = await collector.collect();
+    const killed = nodes.flatMap(({ id, reachable, pids }) => {
+      const pid = before.nodes.find((node) => node.id === id)?.pids.mysqld;
+      return reachable && pid && pids.mysqld !== pid ? id : [];
+    });
+    const late = nodes.find(({ id, state }) => id === before.master && state === 'recovering' && !killed.includes(id));
+    if (late !== undefined && systemClock.now() < deadline) continue;
+    if (late !== undefined) progress(`Node ${late.id} does not serve yet: ${late.reason}.`);
+    for (const id of killed)
+      progress(`warning: The mysqld of node ${id} was killed or has crashed meanwhile. \`phxsql events\` says why.`);
+    return killed.length === 0 ? {} : { killed };
+  }
 }
 
 async function ask(

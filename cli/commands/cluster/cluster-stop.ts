@@ -2,16 +2,21 @@
 import { createInterface } from 'node:readline/promises';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { absoluteDir, existingCluster } from '../../local/cluster-dir.ts';
+import { absoluteDir, existingCluster, nodeDirOf } from '../../local/cluster-dir.ts';
 import { killCluster, removeCluster, stopCluster } from '../../local/cluster-stop.ts';
+import { killedField, warnIfKilled } from '../../local/killed-servers.ts';
 import { report, say } from '../../output.ts';
 
 /** `phxsql cluster stop` */
 export async function clusterStop(flags: Readonly<{ dir: string; json?: true }>): Promise<void> {
   const dir = absoluteDir(flags.dir);
-  const ran = await stopCluster(dir, existingCluster(dir), systemClock, say);
+  const cluster = existingCluster(dir);
+  const since = systemClock.wall();
+  const ran = await stopCluster(dir, cluster, systemClock, say);
+  const killed: number[] = [];
+  for (const { id } of cluster.nodes) if (await warnIfKilled(id, nodeDirOf(dir, id), since)) killed.push(id);
   const text = ran ? `The cluster in ${dir} has stopped.` : `The cluster in ${dir} was not running.`;
-  await report(flags.json, { dir, ran }, text);
+  await report(flags.json, { dir, ran, ...killedField(killed) }, text);
 }
 
 /** `phxsql cluster destroy` */

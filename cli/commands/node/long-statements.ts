@@ -1,43 +1,72 @@
-// Asks the operator before a switchover ends a long statement.
+// Looks for long statements and large transactions before a switchover or a stop interrupts them.
 
 import { createInterface } from 'node:readline/promises';
+import { delay } from '../../../base/async.ts';
+import type { NodeId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { durationText } from '../../../base/text/wording.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { sessionText } from '../../../binlogsvr/drain/ended-sessions.ts';
+import { describeDdl } from '../../../node/status/applier-status.ts';
+import type { Reply } from '../../../node/status/reply.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import type { BusySession, BusySessionsReply } from '../../../proto/binlogsvr-types.ts';
 import { say } from '../../output.ts';
 
 /** A statement that has run for this long is unlikely to finish during the drain. */
 const LONG_MS = 1000;
+/** The old master takes about a second to roll back this many rows, and the next one as long to apply them. */
+const LARGE_ROWS = 20_000;
+/** Large transactions get this long to finish, or as long as the drain would give them. Writes go on meanwhile. */
+const LARGE_WAIT_MS = 5000;
+/** A stop simply waits for a replicated DDL statement that is younger than this. */
+const LONG_DDL_MS = 10_000;
+const POLL_MS = 500;
 const ASK_MS_MAX = 5000;
 
+export type Consent = Readonly<{ yes?: true; force?: true; drain?: number }>;
+
+export const isAtTerminal = (): boolean => process.stdin.isTTY === true && process.stderr.isTTY === true;
+
+const isLarge = ({ rowsChanged = 0 }: BusySession): boolean => rowsChanged >= LARGE_ROWS;
+
+const describe = (session: BusySession): string =>
+  sessionText(session) +
+  (isLarge(session) ? `, which has changed ${session.rowsChanged?.toLocaleString('en')} rows` : '');
+
 /**
- * Asks only at a terminal. The question comes before the drain, so that no client waits for the answer.
- * With `leaving`, it asks only if that node is the master.
- * @throws PhxError CANCELLED
+ * At a terminal, it asks about long statements and large transactions. Otherwise it refuses if a large transaction does
+ * not finish soon. Both come before the drain, so that no client waits. With `leaving`, it looks only if that node is
+ * the master.
+ * @throws PhxError CANCELLED, MEMBER_REFUSED
  */
 export async function confirmLongStatements(
   source: StatusSource,
-  { yes, drain }: Readonly<{ yes?: true; drain?: number }>,
+  { yes, force, drain }: Consent,
   leaving?: number,
 ): Promise<void> {
-  if (yes || !process.stdin.isTTY || !process.stderr.isTTY) return;
+  if (yes || (force && !isAtTerminal())) return;
   const collector = new StatusCollector(source, systemClock);
   const { master, nodes } = await collector.collect(ASK_MS_MAX).finally(() => collector.close());
   const rpc = nodes.find(({ id }) => id === master)?.rpc;
   if (rpc === undefined || master !== (leaving ?? master)) return;
   await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, master);
-  const { sessions, drainMs } = await client.busySessions(ASK_MS_MAX).catch((error: unknown) => {
-    say(`warning: Node ${master} did not list its long statements. It may run an older release (${reasonOf(error)}).`);
-    return { sessions: [], drainMs: 0 };
-  });
-  if (!sessions.some(({ statementMs }) => statementMs >= LONG_MS)) return;
-  const long = sessions.filter(({ ageMs }) => ageMs >= LONG_MS);
+  const list = (): Promise<BusySessionsReply> =>
+    client.busySessions(ASK_MS_MAX).catch((error: unknown) => {
+      say(
+        `warning: Node ${master} did not list its long statements. It may run an older release (${reasonOf(error)}).`,
+      );
+      return { sessions: [], drainMs: 0 };
+    });
+  const { sessions, drainMs } = await list();
+  if (!isAtTerminal())
+    return await awaitLarge(sessions.filter(isLarge), list, Math.max(LARGE_WAIT_MS, drain ?? drainMs));
+  if (!sessions.some((each) => each.statementMs >= LONG_MS || isLarge(each))) return;
+  const long = sessions.filter((each) => each.ageMs >= LONG_MS || isLarge(each));
   say(`The switchover ends these sessions, unless they finish within ${durationText(drain ?? drainMs)}:`);
-  for (const session of long) say(`  ${sessionText(session)}`);
+  for (const session of long) say(`  ${describe(session)}`);
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Ctrl-C and Ctrl-D reject the question.
   const answer = await terminal.question('Switch over anyway? (yes/no) ').catch(() => 'no');
@@ -45,4 +74,44 @@ export async function confirmLongStatements(
   if (!/^y(es)?$/i.test(answer.trim())) {
     throw new PhxError('CANCELLED', `The switchover was not done, and node ${master} is still the master.`);
   }
+}
+
+/** It does not wait for transactions that begin later, because a stream of them might never pause. */
+async function awaitLarge(
+  found: readonly BusySession[],
+  list: () => Promise<BusySessionsReply>,
+  limitMs: number,
+): Promise<void> {
+  for (const session of found) say(`Waiting up to ${durationText(limitMs)} for ${describe(session)}.`);
+  const deadline = systemClock.now() + limitMs;
+  for (let open = found; open.length > 0; ) {
+    if (systemClock.now() >= deadline) {
+      const what = `A switchover would roll back a large transaction: ${open.map(describe).join('; ')}.`;
+      throw new PhxError('MEMBER_REFUSED', `${what} No session was ended.`, {
+        hint: 'Try again when it has finished, or add --yes to end it.',
+      });
+    }
+    await delay(systemClock, POLL_MS);
+    const ages = new Map(open.map(({ id, ageMs }) => [id, ageMs]));
+    open = (await list()).sessions.filter((each) => isLarge(each) && each.ageMs >= (ages.get(each.id) ?? Infinity));
+  }
+}
+
+/** A replica stops only after its applier has finished a DDL statement, which can take hours. @throws PhxError MEMBER_REFUSED */
+export function requireNoReplicatedDdl(
+  node: number,
+  replies: ReadonlyMap<NodeId, Reply>,
+  what: string,
+  { yes, force }: Consent,
+): void {
+  const reply = replies.get(node as NodeId);
+  const view = reply === undefined || 'error' in reply ? null : reply.status.view;
+  if (yes || force || !view?.agentAlive || !view.agent?.ddl?.gtid || view.agent.ddl.ms < LONG_DDL_MS) return;
+  throw new PhxError(
+    'MEMBER_REFUSED',
+    `Cannot ${what} node ${node}, whose applier has been ${describeDdl(view.agent.ddl)}.`,
+    {
+      hint: 'Try again when `phxsql status` no longer shows that. With --yes, the node may have to apply it again from the start.',
+    },
+  );
 }

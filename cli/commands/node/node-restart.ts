@@ -2,8 +2,10 @@ import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { type ErrorCode, PhxError, reasonOf } from '../../../base/errors.ts';
+import { MYSQLD_STOP_MS_MAX } from '../../../base/messages/shutdown.ts';
 import { writeDurably } from '../../../base/system/durable-file.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { durationText } from '../../../base/text/wording.ts';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
@@ -25,6 +27,7 @@ import type { Reply } from '../../../node/status/reply.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
+import { killedField, warnIfKilled } from '../../local/killed-servers.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
 import { type StartedNode, startNode, watchStartErrors } from '../../local/node-start.ts';
 import {
@@ -40,8 +43,9 @@ import {
 } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
+import { isAtTerminal } from './long-statements.ts';
 import { keepsContainerAlive, requestFullRestart } from './restart-in-place.ts';
-import { makeWay } from './switchover.ts';
+import { makeWay, requireFreeWay } from './switchover.ts';
 
 // `phxsql node restart`: the rolling restart, which `phxsql config apply` also uses.
 
@@ -66,6 +70,7 @@ const POLL_MS = 200;
 const ASK_MS_MAX = 5_000;
 /** A service manager or the cluster's manager restarts a node within this time. */
 const OTHERS_MS = 5_000;
+const STILL_STOPPING_MS = 15_000;
 const EXIT_INTERRUPTED = 130;
 const RESTARTED: Readonly<Record<RestartScope, string>> = {
   nothing: 'needs no restart, because a witness has no MySQL',
@@ -88,6 +93,7 @@ export async function restartNodes(nodes: readonly number[], flags: RestartOptio
   const collector = new StatusCollector(source, systemClock);
   const wanted = await check(source, collector, nodes, flags);
   const done: number[] = [];
+  const killed: number[] = [];
   const left = new Set(wanted);
   process.once('SIGINT', () => {
     say(
@@ -98,11 +104,14 @@ export async function restartNodes(nodes: readonly number[], flags: RestartOptio
   while (left.size > 0) {
     const { master } = await collector.collect(ASK_MS_MAX);
     const node = nextToRestart([...left], master);
-    await restart(source, collector, node, flags);
+    const since = systemClock.wall();
+    await restart(source, collector, node, flags).finally(async () => {
+      if (await warnIfKilled(node, source.nodeDirs.get(node as NodeId) ?? '', since)) killed.push(node);
+    });
     left.delete(node);
     done.push(node);
   }
-  await report(flags.json, { restarted: done }, `restarted ${list(done)}`);
+  await report(flags.json, { restarted: done, ...killedField(killed) }, `restarted ${list(done)}`);
   const waiting = flags.appliesConfig ? awaitingRestart((await collector.ask(ASK_MS_MAX)).replies) : [];
   if (waiting.length > 0) say(`A restart is still needed on ${list(waiting)}. Run \`phxsql config apply\` there too.`);
   process.exit(0);
@@ -130,7 +139,8 @@ async function check(
       hint: 'Name the node whose data is wrong.',
     });
   }
-  const { status, replies } = await collector.poll(ASK_MS_MAX);
+  const looked = await collector.poll(ASK_MS_MAX);
+  const { status, replies } = looked;
   const known = status.nodes.map(({ id }) => id);
   const wanted = all ? known : nodes;
   for (const node of wanted) {
@@ -151,6 +161,11 @@ async function check(
         `Cannot re-clone node ${node}: reprovision is off in [recovery] of its configuration.`,
       );
     }
+  }
+  // A rollout does not begin if it would stop halfway. At a terminal, the master's sessions are shown in its own turn.
+  for (const node of wanted.length > 1 ? wanted : []) {
+    const asksLater = node === status.master && isAtTerminal();
+    await requireFreeWay(source, looked, node, 'restart', asksLater ? { ...flags, yes: true } : flags);
   }
   return wanted;
 }
@@ -260,7 +275,7 @@ async function bounce(
     say(`node ${node}: stopping (process ${before.pid})`);
     signalProcess(before, 'SIGTERM');
     const stillRuns = `Cannot restart node ${node}: process ${before.pid} does not end`;
-    await until(NODE_STOP_MS, async () => (isAlive(before) ? stillRuns : null), LEFT_HINT);
+    await untilStopped(node, dataDir, NODE_STOP_MS, () => (isAlive(before) ? stillRuns : null), LEFT_HINT);
     say(`node ${node}: stopped after ${Math.round(systemClock.now() - began)} ms`);
   }
   const startError = watchStartErrors(dataDir);
@@ -309,7 +324,13 @@ async function askToApply(
   };
   signalProcess(supervisor, APPLY_SIGNAL);
   const silent = `Cannot restart node ${node}: its supervisor, process ${supervisor.pid}, does not answer`;
-  await until(NODE_STOP_MS, async () => (outcome() === null && isAlive(supervisor) ? silent : null), LEFT_HINT);
+  await untilStopped(
+    node,
+    dataDir,
+    NODE_STOP_MS,
+    () => (outcome() === null && isAlive(supervisor) ? silent : null),
+    LEFT_HINT,
+  );
   return outcome();
 }
 
@@ -331,6 +352,28 @@ async function markForReclone(source: StatusSource, node: number): Promise<void>
     throw new PhxError('CONFIG_INVALID', `Cannot re-clone node ${node}: it has no data in ${datadir}.`);
   await writeDurably(unwanted, '');
   say(`node ${node}: will clone another node's data. To keep its own instead, remove ${unwanted} and restart it again`);
+}
+
+/** Works like `until`, and says now and then that a slow mysqld is the reason for the wait. */
+export function untilStopped(
+  node: number,
+  dataDir: string,
+  timeoutMs: number,
+  lacking: () => string | null,
+  hint?: string,
+): Promise<void> {
+  const { mysqld } = readLivePids(dataDir);
+  let saidAt = systemClock.now();
+  const look = async (): Promise<string | null> => {
+    if (systemClock.now() - saidAt >= STILL_STOPPING_MS && mysqld !== null && readLivePids(dataDir).mysqld === mysqld) {
+      saidAt = systemClock.now();
+      say(
+        `node ${node}: waiting for mysqld, which gets up to ${durationText(MYSQLD_STOP_MS_MAX)} while it makes progress`,
+      );
+    }
+    return lacking();
+  };
+  return until(timeoutMs, look, hint);
 }
 
 /** Polls until `lacking` returns null. @throws PhxError TIMEOUT with its last answer */

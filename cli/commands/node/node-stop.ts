@@ -9,13 +9,13 @@ import { markOf, unitOf } from '../../../node/process/processes.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { absoluteDir, existingCluster, withStopped, writeCluster } from '../../local/cluster-dir.ts';
-import { NODE_STOP_MS } from '../../local/manager.ts';
+import { killedField, warnIfKilled } from '../../local/killed-servers.ts';
 import { askNodeToStop, startNode } from '../../local/node-start.ts';
 import { notBack, restartRefusal } from '../../local/restart-plan.ts';
 import { lockMembers, requireManager } from '../../member/one-machine.ts';
 import { report } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
-import { requireAgreement, until } from './node-restart.ts';
+import { requireAgreement, until, untilStopped } from './node-restart.ts';
 import { makeWay } from './switchover.ts';
 
 export type NodeStopOptions = Readonly<{
@@ -28,6 +28,8 @@ export type NodeStopOptions = Readonly<{
 }>;
 
 const ASK_MS_MAX = 5_000;
+/** Even a node with little data may take this long to stop. */
+const STOP_MS_MIN = 45_000;
 
 /** Refuses, unless forced, if the remaining nodes would not be a majority. */
 export async function stopNode(which: number | undefined, flags: NodeStopOptions): Promise<void> {
@@ -56,15 +58,17 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
       hint: 'Add --force to stop it anyway. Writes then stop too.',
     });
   }
+  const since = systemClock.wall();
   if (refusal === null) await makeWay(source, collector, looked, node, 'stop', flags);
   if (flags.config === undefined) await mark(flags, node, true);
   else askNodeToStop(dir);
-  if (flags.timeout * 1000 < NODE_STOP_MS)
-    warnIfGiven(['--timeout'], `below ${NODE_STOP_MS / 1000} s, which a clean stop may take`);
-  await until(Math.max(NODE_STOP_MS, flags.timeout * 1000), async () =>
+  if (flags.timeout * 1000 < STOP_MS_MIN)
+    warnIfGiven(['--timeout'], `below ${STOP_MS_MIN / 1000} s, which a clean stop may take`);
+  await untilStopped(node, dir, Math.max(STOP_MS_MIN, flags.timeout * 1000), () =>
     readLivePids(dir).supervisor === null ? null : `Cannot stop node ${node}: it still runs`,
   );
-  await report(flags.json, { node, stopped: true }, `node ${node} is stopped`);
+  const killed = (await warnIfKilled(node, dir, since)) ? [node] : [];
+  await report(flags.json, { node, stopped: true, ...killedField(killed) }, `node ${node} is stopped`);
   process.exit(0);
 }
 

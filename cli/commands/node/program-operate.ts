@@ -44,6 +44,7 @@ export function addSwitchoverCommand(program: Command): void {
       `
 Writes continue until the next master has nearly caught up. Then new transactions wait, and open ones may finish.
 Those that outlast --drain are ended and named. At a terminal, it asks first if a statement has run for over a second.
+Without a terminal, it refuses to end a large transaction unless --yes or --force is given.
 If a step fails, the old master stays the master.
 The master carries out the switchover, so Ctrl-C only ends the waiting. --verbose shows how long each step took.
 Exit status: 0 if it is done, 1 if it was refused or undone, 3 if the result is not known yet (see phxsql status).
@@ -93,14 +94,14 @@ Examples:
 }
 
 export function addStartStopCommands(node: Command): void {
-  const where = (command: Command): Command =>
+  const where = (command: Command, seconds = 120): Command =>
     command
       .argument('[node]', 'the node (default: that of --config)', nodeNumber)
-      .option('--timeout <seconds>', 'how long to wait', integer, 120)
+      .option('--timeout <seconds>', 'how long to wait', integer, seconds)
       .option('--json', 'print the result as JSON')
       .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
       .option('--config <file>', "a node's configuration file, instead of --dir");
-  where(node.command('stop').description('stop a node on this machine; a master switches over first'))
+  where(node.command('stop').description('stop a node on this machine; a master switches over first'), 600)
     .option('--force', 'stop it even if the other nodes are not a majority, or none can take over')
     .addHelpText(
       'after',

@@ -10,7 +10,7 @@ import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { isVerbose, print, printJson, say, worded } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
-import { confirmLongStatements } from './long-statements.ts';
+import { type Consent, confirmLongStatements, requireNoReplicatedDdl } from './long-statements.ts';
 
 export type SwitchoverOptions = Readonly<{
   json?: true;
@@ -28,19 +28,65 @@ const EXIT_UNKNOWN = 3;
 export async function switchover(to: number, flags: SwitchoverOptions): Promise<void> {
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
-  await confirmLongStatements(source, flags);
-  const result = await requestSwitchover(source, collector, to, flags.timeout * 1000, say, {
-    drainMs: flags.drain,
-    force: flags.force,
-  });
+  const result =
+    (await earlyRefusal(source, collector, flags)) ??
+    (await requestSwitchover(source, collector, to, flags.timeout * 1000, say, {
+      drainMs: flags.drain,
+      force: flags.force,
+    }));
   if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
   else await print(worded(describe(result)));
   process.exit(result.result === 'done' ? 0 : result.result === 'refused' ? 1 : EXIT_UNKNOWN);
 }
 
+/** Returns the command's own refusal in the form of the master's, so that `--json` has one shape. */
+async function earlyRefusal(
+  source: StatusSource,
+  collector: StatusCollector,
+  flags: Consent,
+): Promise<SwitchoverResult | null> {
+  try {
+    await confirmLongStatements(source, flags);
+    return null;
+  } catch (error) {
+    if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
+    const { master, epoch } = await collector.collect(MAKE_WAY_MS);
+    const reason = `${error.message} ${error.hint}`;
+    return {
+      result: 'refused',
+      reason,
+      from: master ?? 0,
+      to: master ?? 0,
+      epoch,
+      tookMs: 0,
+      timeline: null,
+      drain: null,
+    };
+  }
+}
+
 const MAKE_WAY_MS = 15_000;
 const POLL_MS = 100;
+
+type Looked = Awaited<ReturnType<StatusCollector['poll']>>;
+
+/** Refuses to stop a node that has something to lose. It changes nothing. @throws PhxError MEMBER_REFUSED, CANCELLED */
+export async function requireFreeWay(
+  source: StatusSource,
+  { status, replies }: Looked,
+  node: number,
+  what: string,
+  flags: Consent,
+): Promise<void> {
+  if (status.master !== node) return requireNoReplicatedDdl(node, replies, what, flags);
+  if (!flags.force && status.nodes.some(({ id, unlogged }) => id === node && unlogged !== undefined)) {
+    throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master and ${UNLOGGED_TEXT}.`, {
+      hint: '`phxsql status` says how to copy those writes or give them up. With --force, the next master lacks them.',
+    });
+  }
+  await confirmLongStatements(source, flags);
+}
 
 /**
  * Moves the master's role away from a node that is about to be stopped, where another node can take it.
@@ -49,19 +95,14 @@ const POLL_MS = 100;
 export async function makeWay(
   source: StatusSource,
   collector: StatusCollector,
-  { status, replies }: Awaited<ReturnType<StatusCollector['poll']>>,
+  looked: Looked,
   node: number,
   what: string,
-  flags: Readonly<{ force?: true; yes?: true }>,
+  flags: Consent,
 ): Promise<void> {
-  if (status.master !== node) return;
-  if (!flags.force && status.nodes.some(({ id, unlogged }) => id === node && unlogged !== undefined)) {
-    throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master and ${UNLOGGED_TEXT}.`, {
-      hint: '`phxsql status` says how to copy those writes or give them up. With --force, the next master lacks them.',
-    });
-  }
-  await confirmLongStatements(source, flags);
-  const series = lastOlderSeries(node, replies);
+  await requireFreeWay(source, looked, node, what, flags);
+  if (looked.status.master !== node) return;
+  const series = lastOlderSeries(node, looked.replies);
   if (series !== '') {
     say(`Node ${node} is the last one with MySQL ${series}. Another node takes over as it stops.`);
     return await untilReplicaIsClose(collector);

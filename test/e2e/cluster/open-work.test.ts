@@ -1,11 +1,13 @@
 // Takes each thing that a MySQL session can hold through a switchover, on each port, with and without TLS.
 
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { CDC_ROLE } from '../../../base/accounts.ts';
+import { FEW_SESSIONS_MAX } from '../../../binlogsvr/drain/drainer.ts';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
-import { type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 
 type Path = Readonly<{ port: 'rw' | 'split' | 'dump' | 'mysql'; tls: boolean }>;
@@ -109,9 +111,9 @@ async function open(path: Path, statements: string): Promise<Connection> {
   return connection;
 }
 
-async function switchover(drain: string): Promise<SwitchoverResult> {
+async function switchover(drain: string, ...flags: string[]): Promise<SwitchoverResult> {
   const output = await cluster
-    .cli(['switchover', String(successor.id), '--drain', drain, '--timeout', '120', '--json'])
+    .cli(['switchover', String(successor.id), '--drain', drain, '--timeout', '120', '--json', ...flags])
     .catch((error: { stdout: string }) => error.stdout);
   return JSON.parse(output) as SwitchoverResult;
 }
@@ -201,6 +203,67 @@ describe('a named lock', () => {
     expect(await switchover('300ms')).toMatchObject({ result: 'done' });
     expect(await Promise.all(answers)).toEqual(answers.map(() => expect.stringMatching(CLOSED)));
   });
+});
+
+const mysqldPids = async (): Promise<unknown> =>
+  (await cluster.converged(120_000)).nodes.map(({ pids }) => pids.mysqld);
+const logOf = (node: number, name: string): string => readFileSync(`${cluster.nodeDir(node)}/log/${name}.log`, 'utf8');
+
+function untilThreads(where: string, count: number): Promise<unknown> {
+  const sql = `SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_USER = 'app' AND ${where}`;
+  return eventually(where, 120_000, async () => (await cluster.adminQuery(master.id, sql)).length === count);
+}
+
+test('many idle sessions leave before the drain, and keep their state', async () => {
+  const pool: Connection[] = [];
+  for (let i = 0; i <= FEW_SESSIONS_MAX; i += 1)
+    pool.push(await open({ port: 'split', tls: false }, `DO LAST_INSERT_ID(${i})`));
+  await untilThreads('PROCESSLIST_TIME < 2', 0);
+  expect(await switchover('1s')).toMatchObject({ result: 'done', drain: { ended: [] } });
+  const left = /.*idle sessions have left.*/.exec(logOf(master.id, 'binlogsvr'))?.[0];
+  expect(JSON.parse(left ?? '{}').sessionsLeft).toBeLessThan(FEW_SESSIONS_MAX / 2);
+  for (const [i, connection] of pool.entries()) expect(await run(connection, 'SELECT LAST_INSERT_ID()')).toBe(`${i}`);
+});
+
+describe('a statement that takes seconds to roll back', () => {
+  /** The statement stops at its last row. */
+  async function beginLargeInsert(): Promise<Connection> {
+    const table = 'big (id INT PRIMARY KEY, a CHAR(8), KEY (a), KEY (a DESC), KEY (id, a))';
+    const connection = await open(
+      READ_WRITE,
+      `CREATE TABLE IF NOT EXISTS ${table};SET cte_max_recursion_depth = 1000000`,
+    );
+    const rows = 'WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 100000)';
+    run(connection, `INSERT INTO big ${rows} SELECT i, IF(i < 100000, HEX(CRC32(i)), SLEEP(600)) FROM s`).catch(
+      () => {},
+    );
+    await untilThreads("PROCESSLIST_STATE = 'User sleep'", 1);
+    return connection;
+  }
+
+  test('makes a switchover and a rolling restart refuse, and with --yes is ended without a kill', async () => {
+    const pids = await mysqldPids();
+    const [bystander, { threadId }] = [await connect(READ_WRITE), await beginLargeInsert()];
+    const [refusal, restart] = await Promise.all([switchover('1s'), cluster.refused('node', 'restart', '--all')]);
+    const named = new RegExp(`session ${threadId} of app .* changed 99,999 rows.*--yes`, 's');
+    expect(refusal).toMatchObject({ result: 'refused', drain: null, reason: expect.stringMatching(named) });
+    expect(restart).toMatch(named);
+    expect(await run(bystander, INSERT)).toBe('OK');
+    const result = await switchover('0', '--yes');
+    expect(result).toMatchObject({ result: 'done', drain: { ended: [{ id: threadId }] } });
+    await cluster.sql(successor.rw, "INSERT INTO d.big VALUES (1, 'a'); DELETE FROM d.big WHERE id = 1");
+    expect(await mysqldPids()).toEqual(pids);
+    expect(await cluster.adminQuery(master.id, 'SELECT id FROM d.big')).toEqual([]);
+  });
+});
+
+test('a restart says that it had to kill a mysqld that hangs', async () => {
+  // The pause keeps the agent from killing it first.
+  await cluster.cli(['pause']);
+  onTestFinished(async () => void (await cluster.cli(['resume'])));
+  kill(successor.pids.mysqld, 'SIGSTOP');
+  const output = await cluster.cli(['node', 'restart', String(successor.id), '--json']);
+  expect(JSON.parse(output)).toEqual({ restarted: [successor.id], killed: [successor.id] });
 });
 
 describe('an XA transaction that is prepared during the drain', () => {
