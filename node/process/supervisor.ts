@@ -8,9 +8,10 @@ import { atEveryBeat } from '../../base/heartbeat.ts';
 import { type BackupMessage, isBackupMessage } from '../../base/messages/backup-report.ts';
 import { isDrainMessage } from '../../base/messages/drain.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/messages/ipc.ts';
+import { recordKillInStop } from '../../base/messages/shutdown.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
-import type { ProxyView } from '../../proxy/routing/view.ts';
+import { type ProxyView, phaseOf } from '../../proxy/routing/view.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { ConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage, type LevelMessage } from '../log-level.ts';
@@ -320,8 +321,7 @@ export class Supervisor {
 
   async #stopMysqld(): Promise<void> {
     await this.#agent?.stop(STOP_MS.agent);
-    if (this.#mysqld.pid !== null)
-      this.#options.log.warn('mysqld outlived the agent: killed', { child: this.#mysqld.pid });
+    if (this.#mysqld.pid !== null) recordKillInStop(this.#options.log, 'its agent ended without having stopped it');
     await this.#mysqld.kill();
   }
 
@@ -333,7 +333,13 @@ export class Supervisor {
     if (this.#madeWay !== null) return await this.#madeWay.promise;
     if (!this.#binlogsvr.send(MAKE_WAY)) return;
     this.#madeWay = Promise.withResolvers();
-    const cancel = this.#options.clock.after(STOP_MS.switchover, this.#madeWay.resolve);
+    const { clock } = this.#options;
+    const latest = clock.now() + STOP_MS.sessions;
+    const giveUpUnlessDraining = (): void => {
+      if (phaseOf(this.#lastView ?? {}) === undefined || clock.now() > latest) this.#madeWay?.resolve();
+      else cancel = clock.after(STOP_MS.switchover, giveUpUnlessDraining);
+    };
+    let cancel = clock.after(STOP_MS.switchover, giveUpUnlessDraining);
     await this.#madeWay.promise;
     this.#madeWay = null;
     cancel();
