@@ -10,7 +10,7 @@ import type { MysqldServer } from '../../mysqld/mysqld-server.ts';
 import type { StallOptions } from '../../mysqld/stalls/stall-news.ts';
 import type { AgentReport, AgentRole, BinlogsvrClient, MembershipClient, View } from '../../proto/binlogsvr-types.ts';
 import type { MysqldWatch } from '../mysqld/mysqld-watch.ts';
-import type { TaskCosts } from '../tasks/task-costs.ts';
+import type { TaskCosts } from './task-costs.ts';
 import type { Durations, Timeline } from './timeline.ts';
 import type { ViewKeeper } from './view-keeper.ts';
 

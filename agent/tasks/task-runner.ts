@@ -5,12 +5,13 @@ import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { BatchedApply } from '../applier/batched-apply.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
 import type { TaskContext } from '../shared/context.ts';
+import { TaskCosts } from '../shared/task-costs.ts';
 import { StandbyUpkeep } from '../standby/standby-upkeep.ts';
 import { DeletionWatch } from './deletion-watch.ts';
 import { Housekeeping } from './housekeeping.ts';
+import { Pace } from './pace.ts';
 import { SafetyChecks } from './safety-checks.ts';
 import type { Duty, Work } from './task.ts';
-import { Pace, TaskCosts } from './task-costs.ts';
 
 /**
  * The tasks take turns on one connection, which neither a probe nor a role change uses. A task that reads the whole

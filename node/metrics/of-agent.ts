@@ -1,5 +1,5 @@
+import type { TaskCosts } from '../../agent/shared/task-costs.ts';
 import type { Durations } from '../../agent/shared/timeline.ts';
-import type { TaskCosts } from '../../agent/tasks/task-costs.ts';
 import type { Sample } from './measures.ts';
 
 /** The agent's metrics: how long each failover took, by its cause. */

@@ -1,4 +1,4 @@
-// Records what the agent's tasks cost, and derives how often each of them may run.
+// Derives from a task's cost how often it may run.
 
 /** A paced task takes at most this share of the time. */
 const SHARE_MAX = 0.01;
@@ -24,17 +24,5 @@ export class Pace {
 
   isResting(now: number): boolean {
     return now < this.#restsUntil;
-  }
-}
-
-export type TaskCost = Readonly<{ runs: number; failures: number; ms: number }>;
-
-/** The totals since the agent started, for the metrics. */
-export class TaskCosts {
-  readonly byTask = new Map<string, TaskCost>();
-
-  add(task: string, costMs: number, hasFailed = false): void {
-    const { runs = 0, failures = 0, ms = 0 } = this.byTask.get(task) ?? {};
-    this.byTask.set(task, { runs: runs + 1, failures: failures + Number(hasFailed), ms: ms + costMs });
   }
 }
