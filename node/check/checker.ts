@@ -23,12 +23,14 @@ import type { CheckConfig } from '../config/check-schema.ts';
 import { alarmOf } from '../status/check-status.ts';
 import type { Collected, StatusCollector } from '../status/status-collector.ts';
 import { groupsOf } from './compare.ts';
-import { Comparison, type Mismatch } from './comparison.ts';
+import { Comparison, type Mismatch, type Step } from './comparison.ts';
 import { topicOf, withClone, withMembers, withMismatch, withOutcome, withReadability } from './findings.ts';
-import { type ListedTable, type NodeReader, Obstacle } from './node-reader.ts';
+import { Obstacle } from './node-reader.ts';
+import { ReadAhead, TABLES_AT_ONCE } from './read-ahead.ts';
 import type { Readability } from './readability.ts';
 import { type Opened, Readers, type Snapshot, withData } from './readers.ts';
 import { type Entry, Schedule } from './schedule.ts';
+import { Survey } from './survey.ts';
 import type { KeyValue } from './table.ts';
 
 /** Commits never wait longer than 50 ms for a snapshot. The master's own timer ends the hold, and may be a little late. */
@@ -42,12 +44,14 @@ const START_MS = 2_000;
 const ROUND_MS = 200;
 /** Waiting for a distant node does not count as reading, but a round ends after this time in any case. */
 const ROUND_MS_MAX = 2_000;
+/** A round may read for this long to get through the tables whose definitions it has fetched. */
+const BATCH_MS_MAX = 2 * ROUND_MS;
 const TICK_MS = 1_000;
 const RETRY_MS_MAX = 8_000;
 /** What is measured leaves out logins, and the work of binlogsvr for holds and status requests. */
 const UNMEASURED_FACTOR = 1.25;
 const LIST_EVERY_MS = 30_000;
-/** Listing many tables takes at most this share of the check's time. */
+/** Listing many tables and asking for their changes takes at most this share of the check's time. */
 const LIST_SHARE = 1 / 3;
 const SAVE_EVERY_MS = 10_000;
 const SAVE_MS_MAX = 5_000;
@@ -105,6 +109,8 @@ export class Checker {
   /** Both are replaced when the first reply of this node shows what the last master has left. */
   #state = checkStateOf('');
   #schedule = new Schedule(null);
+  readonly #survey = new Survey();
+  readonly #ahead = new ReadAhead({ readsRows: false });
   #isLoaded = false;
   #saved = { state: this.#state, at: Number.NEGATIVE_INFINITY };
   #hasProgressed = false;
@@ -132,8 +138,7 @@ export class Checker {
     const meter = this.#meter();
     const now = clock.now();
     const mustList = now >= this.#listDue;
-    const hasWork =
-      now >= this.#restsUntil && (mustList || this.#confirming !== null || this.#schedule.next(now) !== null);
+    const hasWork = now >= this.#restsUntil && (mustList || this.#confirming !== null || this.#schedule.hasWork(now));
     try {
       // An alarm should end soon after a repair, even during a long rest.
       if (hasWork || this.#state.findings.length > 0) {
@@ -150,7 +155,7 @@ export class Checker {
     await this.#save().catch((error: unknown) =>
       log.info('cannot store the state of the check', { reason: reasonOf(error) }),
     );
-    const idleUntil = this.#schedule.next(clock.now()) === null ? this.#listDue : 0;
+    const idleUntil = this.#schedule.hasWork(clock.now()) ? 0 : this.#listDue;
     if (Math.max(idleUntil, this.#restsUntil) - clock.now() > IDLE_MS_MAX) await this.#readers.close();
   }
 
@@ -171,7 +176,7 @@ export class Checker {
 
   get #listDue(): number {
     const { at, costMs } = this.#listed;
-    const everyMs = Math.min(LIST_EVERY_MS, this.#options.config.pauseMs);
+    const everyMs = this.#survey.isUnderWay ? 0 : Math.min(LIST_EVERY_MS, this.#options.config.pauseMs);
     return at + Math.max(everyMs, this.#stretched(costMs) / LIST_SHARE);
   }
 
@@ -245,9 +250,9 @@ export class Checker {
       return;
     }
     const opened = await this.#readers.open(collected);
-    if (mustList) await this.#list(opened);
+    if (mustList) await this.#lookForChanges(opened);
     this.#hurryDamaged(opened);
-    if (this.#confirming !== null || this.#schedule.next(clock.now()) !== null) {
+    if (this.#confirming !== null || this.#schedule.hasWork(clock.now())) {
       await this.#readers.inSnapshot(opened, this.#confirming?.comparison.pinned ?? null, (each) => this.#read(each));
     }
     this.#failures = 0;
@@ -264,15 +269,25 @@ export class Checker {
     this.#damage = new Set(reported.map(({ id }) => id));
   }
 
-  async #list({ readers, leftOut, damage }: Opened): Promise<void> {
+  /** Takes the next step of the survey. Each survey begins with a new list of the tables. */
+  async #lookForChanges(opened: Opened): Promise<void> {
     const { clock, config } = this.#options;
     const meter = this.#meter();
-    // InnoDB may open a table to tell its size, which could crash a damaged node.
-    const tablesOn = async (reader: NodeReader): Promise<readonly ListedTable[]> =>
-      damage?.get(reader.node)?.length
-        ? (await reader.tables()).map((table) => ({ ...table, changedMsAgo: null, bytes: 0 }))
-        : await reader.tablesWithChanges();
-    const tables = (await Promise.all(readers.map(tablesOn))).flat();
+    if (!this.#survey.isUnderWay) await this.#list(opened);
+    const slice = this.#survey.nextSlice();
+    // InnoDB opens a table to tell its last change, which could crash a damaged node.
+    const undamaged = opened.readers.filter(({ node }) => !opened.damage?.get(node)?.length);
+    try {
+      const changed = await Promise.all(undamaged.map((reader) => reader.changesAmong(slice)));
+      this.#schedule.changed(changed.flat(), clock.now(), config.pauseMs);
+    } finally {
+      this.#listed = { at: clock.now(), costMs: meter() };
+    }
+  }
+
+  async #list({ readers, leftOut }: Opened): Promise<void> {
+    const { clock, config } = this.#options;
+    const tables = (await Promise.all(readers.map((reader) => reader.tables()))).flat();
     const [now, { pauseMs }] = [clock.now(), config];
     const begins = this.#schedule.pass === null && now >= this.#passEndedAt + pauseMs;
     const nodes = [...readers.map(({ node }) => node), ...leftOut.keys()];
@@ -284,30 +299,45 @@ export class Checker {
     for (const kept of [this.#work, this.#tooLarge]) {
       for (const key of kept.keys()) if (!this.#schedule.has(key)) kept.delete(key);
     }
-    this.#listed = { at: now, costMs: meter() };
+    this.#survey.begin(tables, this.#schedule.pass?.done ?? '');
   }
 
   async #read(snapshot: Snapshot): Promise<void> {
-    const { clock, self, log } = this.#options;
+    const { clock, log } = this.#options;
     const until = clock.now() + Math.min(ROUND_MS_MAX, this.#options.config.snapshotMsMax);
     const costMs = this.#meter();
     log.debug('the check has a snapshot', { heldMs: Math.round(snapshot.masterHeldMs) });
+    const hasTime = (limitMs: number): boolean => costMs() < limitMs && clock.now() < until;
     do {
-      const entry = this.#confirming?.entry ?? this.#schedule.next(clock.now());
-      if (entry === null) return;
-      const work = this.#confirming ?? this.#workOn(entry);
-      const { comparison, leftOut } = work;
-      for (const node of snapshot.leftOut.keys()) leftOut.add(node);
-      const began = clock.now();
-      const step = comparison.isDone ? {} : await comparison.step(snapshot);
-      this.#schedule.spent(entry, snapshot.beganAt, clock.now() - began);
+      let began = clock.now();
+      const batch = this.#confirming === null ? this.#schedule.next(began, TABLES_AT_ONCE) : [this.#confirming.entry];
+      const subjects = batch.map(({ subject }) => subject);
+      if (batch.length === 0 || !(await this.#ahead.prepare(snapshot, subjects, 0))) return;
+      for (const entry of batch) {
+        const work = this.#confirming ?? this.#workOn(entry);
+        const step = await this.#readChunk(work, snapshot);
+        this.#schedule.spent(entry, snapshot.beganAt, clock.now() - began);
+        began = clock.now();
+        if (work.comparison.isDone) this.#finish(work);
+        this.#confirming = step.needsSnapshot && !work.comparison.isDone ? work : null;
+        if (step.needsSnapshot || !hasTime(BATCH_MS_MAX)) return;
+      }
+    } while (hasTime(ROUND_MS));
+  }
+
+  /** Continues a comparison to the end of its next chunk, which finishes a small table. Returns the last step. */
+  async #readChunk({ entry, comparison, leftOut }: Work, snapshot: Snapshot): Promise<Step> {
+    for (const node of snapshot.leftOut.keys()) leftOut.add(node);
+    let step: Step = {};
+    while (!comparison.isDone && !step.needsSnapshot && step.rows === undefined) {
+      step = await comparison.step(snapshot);
       for (const node of comparison.otherSeries) leftOut.add(node);
-      this.#hasProgressed = true;
-      if (step.mismatch !== undefined) this.#found(entry, step.mismatch, self);
-      if (comparison.isDone) this.#finish(work);
-      this.#confirming = step.needsSnapshot && !comparison.isDone ? work : null;
-      if (step.needsSnapshot) return;
-    } while (costMs() < ROUND_MS && clock.now() < until);
+      if (step.mismatch !== undefined) this.#found(entry, step.mismatch, this.#options.self);
+      // The steps report no rows while a node cannot read the table.
+      if (comparison.readability.skipped !== null) break;
+    }
+    this.#hasProgressed = true;
+    return step;
   }
 
   #workOn(entry: Entry): Work {

@@ -5,7 +5,9 @@
  * AUTO_INCREMENT value, and it repeats a collation or not depending on how the table was created.
  */
 
+import { escape as literal } from 'mysql2/promise';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { isAmong, type TableGroup } from './dictionary.ts';
 import type { FulltextIndex } from './fulltext.ts';
 
 /** Maps a part of a table, such as "index `by_name`", or the name of a stored object, to its description. */
@@ -13,7 +15,7 @@ export type Definition = ReadonlyMap<string, string>;
 
 type Part = Readonly<{ kind: string; from: string; name: string; order: string; facts: string; schemaColumn?: string }>;
 
-const PARTS: readonly Part[] = [
+const partsIn = (schema: string): readonly Part[] => [
   { kind: 'options', from: 'TABLES', name: `''`, order: '0', facts: 'ENGINE, TABLE_COLLATION' },
   {
     kind: 'column',
@@ -49,9 +51,11 @@ const PARTS: readonly Part[] = [
     from: 'TABLE_CONSTRAINTS t',
     name: `IF(CONSTRAINT_TYPE = 'CHECK', CONSTRAINT_NAME, NULL)`,
     order: '0',
-    // No index leads to a clause, so only a table that has checks should pay for the search.
-    facts: `IF(CONSTRAINT_TYPE = 'CHECK', (SELECT CHECK_CLAUSE FROM information_schema.CHECK_CONSTRAINTS c
-      WHERE c.CONSTRAINT_SCHEMA = t.CONSTRAINT_SCHEMA AND c.CONSTRAINT_NAME = t.CONSTRAINT_NAME), NULL), ENFORCED`,
+    // No index leads to a clause, so only tables that have checks should pay for the search. With the LIMIT, MySQL
+    // searches once for the whole statement, and not once for each check.
+    facts: `IF(CONSTRAINT_TYPE = 'CHECK', (SELECT CHECK_CLAUSE FROM (SELECT CONSTRAINT_NAME, CHECK_CLAUSE
+      FROM information_schema.CHECK_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = ${literal(schema)} LIMIT ${Number.MAX_SAFE_INTEGER}) c
+      WHERE c.CONSTRAINT_NAME = t.CONSTRAINT_NAME), NULL), ENFORCED`,
   },
   {
     kind: 'partition',
@@ -65,15 +69,14 @@ const PARTS: readonly Part[] = [
 
 const asText = (expression: string): string => `CONVERT(${expression} USING utf8mb4) COLLATE utf8mb4_bin`;
 
-/** Its placeholders take `definitionValues`. */
-export const DEFINITION_SQL = `${PARTS.map(
-  ({ kind, from, name, order, facts, schemaColumn = 'TABLE_SCHEMA' }) =>
-    `SELECT '${kind}' AS kind, ${asText(name)} AS name, ${order} AS place, ${asText(`JSON_ARRAY(${facts})`)} AS facts
-       FROM information_schema.${from} WHERE ${schemaColumn} = ? AND TABLE_NAME = ?`,
-).join(' UNION ALL ')} ORDER BY kind, name, place`;
-
-export const definitionValues = (schema: string, name: string): readonly string[] =>
-  PARTS.flatMap(() => [schema, name]);
+export const definitionSql = (group: TableGroup): string =>
+  `${partsIn(group.schema)
+    .map(
+      ({ kind, from, name, order, facts, schemaColumn }) =>
+        `SELECT ${asText('TABLE_NAME')} AS t, '${kind}' AS kind, ${asText(name)} AS name, ${order} AS place,
+       ${asText(`JSON_ARRAY(${facts})`)} AS facts FROM information_schema.${from} WHERE ${isAmong(group, schemaColumn)}`,
+    )
+    .join(' UNION ALL ')} ORDER BY kind, name, place`;
 
 type Row = Readonly<Record<string, unknown>>;
 

@@ -1,8 +1,8 @@
 /** Reads one node's data for a comparison, and keeps out of the way of DDL while it does. */
-import { type Connection, type ConnectionOptions, format } from 'mysql2/promise';
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { delay, unlessAborted } from '../../base/async.ts';
-import type { Subject } from '../../base/check/check-state.ts';
+import { type Subject, subjectKey } from '../../base/check/check-state.ts';
 import { marked } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -10,14 +10,19 @@ import type { NodeAddress, Security } from '../../base/topology.ts';
 import { DESCRIBE_PROCEDURE } from '../../mysqld/accounts/describe-procedure.ts';
 import { logInAsClient, logInAtAdminPort } from '../../mysqld/host/admin-port.ts';
 import type { RowHash } from './compare.ts';
+import { type Definition, definitionOf, definitionSql, fulltextIndexes, objectsOf } from './definition.ts';
 import {
-  DEFINITION_SQL,
-  type Definition,
-  definitionOf,
-  definitionValues,
-  fulltextIndexes,
-  objectsOf,
-} from './definition.ts';
+  bySchema,
+  type ChangedTable,
+  changesIn,
+  changesSql,
+  type Results,
+  type Row,
+  shapeIn,
+  shapeSql,
+  subjectIn,
+  TABLES_SQL,
+} from './dictionary.ts';
 import type { FulltextIndex } from './fulltext.ts';
 import { sessionSql } from './session.ts';
 import {
@@ -30,7 +35,6 @@ import {
   keyOf,
   rowsSql,
   type Table,
-  tableOf,
 } from './table.ts';
 
 const CONNECT_MS_MAX = 5_000;
@@ -44,15 +48,10 @@ const ER_ACCESS_DENIED = 1045;
 export const ER_PACKET_OVERFLOWED = 1301;
 const ER_QUERY_TIMEOUT = 3024;
 
-/** These hold no data of users. */
-const USER_TABLES = `information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
-  AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 const THIS_TABLE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?';
 const EXECUTED_SQL = 'SELECT @@GLOBAL.gtid_executed AS gtids';
 const UNLOCK_SQL = 'ROLLBACK TO SAVEPOINT chunk';
 const CLOCK_SQL = 'SELECT UNIX_TIMESTAMP(NOW(6)) * 1000 AS ms';
-/** Tables that changed longer ago than this are compared in their turn. */
-const RECENT_S = 3600;
 
 /** A reader's connection needs these options. */
 export const READER_CONNECTION: ConnectionOptions = {
@@ -62,8 +61,6 @@ export const READER_CONNECTION: ConnectionOptions = {
   bigNumberStrings: true,
 };
 
-type Row = Readonly<Record<string, string | number | null>>;
-type Results = readonly (readonly Row[])[];
 type SqlError = Partial<Readonly<{ errno: number; sqlState: string }>>;
 
 /**
@@ -106,9 +103,6 @@ const OBSTACLES: Readonly<Record<number, Obstacle['kind']>> = {
 /** The server is shutting down or going offline, or has ended the session. */
 const SESSION_ENDED: ReadonlySet<number> = new Set([1053, 1317, 1927, 3032, 3169, 4031]);
 
-/** `changedMsAgo` is null, and `bytes` is 0, unless the table was written or created in the last hour. */
-export type ListedTable = Subject & Readonly<{ changedMsAgo: number | null; bytes: number }>;
-
 export type ReaderOptions = Readonly<{
   security: Security;
   clock: Clock;
@@ -128,6 +122,8 @@ export class NodeReader {
   #watcher: Promise<Connection> | null = null;
   #watch: AbortController | null = null;
   #gaveWay = false;
+  /** What `describeAhead` has fetched in this snapshot, by the key of each table. */
+  readonly #described = new Map<string, Readonly<{ table: Table; definition: readonly Row[] }>>();
   /** What `readAhead` has fetched in this snapshot, by the statements that would otherwise fetch it. */
   readonly #ahead = new Map<string, Results>();
   readonly #closed = new AbortController();
@@ -238,6 +234,7 @@ export class NodeReader {
    * or a dropped partition. So `pinned` is locked against DDL at once, until the first statement that reads a table.
    */
   async snapshot(pinned: Subject | null = null): Promise<string> {
+    this.#described.clear();
     this.#ahead.clear();
     const begin = ['START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY', 'SAVEPOINT chunk'];
     if (pinned === null) return gtidsIn(await this.#run([...begin, EXECUTED_SQL]));
@@ -254,41 +251,53 @@ export class NodeReader {
 
   /** The tables of users. */
   async tables(): Promise<readonly Subject[]> {
-    const [rows = []] = await this.#run([`SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM ${USER_TABLES}`]);
-    return rows.map((row) => ({ schema: String(row['s']), name: String(row['t']) }));
+    const [rows = []] = await this.#askDictionary([TABLES_SQL]);
+    return rows.map(subjectIn);
   }
 
-  /** The same with what InnoDB remembers of their last change, which takes ten times as long. */
-  async tablesWithChanges(): Promise<readonly ListedTable[]> {
-    const age = 'TIMESTAMPDIFF(SECOND, COALESCE(UPDATE_TIME, CREATE_TIME), NOW())';
-    const sql = `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t, IF(${age} < ${RECENT_S}, CONCAT(${age}, ' ', DATA_LENGTH), NULL) AS recent
-      FROM ${USER_TABLES}`;
-    const [rows = []] = await this.#run([marked({ schema: '', name: 'the statistics of its tables' }, sql)]);
-    return rows.map(({ s, t, recent }) => {
-      const [seconds, bytes = 0] = recent === null ? [] : String(recent).split(' ').map(Number);
-      // The times are whole seconds, so the change may be up to a second later than they say.
-      const changedMsAgo = seconds === undefined ? null : Math.max(0, seconds - 1) * 1000;
-      return { schema: String(s), name: String(t), changedMsAgo, bytes };
-    });
+  /** Returns those of the tables that have changed recently, as far as InnoDB remembers. */
+  async changesAmong(tables: readonly Subject[]): Promise<readonly ChangedTable[]> {
+    const subject = { schema: '', name: 'the statistics of its tables' };
+    const statements = bySchema(tables).map((group) => limited(subject, changesSql(group), STATEMENT_MS_MAX));
+    return changesIn((await this.#run(statements)).flat());
   }
 
   /** What the server has executed by now, and InnoDB's figures for a table. They are not part of the snapshot. */
   async present({ schema, name }: Subject): Promise<Readonly<{ gtids: string; unchangedMs: number; bytes: number }>> {
     const figures = `SELECT TIMESTAMPDIFF(SECOND, UPDATE_TIME, NOW()) AS age, DATA_LENGTH AS bytes
       FROM information_schema.TABLES WHERE ${THIS_TABLE}`;
-    const results = await this.#run([marked({ schema, name }, figures), EXECUTED_SQL], [schema, name]);
+    const results = await this.#run(
+      [limited({ schema, name }, figures, STATEMENT_MS_MAX), EXECUTED_SQL],
+      [schema, name],
+    );
     const { age = null, bytes = 0 } = results[0]?.[0] ?? {};
     const unchangedMs = age === null ? Number.POSITIVE_INFINITY : (Number(age) - 1) * 1000;
     return { gtids: gtidsIn(results), unchangedMs, bytes: Number(bytes) };
   }
 
-  /** Fetches the definitions of the tables, and the checksums of those with fewer than `rows` rows, in two round trips. */
-  async readAhead(subjects: readonly Subject[], rows: number): Promise<void> {
+  /** Fetches in one round trip what `table` and `definition` return for these tables in this snapshot. */
+  async describeAhead(subjects: readonly Subject[]): Promise<void> {
+    this.#described.clear();
+    const requests = bySchema(subjects).map((group) => ({
+      ...group,
+      statements: [definitionSql(group), 'SHOW WARNINGS', ...shapeSql(group)],
+    }));
+    const results = [...(await this.#askDictionary(requests.flatMap(({ statements }) => statements)))];
+    for (const { schema, names, statements } of requests) {
+      const [definitions = [], warnings, ...shapes] = results.splice(0, statements.length);
+      this.#requireWholeValues(warnings);
+      for (const name of names) {
+        const own = (rows: readonly Row[]): readonly Row[] => rows.filter(({ t }) => t === name);
+        const table = shapeIn({ schema, name }, shapes.map(own));
+        if (table !== null) this.#described.set(subjectKey(table), { table, definition: own(definitions) });
+      }
+    }
+  }
+
+  /** Fetches in one round trip the checksums of those described tables that have fewer than `rows` rows. */
+  async readAhead(rows: number): Promise<void> {
     this.#ahead.clear();
-    const requests = subjects.flatMap((subject) => [shapeSql(subject), definitionSql(subject)]);
-    const results = [...(await this.#run(requests.flat()))];
-    for (const statements of requests) this.#ahead.set(statements.join(), results.splice(0, statements.length));
-    const tables = (await Promise.all(subjects.map((subject) => this.table(subject)))).filter((each) => each !== null);
+    const tables = [...this.#described.values()].map(({ table }) => table);
     const sums = await this.#run(
       tables.flatMap((table) => [limited(table, firstRowsSql(table, rows), AHEAD_MS_MAX), UNLOCK_SQL]),
     );
@@ -298,37 +307,25 @@ export class NodeReader {
     }
   }
 
-  async #describe(statements: readonly string[]): Promise<Results> {
-    return this.#ahead.get(statements.join()) ?? this.#run(statements);
+  #askDictionary(statements: readonly string[]): Promise<Results> {
+    return this.#run(statements.map((sql) => withTimeLimit(sql, STATEMENT_MS_MAX)));
   }
 
   /** Returns null if there is no such table. */
   async table({ schema, name }: Subject): Promise<Table | null> {
-    const [columns = [], primary = [], [counted] = []] = await this.#describe(shapeSql({ schema, name }));
-    if (columns.length === 0) return null;
-    const table = tableOf(
-      schema,
-      name,
-      columns.map((row) => ({
-        name: String(row['name']),
-        type: String(row['type']).toLowerCase(),
-        charset: row['charset'] === null ? null : String(row['charset']).replace('utf8mb3', 'utf8'),
-        virtual: Number(row['computed']) === 1,
-      })),
-      primary.map((row) => ({
-        name: String(row['name']),
-        part: row['part'] === null ? null : Number(row['part']),
-        isDescending: row['direction'] === 'D',
-      })),
-    );
-    return { ...table, partitions: Number(counted?.['n']) };
+    const known = this.#described.get(subjectKey({ schema, name }));
+    return known?.table ?? shapeIn({ schema, name }, await this.#askDictionary(shapeSql({ schema, names: [name] })));
   }
 
   async definition({
     schema,
     name,
   }: Subject): Promise<Readonly<{ parts: Definition; fulltext: readonly FulltextIndex[] }>> {
-    const [rows = [], warnings] = await this.#describe(definitionSql({ schema, name }));
+    const known = this.#described.get(subjectKey({ schema, name }));
+    const [rows = [], warnings] =
+      known === undefined
+        ? await this.#askDictionary([definitionSql({ schema, names: [name] }), 'SHOW WARNINGS'])
+        : [known.definition];
     this.#requireWholeValues(warnings);
     return { parts: definitionOf(rows), fulltext: fulltextIndexes(rows) };
   }
@@ -456,10 +453,15 @@ export class NodeReader {
     const began = clock.now();
     let serverMs = Number.NaN;
     this.#running += 1;
+    let isLate = false;
+    const cancelTimer = clock.after(timeout, () => {
+      isLate = true;
+      void this.#kill();
+    });
     try {
       const sql = [CLOCK_SQL, ...statements, CLOCK_SQL].join(';\n');
       // mysql2 never answers a statement whose connection was destroyed meanwhile.
-      const answer = this.#connection.query({ sql, values: [...values], timeout });
+      const answer = this.#connection.query({ sql, values: [...values] });
       const [result] = await unlessAborted(this.#closed.signal, 'the session has ended', answer);
       const results = (result as readonly unknown[]).map((each) => (Array.isArray(each) ? (each as Row[]) : []));
       serverMs = Number(results.at(-1)?.[0]?.['ms']) - Number(results[0]?.[0]?.['ms']);
@@ -468,8 +470,12 @@ export class NodeReader {
       if (this.#gaveWay) throw this.#obstacle(0, 'locked');
       if (isAnswer(error)) throw this.#obstacle(error.errno);
       this.close();
-      throw new PhxError('UNAVAILABLE', `read ${this.server}: ${reasonOf(error)}`);
+      throw new PhxError(
+        'UNAVAILABLE',
+        `read ${this.server}: ${isLate ? `no answer within ${timeout} ms` : reasonOf(error)}`,
+      );
     } finally {
+      cancelTimer();
       this.#running -= 1;
       this.#account(clock.now() - began, serverMs);
     }
@@ -483,25 +489,13 @@ export class NodeReader {
   }
 }
 
-const shapeSql = ({ schema, name }: Subject): readonly string[] =>
-  [
-    `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
-     FROM information_schema.COLUMNS JOIN (SELECT 1 FROM ${USER_TABLES} AND ${THIS_TABLE} LIMIT 1) AS base
-    WHERE ${THIS_TABLE} ORDER BY ORDINAL_POSITION`,
-    `SELECT COLUMN_NAME AS name, SUB_PART AS part, COLLATION AS direction FROM information_schema.STATISTICS
-    WHERE ${THIS_TABLE} AND INDEX_NAME = 'PRIMARY' AND INDEX_TYPE = 'BTREE' ORDER BY SEQ_IN_INDEX`,
-    `SELECT COUNT(*) AS n FROM information_schema.PARTITIONS WHERE ${THIS_TABLE}`,
-  ].map((sql) => format(sql, [schema, name, schema, name]));
-
-const definitionSql = ({ schema, name }: Subject): readonly string[] => [
-  format(DEFINITION_SQL, [...definitionValues(schema, name)]),
-  'SHOW WARNINGS',
-];
-
 const wholeSql = (table: Table): string => checksumSql(table, { after: null, upTo: null });
 
-const limited = (table: Subject, sql: string, ms: number): string =>
-  marked(table, sql.replace(/^SELECT /, `SELECT /*+ MAX_EXECUTION_TIME(${ms}) */ `));
+/** The server ends such a statement by itself, even if we have died or cannot reach it with a KILL. */
+const withTimeLimit = (sql: string, ms: number): string =>
+  sql.replace(/^SELECT /, `SELECT /*+ MAX_EXECUTION_TIME(${ms}) */ `);
+
+const limited = (table: Subject, sql: string, ms: number): string => marked(table, withTimeLimit(sql, ms));
 
 /** Returns a function that tells how long the busiest of the servers has worked since this call. */
 export function workMeter(readers: readonly NodeReader[]): () => number {

@@ -1,17 +1,23 @@
-/** Lets distant nodes read several tables at once, because each small table would otherwise cost three round trips. */
+/** Asks the nodes about several tables at once, because a small table costs far more to ask about than to read. */
 import { type Subject, subjectKey } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ChunkSize } from './chunk-size.ts';
-import { Obstacle } from './node-reader.ts';
+import { type NodeReader, Obstacle } from './node-reader.ts';
 import type { Snapshot } from './readers.ts';
 
 const DISTANT_MS = 3;
-const TABLES_AT_ONCE = 32;
+export const TABLES_AT_ONCE = 32;
 
 export class ReadAhead {
+  readonly #readsRows: boolean;
   #batch: Readonly<{ snapshot: Snapshot; keys: ReadonlySet<string> }> | null = null;
   /** The tables of a batch that has failed are read one by one, which shows whose fault it was. */
   #failed: ReadonlySet<string> = new Set();
+
+  /** With `readsRows`, distant nodes also hash the small tables ahead. That saves round trips, but wastes some work. */
+  constructor({ readsRows }: Readonly<{ readsRows: boolean }>) {
+    this.#readsRows = readsRows;
+  }
 
   /** Call this before the comparison of `subjects[at]` begins. If it returns false, the snapshot must be closed. */
   async prepare(snapshot: Snapshot, subjects: readonly Subject[], at: number): Promise<boolean> {
@@ -21,16 +27,20 @@ export class ReadAhead {
     const isRead = this.#batch?.snapshot === snapshot && this.#batch.keys.has(next);
     if (tables.length < 2 || isRead || this.#failed.has(next)) return true;
     this.#batch = { snapshot, keys };
-    const distant = snapshot.readers.filter(
-      ({ node, roundTripMs }) => roundTripMs > DISTANT_MS && !snapshot.damage?.get(node)?.length,
-    );
+    const undamaged = snapshot.readers.filter(({ node }) => !snapshot.damage?.get(node)?.length);
     try {
-      await Promise.all(distant.map((reader) => reader.readAhead(tables, new ChunkSize().next(reader.roundTripMs, 1))));
+      await Promise.all(undamaged.map((reader) => this.#fetch(reader, tables)));
       return true;
     } catch (error) {
       if (!(error instanceof Obstacle || error instanceof PhxError)) throw error;
       this.#failed = keys;
       return false;
     }
+  }
+
+  async #fetch(reader: NodeReader, tables: readonly Subject[]): Promise<void> {
+    await reader.describeAhead(tables);
+    const { roundTripMs } = reader;
+    if (this.#readsRows && roundTripMs > DISTANT_MS) await reader.readAhead(new ChunkSize().next(roundTripMs, 1));
   }
 }

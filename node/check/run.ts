@@ -22,6 +22,8 @@ const AGAIN_MS = 200;
 const AGAIN_MS_MAX = 2_000;
 /** The file lists all finished tables, so writing it after each of thousands would take longer than comparing them. */
 const SAVE_EVERY_MS = 500;
+/** Listing the tables and saving the progress cost more with each table, so each may take only this share of the time. */
+const OVERHEAD_SHARE = 0.02;
 const OTHER_SERIES = 'runs another series of MySQL than the master, so only its rows and columns are compared';
 
 export type VerifyOptions = Readonly<{
@@ -77,11 +79,15 @@ export class Verification {
   readonly #skipped = new Map<string, string>();
   readonly #unreadable: UnreadableTable[] = [];
   readonly #isolated = new Set<number>();
-  readonly #ahead = new ReadAhead();
+  readonly #ahead = new ReadAhead({ readsRows: true });
   #current: Comparison | null = null;
   #snapshots = 0;
   #heldMsMax = 0;
-  #savedAt = Number.NEGATIVE_INFINITY;
+  #saveDue = Number.NEGATIVE_INFINITY;
+  /** What remained at the last listing, and how many of those have been finished since. */
+  #subjects: readonly Subject[] = [];
+  #finished = 0;
+  #listDue = Number.NEGATIVE_INFINITY;
 
   constructor(options: VerifyOptions) {
     this.#options = options;
@@ -102,9 +108,9 @@ export class Verification {
       try {
         const opened = await readers.open(await readers.poll());
         this.#noteNodes(opened);
-        const subjects = await this.#remaining(opened);
-        if (subjects.length === 0) return this.#result();
-        await readers.inSnapshot(opened, this.#current?.pinned ?? null, (snapshot) => this.#round(snapshot, subjects));
+        if (this.#finished === this.#subjects.length || clock.now() >= this.#listDue) await this.#list(opened);
+        if (this.#subjects.length === 0) return this.#result();
+        await readers.inSnapshot(opened, this.#current?.pinned ?? null, (snapshot) => this.#round(snapshot));
         failures = 0;
         workedAt = clock.now();
       } catch (error) {
@@ -140,6 +146,14 @@ export class Verification {
     this.#progress.leftOut[node] = why;
   }
 
+  async #list(opened: Opened): Promise<void> {
+    const { clock } = this.#options;
+    const began = clock.now();
+    this.#subjects = await this.#remaining(opened);
+    this.#finished = 0;
+    this.#listDue = began + (clock.now() - began) / OVERHEAD_SHARE;
+  }
+
   /** What remains to be compared, with the one in progress first. One node may have a table that the others lack. */
   async #remaining({ readers }: Opened): Promise<readonly Subject[]> {
     const { only } = this.#options;
@@ -153,15 +167,15 @@ export class Verification {
     return [...subjects.values()];
   }
 
-  async #round(snapshot: Snapshot, subjects: readonly Subject[]): Promise<void> {
+  async #round(snapshot: Snapshot): Promise<void> {
     const { clock, load } = this.#options;
     this.#noteNodes(snapshot);
     this.#snapshots += 1;
     this.#heldMsMax = Math.max(this.#heldMsMax, snapshot.masterHeldMs);
     const until = clock.now() + SNAPSHOT_MS_MAX;
     const [began, workMs] = [clock.now(), workMeter(snapshot.readers)];
-    for (const [at, subject] of subjects.entries()) {
-      if (this.#current === null && !(await this.#ahead.prepare(snapshot, subjects, at))) return;
+    for (const subject of this.#subjects.slice(this.#finished)) {
+      if (this.#current === null && !(await this.#ahead.prepare(snapshot, this.#subjects, this.#finished))) return;
       const table = nameOf(subject);
       const after = this.#progress.current?.table === table ? this.#progress.current.after : null;
       this.#current ??= new Comparison(subject, { clock, after, everyChunk: true, obstaclesMax: OBSTACLES_MAX });
@@ -194,6 +208,7 @@ export class Verification {
     for (const node of otherSeries) this.#leaveOut(node, OTHER_SERIES);
     if (unsearched !== null) this.#progress.unsearched[table] = unsearched;
     this.#current = null;
+    this.#finished += 1;
     this.#progress.current = null;
     if (skipped === null) this.#progress.done.push(table);
     else this.#skipped.set(table, skipped.why);
@@ -214,9 +229,10 @@ export class Verification {
 
   #save(): void {
     const { clock, file } = this.#options;
-    if (clock.now() - this.#savedAt < SAVE_EVERY_MS) return;
-    this.#savedAt = clock.now();
+    const began = clock.now();
+    if (began < this.#saveDue) return;
     file.write(this.#progress);
+    this.#saveDue = began + Math.max(SAVE_EVERY_MS, (clock.now() - began) / OVERHEAD_SHARE);
   }
 
   async #found(table: string, { aspect, values, what, keys }: Mismatch, master: number): Promise<void> {

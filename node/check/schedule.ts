@@ -2,7 +2,7 @@
 
 import { type RunningPass, type Skipped, type Subject, subjectKey, subjectText } from '../../base/check/check-state.ts';
 import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
-import type { ListedTable } from './node-reader.ts';
+import type { ChangedTable } from './dictionary.ts';
 
 /** A larger table would keep the others that have changed waiting for many minutes. */
 export const LARGE_BYTES = 256 * 1024 * 1024;
@@ -69,7 +69,7 @@ export class Schedule {
    * `newPass`, a new pass begins.
    */
   listed(
-    tables: readonly ListedTable[],
+    tables: readonly Subject[],
     suspects: readonly Subject[],
     { now, pauseMs, newPass }: Readonly<{ now: number; pauseMs: number; newPass: NewPass | null }>,
   ): void {
@@ -90,20 +90,10 @@ export class Schedule {
       this.#entries.set(key, entry);
       return entry;
     };
-    const makeDue = (entry: Tracked, afterMs: number): void => {
-      if (!this.#due.has(entry)) entry.dueAt = Math.max(now, entry.beganAt + afterMs);
-      this.#due.add(entry);
-    };
-    for (const table of tables) {
-      const entry = entryOf(table);
-      if (table.changedMsAgo === null) continue;
-      entry.bytes = table.bytes;
-      entry.changedAt = Math.max(entry.changedAt, now - table.changedMsAgo);
-      if (entry.changedAt >= entry.beganAt) makeDue(entry, pauseMs);
-    }
-    for (const subject of suspects) makeDue(entryOf(subject), pauseMs);
+    for (const table of tables) entryOf(table);
+    for (const subject of suspects) this.#makeDue(entryOf(subject), now, pauseMs);
     for (const entry of OBJECT_KINDS.map((name) => entryOf({ schema: '', name }))) {
-      makeDue(entry, Math.max(pauseMs, entry.costMs * OBJECTS_COST_FACTOR));
+      this.#makeDue(entry, now, Math.max(pauseMs, entry.costMs * OBJECTS_COST_FACTOR));
     }
     for (const entry of this.#due) if (!this.#entries.has(entry.key)) this.#due.delete(entry);
     const all = [...this.#entries.values()];
@@ -119,6 +109,22 @@ export class Schedule {
     this.#advance();
   }
 
+  /** Takes the changes of some listed tables. Each is compared at most once in `pauseMs`. */
+  changed(tables: readonly ChangedTable[], now: number, pauseMs: number): void {
+    for (const table of tables) {
+      const entry = this.#entries.get(subjectKey(table));
+      if (entry === undefined) continue;
+      entry.bytes = table.bytes;
+      entry.changedAt = Math.max(entry.changedAt, now - table.changedMsAgo);
+      if (entry.changedAt >= entry.beganAt) this.#makeDue(entry, now, pauseMs);
+    }
+  }
+
+  #makeDue(entry: Tracked, now: number, afterMs: number): void {
+    if (!this.#due.has(entry)) entry.dueAt = Math.max(now, entry.beganAt + afterMs);
+    this.#due.add(entry);
+  }
+
   /** Has a subject compared now, without the pause after its last comparison. */
   hurry(key: string, now: number): void {
     const entry = this.#entries.get(key);
@@ -131,28 +137,32 @@ export class Schedule {
     return this.#entries.has(key);
   }
 
-  /** The subject to read next, or null if there is nothing to do now. */
-  next(now: number): Entry | null {
-    let [oldest, newest]: (Tracked | undefined)[] = [];
-    for (const entry of this.#due) {
-      if (entry.dueAt > now) continue;
-      if (
-        oldest === undefined ||
-        (bySize(entry, oldest) || entry.dueAt - oldest.dueAt || entry.bytes - oldest.bytes) < 0
-      ) {
-        oldest = entry;
-      }
-      if (newest === undefined || (bySize(entry, newest) || newest.changedAt - entry.changedAt) < 0) newest = entry;
-    }
-    const heads = { 'oldest change': oldest, 'newest change': newest, pass: this.#ahead.at(-1) };
-    const [lane] = LANES.filter((each) => heads[each] !== undefined).sort(
+  hasWork(now: number): boolean {
+    return this.#ahead.length > 0 || this.#due.values().some(({ dueAt }) => dueAt <= now);
+  }
+
+  /**
+   * Chooses a lane, and returns its next subject. If that is a table whose comparison has yet to begin, further such
+   * tables follow, up to `count` in all. The result is empty if there is nothing to do now.
+   */
+  next(now: number, count: number): readonly Entry[] {
+    const due = [...this.#due].filter(({ dueAt }) => dueAt <= now);
+    const [lane] = LANES.filter((each) => (each === 'pass' ? this.#ahead : due).length > 0).sort(
       (a, b) => this.#spentMs[a] - this.#spentMs[b],
     );
-    if (lane === undefined) return null;
+    if (lane === undefined) return [];
     // A lane saves nothing up while it has no work.
     for (const each of LANES) this.#spentMs[each] = Math.max(this.#spentMs[each], this.#spentMs[lane]);
     this.#lane = lane;
-    return heads[lane] ?? null;
+    const queue =
+      lane === 'pass'
+        ? this.#ahead
+            .slice(-count)
+            .filter(({ covered }) => covered === null)
+            .reverse()
+        : due.sort(lane === 'oldest change' ? oldestFirst : newestFirst).slice(0, count);
+    const notBegun = queue.filter((entry) => isTable(entry) && !entry.isUnderWay);
+    return notBegun[0] === queue[0] ? notBegun : queue.slice(0, 1);
   }
 
   /** Charges a step of the comparison of `entry`, which began at `at`, to the lane that was chosen last. */
@@ -196,3 +206,5 @@ const isTable = ({ subject }: Entry): boolean => subject.schema !== '';
 
 /** Large tables come after all others, the smallest first. */
 const bySize = (a: Tracked, b: Tracked): number => Math.max(a.bytes, LARGE_BYTES) - Math.max(b.bytes, LARGE_BYTES);
+const oldestFirst = (a: Tracked, b: Tracked): number => bySize(a, b) || a.dueAt - b.dueAt || a.bytes - b.bytes;
+const newestFirst = (a: Tracked, b: Tracked): number => bySize(a, b) || b.changedAt - a.changedAt || 0;

@@ -3,7 +3,7 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { nodeId } from '../../base/brands.ts';
 import type { Subject } from '../../base/check/check-state.ts';
-import { silentLogger } from '../../base/ports.ts';
+import { type Clock, silentLogger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { makeAccounts, missingAccounts } from '../../mysqld/accounts/accounts.ts';
@@ -51,9 +51,9 @@ export class ReadServer implements AsyncDisposable {
   }
 
   /** `port` may be that of a relay. */
-  async open(chunkMs = 60_000, port = this.port, node = this.#node): Promise<NodeReader> {
+  async open(chunkMs = 60_000, port = this.port, node = this.#node, clock: Clock = systemClock): Promise<NodeReader> {
     const address = { id: nodeId(node), host: '127.0.0.1', rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: port };
-    const reader = await NodeReader.open(address, { security: SECURITY, clock: systemClock, chunkMs });
+    const reader = await NodeReader.open(address, { security: SECURITY, clock, chunkMs });
     this.#readers.push(reader);
     return reader;
   }

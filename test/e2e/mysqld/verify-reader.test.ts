@@ -5,6 +5,7 @@ import { OBJECT_KINDS } from '../../../mysqld/accounts/describe-procedure.ts';
 import { differingParts } from '../../../node/check/definition.ts';
 import type { NodeReader } from '../../../node/check/node-reader.ts';
 import type { KeyRange, KeyValue, Table } from '../../../node/check/table.ts';
+import { HandClock } from '../../support/fakes/hand-clock.ts';
 import { ReadServer, SECURITY } from '../../support/read-server.ts';
 import { eventually } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
@@ -93,6 +94,7 @@ describe('the queries of phxsql verify on a real mysqld', () => {
       ["ALTER TABLE w.t MODIFY e ENUM('_b')", 'column `e`'],
       ['ALTER TABLE w.t ALTER p SET DEFAULT 1', 'column `p`'],
       ['ALTER TABLE w.t CHARSET latin1', 'options'],
+      ["ALTER TABLE w.t DROP CHECK c, ADD CONSTRAINT c CHECK (v <> 'y')", 'check `c`'],
       ['ALTER TABLE w.t ALTER CHECK c NOT ENFORCED', 'check `c`'],
       ['ALTER TABLE w.t DROP CHECK c', 'check `c` (missing)'],
       [addKey, 'foreign key `k` (extra)'],
@@ -196,6 +198,46 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     await admin.query('ALTER TABLE o.t ADD k INT');
     await reading;
     expect(patient.isOpen).toBe(false);
+  });
+
+  test('a statement that the server does not limit is killed there when it times out', async () => {
+    const clock = new HandClock();
+    const waiting = await server.open(1_000, server.port, 1, clock);
+    const isRunning = async (): Promise<boolean> => {
+      const [rows] = await admin.query(
+        "SELECT 1 FROM performance_schema.processlist WHERE INFO LIKE '%*/ DO BENCH%' AND ID <> CONNECTION_ID()",
+      );
+      return (rows as unknown[]).length > 0;
+    };
+    await waiting.snapshot();
+    const reading = waiting.read({ schema: 'o', name: 't' }, ["DO BENCHMARK(10000000000, SHA2('x', 256))"]);
+    const failing = expect(reading).rejects.toThrow('no answer within 61000 ms');
+    await eventually('the statement runs', 10_000, isRunning);
+    await clock.pass(61_000);
+    await failing;
+    await eventually('the statement has ended', 10_000, async () => !(await isRunning()));
+  });
+
+  test('tables that are described together look as they do one by one, and need no further statement', async () => {
+    await admin.query(`CREATE TABLE o.parent (id INT PRIMARY KEY CHECK (id > 0));
+      CREATE TABLE o.T (id INT CHECK (id > 1), FOREIGN KEY (id) REFERENCES o.parent (id)); CREATE TABLE w.t (other TEXT);
+      CREATE TABLE o.\`it's 订单?\` (a INT, b INT, PRIMARY KEY (b DESC, a))`);
+    await reader.snapshot();
+    const tables = await reader.tables();
+    const describeAll = (): Promise<unknown> =>
+      Promise.all(tables.map(async (each) => [await reader.table(each), [...(await reader.definition(each)).parts]]));
+    const singly = await describeAll();
+    const view = { schema: 'o', name: 'w' };
+    await reader.describeAhead([...tables, view]);
+    const { busyMs } = reader;
+    expect(await describeAll()).toEqual(singly);
+    expect(reader.busyMs).toBe(busyMs);
+    expect(await reader.table(view)).toBeNull();
+    expect(await reader.changesAmong(tables.slice(1))).toHaveLength(tables.length - 1);
+    await admin.query('DROP TABLE w.t');
+    await reader.snapshot();
+    expect(await reader.table({ schema: 'w', name: 't' })).toBeNull();
+    await reader.leave();
   });
 
   test('its account reads the tables of users only', async () => {

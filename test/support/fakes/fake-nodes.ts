@@ -30,6 +30,8 @@ export class FakeNodes {
   readonly damage = new Map<number, readonly Damage[]>();
   /** Is called before a node reads a chunk, and may throw. */
   onRead: (node: number, table: string) => void = () => {};
+  /** The time for each table that is listed or surveyed, for a request for definitions, and for a table without chunks. */
+  costs = { listedMs: 0, surveyedMs: 0, describeMs: 0, tinyTableMs: 0 };
   master = 1;
   /** The state of the check in the log. */
   json = '';
@@ -92,6 +94,12 @@ export class FakeNodes {
     const subjects = (): Subject[] => [...tables.keys()].map((name) => ({ schema: 's', name }));
     const id = { name: 'id', type: 'int', charset: null, virtual: false };
     const fake = this;
+    let described: readonly Subject[] = [];
+    const work = async (ms: number): Promise<void> => {
+      if (ms === 0 || node !== this.master) return;
+      await delay(this.#clock, ms);
+      this.busyMs += ms;
+    };
     const reader: Partial<NodeReader> = {
       node,
       roundTripMs: 0,
@@ -100,15 +108,25 @@ export class FakeNodes {
       },
       series: this.series.get(node) ?? '9.7',
       requireAccess: async () => {},
-      tables: async () => subjects(),
-      tablesWithChanges: async () =>
-        subjects().map((each) => ({
-          ...each,
-          changedMsAgo: this.busy.has(each.name) ? 0 : null,
-          bytes: (tables.get(each.name)?.length ?? 0) * 2_500_000,
-        })),
+      tables: async () => {
+        await work(tables.size * this.costs.listedMs);
+        return subjects();
+      },
+      changesAmong: async (asked) => {
+        await work(asked.length * this.costs.surveyedMs);
+        return asked
+          .filter(({ name }) => this.busy.has(name))
+          .map((each) => ({ ...each, changedMsAgo: 0, bytes: (tables.get(each.name)?.length ?? 0) * 2_500_000 }));
+      },
+      describeAhead: async (asked) => {
+        await work(this.costs.describeMs);
+        described = asked;
+      },
       objects: async () => new Map(),
-      definition: async () => ({ parts: new Map(), fulltext: [] }),
+      definition: async ({ name }) => {
+        if (!described.some((each) => each.name === name)) await work(this.costs.describeMs);
+        return { parts: new Map(), fulltext: [] };
+      },
       table: async ({ name }) => (tables.has(name) ? tableOf('s', name, [id], [{ name: 'id', part: null }]) : null),
       bound: async ({ name }, after) => {
         const next = Number(after?.[0] ?? 0) + 1;
@@ -117,11 +135,8 @@ export class FakeNodes {
       checksum: async ({ name }, { after }) => {
         const chunk = Number(after?.[0] ?? 0);
         this.onRead(node, name);
-        await delay(this.#clock, CHUNK_MS);
-        if (node === this.master) {
-          this.read.push(`${name} ${chunk}`);
-          this.busyMs += CHUNK_MS;
-        }
+        await work(tables.get(name)?.length === 0 ? this.costs.tinyTableMs : CHUNK_MS);
+        if (node === this.master) this.read.push(`${name} ${chunk}`);
         return { rows: 1, text: tables.get(name)?.[chunk] ?? '' };
       },
       rows: async ({ name }, { after }) => [{ key: ['1'], hash: tables.get(name)?.[Number(after?.[0] ?? 0)] ?? '' }],

@@ -110,6 +110,28 @@ describe('the background check', () => {
     expect(scene.state.last?.tables).toBe(11);
   });
 
+  it('ends a pass over 10,000 written tables and a large one within six hours, with a new master every ten minutes', async () => {
+    const tables = { ...many('t', 10_000, 0), t5large: 20 * MB_100 };
+    const scene = new Scene(tables);
+    scene.nodes.costs = { listedMs: 0.05, surveyedMs: 3, describeMs: 100, tinyTableMs: 4 };
+    for (const name of Object.keys(tables)) scene.nodes.busy.add(name);
+    let terms = 0;
+    for (; scene.state.last === null && terms < 36; terms += 1) {
+      await scene.clock.pass(10 * MINUTE);
+      scene.elect(1 + (scene.nodes.master % 3));
+    }
+    expect(scene.state.last).toMatchObject({ tables: 10_001, rows: 10_800, skippedCount: 0 });
+    expect(scene.nodes.busyMs / (terms * 10 * MINUTE)).toBeLessThan(0.05);
+  }, 120_000);
+
+  it('finds a written table behind a thousand others long before its pass gets there', async () => {
+    const scene = new Scene({ ...many('a', 1_000, 10), z: 1 });
+    scene.nodes.busy.add('z');
+    scene.nodes.set(2, 'z', 0, 'other');
+    await scene.until(({ findings }) => findings.length > 0, 2 * MINUTE);
+    expect(scene.state).toMatchObject({ last: null, findings: [{ name: 'z' }] });
+  });
+
   it('does not count a node as equal whose definitions it could not compare', async () => {
     const scene = new Scene({ t: 1 });
     scene.nodes.series.set(3, '8.4');

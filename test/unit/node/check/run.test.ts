@@ -44,6 +44,25 @@ it('verify reads for the share of the time that it is given', async () => {
   expect((await verified(50)).ms / whole.ms).toBeCloseTo(2, 0);
 });
 
+it('takes ten times as long for ten times as many tables, although listing them gets slower too', async () => {
+  const withTables = (count: number) =>
+    verified(100, (nodes) => {
+      nodes.costs.listedMs = 2;
+      for (const tables of nodes.data.values()) for (let i = CHUNKS; i < count; i += 1) tables.set(`t${i}`, ['same']);
+    });
+  const [few, many] = [await withTables(150), await withTables(1_500)];
+  expect(many.result.chunks).toBe(1_500);
+  expect(many.ms / few.ms).toBeLessThan(10.5);
+});
+
+it('compares a table that was created while it ran', async () => {
+  const { result } = await verified(100, (nodes) => {
+    nodes.costs.listedMs = 100;
+    nodes.onRead = (node) => nodes.data.get(node)?.set('later', ['same']);
+  });
+  expect(result.tables).toBe(2);
+});
+
 it('takes a node out of service if it differs from the master and most others, and reports each chunk', async () => {
   const { result, isolated, told, pins } = await verified(100, (nodes) => {
     for (const chunk of [2, 7]) nodes.set(3, 't', chunk, 'other');
