@@ -1,8 +1,9 @@
 // Offers this node as the next master, in an election or in a switchover.
 
 import { delay } from '../base/async.ts';
-import { decide, type Observation } from './decide.ts';
+import { decide, type Observation, SILENT_MS_MAX } from './decide.ts';
 import { relate } from './mysqld/mysqld-watch.ts';
+import { asUnsafe } from './recovery/recovery.ts';
 import { campaignDelayMs } from './roles/campaign-turn.ts';
 import { type Preparation, prepare } from './roles/master-setup.ts';
 import type { AgentContext } from './shared/context.ts';
@@ -13,6 +14,7 @@ export class Candidacy {
   readonly takeOver = new TakeOver();
   readonly #context: AgentContext;
   #campaignedIn = -1;
+  #shedAt = Number.NEGATIVE_INFINITY;
   #preparation: Preparation | null = null;
 
   constructor(context: AgentContext) {
@@ -32,6 +34,23 @@ export class Candidacy {
   /** After this, mysqld is not promoted even if the last campaign turns out to be won. */
   withdraw(): void {
     this.#campaignedIn = -1;
+  }
+
+  get shedAt(): number {
+    return this.#shedAt;
+  }
+
+  /**
+   * One statement ends all readers and keeps them from returning. A promotion would run it anyway.
+   * @throws MysqldUnsafeError without an answer, because the statement could still take effect after a promotion
+   */
+  async shedReaders(reason: string): Promise<void> {
+    const { admin, clock, log, watch } = this.#context;
+    this.#context.say(`${reason}: closing the sessions of its readers`);
+    log.event('session', 'closing the sessions of readers', { reason });
+    this.#shedAt = clock.now();
+    await admin.work(['SET GLOBAL offline_mode = ON'], SILENT_MS_MAX).catch(asUnsafe('shed the readers'));
+    await watch.probeNow();
   }
 
   async campaign(epoch: number, signal: AbortSignal, observe: () => Observation): Promise<void> {

@@ -40,6 +40,10 @@ export const REFUSALS_MAX = 6;
 export const BASELINE_STAGGER_MS = 200;
 /** A node does not campaign if its last probe is older than this. */
 export const PROBE_AGE_MS_MAX = 1_000;
+/** A mysqld that takes this long over a probe is short of processor time, and would apply the log just as slowly. */
+const STARVED_PROBE_MS = 250;
+/** Readers that were shed may return after this time, even if there is still no master. */
+const SHED_MS_MAX = 10_000;
 
 export type Observation = Readonly<{
   self: number;
@@ -99,6 +103,10 @@ export type Observation = Readonly<{
   emptyLogMs: number;
   /** How long there has been no open epoch, or how long this node has been asked to take over. */
   wantedMs?: number;
+  /** How long no node has held a lease. */
+  masterlessMs?: number;
+  /** How long ago this node last shed its readers. */
+  shedMs?: number;
   /** How many nodes campaign before this one (campaign-turn.ts); absent: none. */
   turn?: number;
   /** What a cluster bootstrapped by this node begins with: '', or what an adopted server had executed. */
@@ -128,6 +136,8 @@ export type Action =
   | Readonly<{ do: 'openForReads' }>
   /** Kill the readers on a replica, because one of them may hold a lock that the appliers wait for. */
   | Readonly<{ do: 'closeReaders'; reason: string }>
+  /** Take a candidate's mysqld offline, because its readers leave it too little processor time to become master. */
+  | Readonly<{ do: 'shedReaders'; reason: string }>
   | Readonly<{ do: 'baseline'; gtidSet: string }>
   | Readonly<{ do: 'fence'; epoch: number; reason: string }>
   | Readonly<{ do: 'campaign'; epoch: number; gtidExecuted: string }>
@@ -259,7 +269,22 @@ function decideReaders(o: Observation, otherwise: Action): Action {
   if (o.trustedMs > 0 && ruleHolds('former-master-stays-offline')) return otherwise;
   // With semi-sync off, a client's statement that writes to the binlog would commit at once.
   if (o.mysqld.probe.logsReplicated === true && !o.logReplicaUpdates) return otherwise;
+  if (hasShedReaders(o) && (o.shedMs ?? 0) < SHED_MS_MAX) return otherwise;
   return { do: 'openForReads' };
+}
+
+/** A node sheds its readers at most once in each period without a master. */
+const hasShedReaders = ({ shedMs = Number.POSITIVE_INFINITY, masterlessMs = 0 }: Observation): boolean =>
+  shedMs <= masterlessMs;
+
+/** The appliers and the agent's sessions are threads of mysqld, so no priority puts them before the readers. */
+function decideShedding(o: Observation, mysqld: Running, probe: Probe, view: View): Action | null {
+  if ((view.open && !view.takeoverDue) || probe.offlineMode || hasShedReaders(o)) return null;
+  const { probeAgeMs = 0, silentMs } = mysqld;
+  const isStarved = probe.answeredAt - probe.askedAt > STARVED_PROBE_MS || probeAgeMs > PROBE_AGE_MS_MAX;
+  if (!isStarved || silentMs > SERVING_SILENT_MS_MAX) return null;
+  const otherObstacle = electable(o, { ...mysqld, probeAgeMs: 0 }, view) ?? pausedFor(o, view);
+  return otherObstacle === null ? { do: 'shedReaders', reason: 'there is no master, and mysqld answers slowly' } : null;
 }
 
 function decideReplica(o: Observation): Action {
@@ -284,6 +309,8 @@ function decideReplica(o: Observation): Action {
   }
   if (!view.baseline) return decideBaseline(o, mysqld.probe, view);
   if (o.applierNeedsRestart) return { do: 'restartApplier' };
+  const shedding = decideShedding(o, mysqld, mysqld.probe, view);
+  if (shedding !== null) return shedding;
 
   const obstacle = electable(o, mysqld, view);
   const unlogged = unloggedAsMaster(mysqld.probe, view);

@@ -30,12 +30,14 @@ export class Observer {
   readonly #index: number;
   readonly #emptyLog: ConditionTimer;
   readonly #wanted: ConditionTimer;
+  readonly #masterless: ConditionTimer;
 
   constructor(parts: AgentParts) {
     const { clock, options } = parts.context;
     this.#parts = parts;
     this.#index = campaignTurn(options, null);
     this.#emptyLog = new ConditionTimer(clock);
+    this.#masterless = new ConditionTimer(clock);
     this.#wanted = new ConditionTimer(clock);
   }
 
@@ -78,6 +80,8 @@ export class Observer {
       attachedMs: data.attachedMs,
       emptyLogMs: this.#emptyLog.update(view !== null && !view.baseline && state.role === 'replica'),
       wantedMs: this.#wanted.update(view?.baseline === true && (!view.open || (view.membership?.takesOver ?? 0) !== 0)),
+      masterlessMs: this.#masterless.update(view?.baseline === true && (!view.open || view.takeoverDue)),
+      shedMs: now - candidacy.shedAt,
       turn: campaignTurn(options, view),
       bootstrapSet: options.bootstrapSet ?? '',
       index: this.#index,

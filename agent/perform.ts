@@ -42,6 +42,8 @@ export async function perform(
       return await openForReads(context);
     case 'closeReaders':
       return await closeReaders(context, action.reason);
+    case 'shedReaders':
+      return await candidacy.shedReaders(action.reason);
     case 'retire':
       log.event('mysqld', 'ends mysqld for good', { reason: action.reason });
       await stopMysqld(context, 0);

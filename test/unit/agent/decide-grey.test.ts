@@ -1,6 +1,18 @@
 import type { Observation } from '../../../agent/decide.ts';
 import type { MysqldFacts } from '../../../agent/mysqld/mysqld-watch.ts';
-import { asMaster, channel, closed, observe, running, table, writable } from './decide-cases.ts';
+import { monoMs } from '../../../base/brands.ts';
+import {
+  asMaster,
+  channel,
+  closed,
+  observe,
+  probe,
+  type Running,
+  running,
+  table,
+  view,
+  writable,
+} from './decide-cases.ts';
 
 table('a master that something is brought in to', [
   [
@@ -38,6 +50,30 @@ table('no master, and this replica lacks something of the log', [
     'wait',
     /follows node 2/,
   ],
+]);
+
+const crowded = (change: Partial<Observation> = {}, facts: Partial<Running> = {}): Observation =>
+  observe({
+    view: closed(),
+    masterlessMs: 100,
+    mysqld: running({ relation: 'behind', probe: probe({ answeredAt: monoMs(900) }), ...facts }),
+    ...change,
+  });
+const OFFLINE = { probe: probe({ offlineMode: true }) };
+table('a replica whose readers leave its mysqld little processor time', [
+  ['there is no master', crowded(), 'shedReaders', /answers slowly/],
+  ['it answers only pings', crowded({}, { probe: probe(), probeAgeMs: 5_000 }), 'shedReaders', null],
+  ['it has become quick again', crowded({}, { probe: probe() }), 'wait', /applying/],
+  ['it hangs', crowded({}, { silentMs: 4_000, probeAgeMs: 4_000 }), 'wait', /has not answered/],
+  ['there is a master', crowded({ view: view(), masterlessMs: 0 }), 'wait', /follows/],
+  ['there is no majority', crowded({ view: closed({ quorum: false }) }), 'wait', /majority/],
+  ['failover is paused', crowded({ paused: true }), 'wait', /paused/],
+  ['the lease has just ended', crowded({ view: view({ takeoverDue: true }), masterlessMs: 0 }), 'shedReaders', null],
+  ['it has just shed them', crowded({ shedMs: 50 }, OFFLINE), 'wait', /applying/],
+  ['another node has won', crowded({ view: view(), masterlessMs: 0, shedMs: 50 }, OFFLINE), 'openForReads', null],
+  ['shedding has not helped', crowded({ masterlessMs: 12_000, shedMs: 11_000 }, OFFLINE), 'openForReads', null],
+  ['they have returned after that', crowded({ masterlessMs: 14_000, shedMs: 13_000 }), 'wait', /applying/],
+  ['it has shed them in an earlier election', crowded({ shedMs: 60_000 }), 'shedReaders', null],
 ]);
 
 table('a master whose renewals are not accepted', [
