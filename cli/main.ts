@@ -25,7 +25,12 @@ async function run(args: readonly string[]): Promise<void> {
   const [command, second = ''] = args;
   if (command === 'internal') await INTERNAL[second]?.();
   else if (command === 'node' && second === '--config' && args.length === 3) await import('./processes/supervisor.ts');
-  else await exitOnError(async () => (await import('./program.ts')).run(process.argv));
+  else await exitOnError(runCommand);
+}
+
+async function runCommand(): Promise<void> {
+  (await import('./container/command-priority.ts')).takePriorityOfMysqld();
+  await (await import('./program.ts')).run(process.argv);
 }
 
 process.umask(0o077); // only the node's user may read its files, above all the log, which holds every row

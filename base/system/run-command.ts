@@ -1,6 +1,8 @@
 /** Runs external commands, with a timeout and cancellation. */
 import { spawn } from 'node:child_process';
+import { getPriority } from 'node:os';
 import { PhxError } from '../errors.ts';
+import { renice } from './nice.ts';
 
 /** Only this much of the end of each output stream is kept. The end is where a command explains its failure. */
 const OUTPUT_BYTES_MAX = 256 * 1024;
@@ -47,6 +49,8 @@ export function runCommand(argv: readonly string[], options: CommandOptions = {}
       ...(options.env === undefined ? {} : { env: options.env }),
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
     });
+    // The agent's raised priority is for the lease, and not for work such as the creation of a data directory.
+    if (child.pid !== undefined && getPriority() < 0) renice(child.pid, 0);
     let failure: PhxError | null = null;
     const kill = (error: PhxError): void => {
       failure ??= error;

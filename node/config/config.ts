@@ -36,7 +36,7 @@ export type NodeConfig = Readonly<
   Omit<ReturnType<typeof configOf>, AddedLater> & Partial<Pick<ReturnType<typeof configOf>, AddedLater>>
 >;
 /** A supervisor of an older release does not send these. */
-type AddedLater = 'check' | 'memoryBytes' | 'checksUpgrade';
+type AddedLater = 'check' | 'memoryBytes' | 'checksUpgrade' | 'cpuPriority';
 export type ProxyConfig = NodeConfig['proxy'];
 
 export type JoinConfig = Readonly<{ kind: MemberKind; election: ElectionRule }>;
@@ -192,6 +192,7 @@ function configOf(raw: DerivedConfig, { file, self, nodes, lease }: Identity, fi
     mysqld: raw.mysqld as UserSettings,
     /** The memory that mysqld is sized for, or null for small defaults. */
     memoryBytes: memoryBytesOf(raw.server),
+    cpuPriority: raw.server.cpu_priority,
     checksUpgrade: raw.server.check_upgrade,
     /** What `phxsql config set` adds (cluster-wide.ts). Only the supervisor fills it in. */
     clusterWide,

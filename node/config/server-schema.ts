@@ -30,6 +30,12 @@ export const serverSchema = z.strictObject({
     .describe(
       'The memory of this node, from which it sizes the buffer pool and the redo log unless [mysqld] sets them: a size such as "32G", or "auto" for all memory of its host or container. The redo log gets at most 5 % of the disk, but at least 128 MiB. Without this setting the buffer pool has 128 MiB.',
     ),
+  cpu_priority: z
+    .enum(['auto', 'lower', 'off'])
+    .default('auto')
+    .describe(
+      "How the processes that vote and keep the lease get the processor before queries. With auto, the node raises their priority if it may, as under our systemd unit or as root, and in our image it lowers mysqld's instead. With lower, it always lowers mysqld's, which suits only a container or a machine where nothing else runs. With off, all processes keep the priority that the node was started with.",
+    ),
   components: z
     .array(component)
     .default([])
@@ -64,6 +70,8 @@ export const serverSchema = z.strictObject({
       'Read only when a cluster is created or adopted. true: privileges can be revoked for single schemas, root cannot write schema mysql, and `_` and `%` in a GRANT are no wildcards.',
     ),
 });
+
+export type CpuPriority = z.infer<typeof serverSchema>['cpu_priority'];
 
 export const serverSettingsOf = (raw: z.infer<typeof serverSchema>): ServerSettings => ({
   components: raw.components,

@@ -63,7 +63,7 @@ export type SupervisorOptions = Readonly<{
   clock: Clock;
   log: Logger;
   launcher?: Launcher;
-  /** Sets the scheduling policy of the proxy workers and mysqld. By default they inherit the supervisor's. */
+  /** Sets the scheduling policy and the priority of mysqld. By default it inherits the supervisor's. */
   scheduled?: Scheduling;
   /** How often each component is asked whether it is alive. Default: liveness.ts. */
   askEveryMs?: number;
@@ -183,7 +183,7 @@ export class Supervisor {
     this.#proxies = options.proxies.map((command, i) => {
       const name = options.proxies.length === 1 ? 'proxy' : `proxy-${i + 1}`;
       const fromProxy = (message: unknown, child: Child): Promise<void> => this.#fromProxy(child, message);
-      return component(name, scheduled(command), { up: lastView, message: fromProxy }, PROXY_PATIENCE);
+      return component(name, command, { up: lastView, message: fromProxy }, PROXY_PATIENCE);
     });
     const fromMonitor = (message: unknown): void => this.#fromMonitor(message);
     this.#monitor = component('monitor', options.monitor, { up: lastView, message: fromMonitor });

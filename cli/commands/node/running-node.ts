@@ -10,6 +10,7 @@ import { programArgs } from '../../../node/entry.ts';
 import { sampleOfViews } from '../../../node/monitor/cluster-sample.ts';
 import { APPLY_SIGNAL, type ApplyOutcome, writeApplyState } from '../../../node/process/apply-request.ts';
 import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/batch-scheduling.ts';
+import { arrangePriorities } from '../../../node/process/cpu-priority.ts';
 import type { Command } from '../../../node/process/launcher.ts';
 import { proxyCommands } from '../../../node/process/proxy-workers.ts';
 import {
@@ -120,6 +121,8 @@ export class RunningNode {
     writeSetup(this.#setup);
     for (const warning of config.warnings) log.warn(warning);
     this.#proxies = proxyCommands(componentOf('proxy', config, PROXY_RUNTIME), config, log);
+    const atQueryPriority = arrangePriorities(config.cpuPriority ?? 'auto', log);
+    const batched = config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING;
     const supervisor: Supervisor = new Supervisor({
       nodeDir: config.dataDir,
       config: reloaded.withClusterSettings(readCachedSettings(config.dataDir)) ?? config,
@@ -129,10 +132,10 @@ export class RunningNode {
       },
       binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
       agent: install === null ? null : componentOf('agent', config, AGENT_RUNTIME),
-      proxies: this.#proxies,
-      monitor: componentOf('monitor', config, BACKGROUND_RUNTIME),
-      archiver: componentOf('archiver', config, BACKGROUND_RUNTIME),
-      scheduled: config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING,
+      proxies: this.#proxies.map(batched),
+      monitor: atQueryPriority(componentOf('monitor', config, BACKGROUND_RUNTIME)),
+      archiver: atQueryPriority(componentOf('archiver', config, BACKGROUND_RUNTIME)),
+      scheduled: (command) => atQueryPriority(batched(command)),
       startFeed: (deliver) => startFeed(config, log, deliver),
       clock: systemClock,
       log,
