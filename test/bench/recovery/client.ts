@@ -5,6 +5,8 @@ import { eventually } from '../../support/wait.ts';
 import type { Sites } from './sites.ts';
 
 const RECONNECT_MS = 20;
+/** Hundreds of refused clients would otherwise keep this process too busy to time the writers. */
+const CROWD_RECONNECT_MS = 200;
 /** A run has no result if something takes longer than this. */
 export const WAIT_MS_MAX = 60_000;
 
@@ -17,8 +19,8 @@ export class Client implements Disposable {
   #lastError: unknown = 'no error';
   #isStopped = false;
 
-  constructor(sites: Sites, at: HostPort, sql: string, paceMs: number) {
-    void this.#run(sites, at, sql, paceMs);
+  constructor(sites: Sites, at: HostPort, sql: string, paceMs: number, connectsEachTime = false) {
+    void this.#run(sites, at, sql, paceMs, connectsEachTime);
   }
 
   /** Waits until the statement has succeeded `count` more times. */
@@ -35,7 +37,7 @@ export class Client implements Disposable {
     this.#connection?.destroy();
   }
 
-  async #run(sites: Sites, at: HostPort, sql: string, paceMs: number): Promise<void> {
+  async #run(sites: Sites, at: HostPort, sql: string, paceMs: number, connectsEachTime: boolean): Promise<void> {
     while (!this.#isStopped) {
       try {
         this.#connection = await sites.connect(at);
@@ -44,12 +46,13 @@ export class Client implements Disposable {
           await this.#connection.query(sql);
           this.answers.push({ at: performance.now(), tookMs: performance.now() - began });
           await pause(paceMs);
+          if (connectsEachTime) break;
         }
       } catch (error) {
         this.#lastError = error;
       }
       this.#connection?.destroy();
-      await pause(RECONNECT_MS);
+      await pause(connectsEachTime ? CROWD_RECONNECT_MS : RECONNECT_MS);
     }
   }
 }

@@ -3,16 +3,23 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { BUSY } from '../../../chaos/run/busy-readers.ts';
 import { starve } from '../../../chaos/run/starver.ts';
-import { kill, type NodeStatus } from '../../support/cluster.ts';
-import { limitCpu } from '../../support/faults/cgroups.ts';
+import { type HostPort, kill, type NodeStatus } from '../../support/cluster.ts';
+import { dedicateCpu, limitCpu } from '../../support/faults/cgroups.ts';
+import { eventually } from '../../support/wait.ts';
 import { linesOf } from '../hosts/host.ts';
 import { whenInterrupted } from '../interrupt.ts';
-import { Client } from './client.ts';
+import { Client, WAIT_MS_MAX } from './client.ts';
 import type { Sites } from './sites.ts';
 
 const HANG_THREADS = fileURLToPath(new URL('hang-threads.c', import.meta.url));
+/** The load leaves a replica that has become master, as that of the read-only port would. */
+const HEAVY_READ = "DO IF(@@super_read_only, BENCHMARK(300000, SHA2('x', 256)), SLEEP(5))";
+/** The other readers of a crowd are logging in. */
+const RUNNING_SHARE_MIN = 0.75;
+const LOOK_MS = 500;
 
 const endedBy = (end: () => Promise<void>): AsyncDisposable => ({ [Symbol.asyncDispose]: end });
 
@@ -49,6 +56,43 @@ export async function keepAtCpuLimit(sites: Sites, { id, mysql }: NodeStatus): P
   const fault = making.move();
   whenInterrupted(() => fault.disposeAsync());
   return fault;
+}
+
+/** Does the same with many readers, each of which connects for every query. One query may then take minutes. */
+export async function crowdWithReaders(
+  sites: Sites,
+  { id, mysql }: NodeStatus,
+  count: number,
+): Promise<AsyncDisposable> {
+  await using making = new AsyncDisposableStack();
+  const opening = eventually('a former master admits readers again', WAIT_MS_MAX, () => sites.connect(mysql));
+  const watcher = making.adopt(await opening, (connection) => connection.destroy());
+  making.defer(() => untilReadsHaveEnded(sites, mysql));
+  making.defer(dedicateCpu(await sites.processesOf(id), BUSY.cores));
+  for (let i = 0; i < count; i += 1) making.use(new Client(sites, mysql, HEAVY_READ, 0, true));
+  await eventually(
+    'the readers run',
+    WAIT_MS_MAX,
+    async () => (await heavyReadsOn(watcher)) >= count * RUNNING_SHARE_MIN,
+    LOOK_MS,
+  );
+  const fault = making.move();
+  whenInterrupted(() => fault.disposeAsync());
+  return fault;
+}
+
+async function heavyReadsOn(connection: Connection): Promise<number> {
+  const [sessions] = await connection.query<RowDataPacket[]>('SHOW PROCESSLIST');
+  return sessions.filter((row) => row['Info'] === HEAVY_READ).length;
+}
+
+/** mysqld runs a query to its end although the client has left, which would burden the next run. */
+async function untilReadsHaveEnded(sites: Sites, at: HostPort): Promise<void> {
+  const haveEnded = async (): Promise<boolean> => {
+    const connection = await sites.connect(at);
+    return (await heavyReadsOn(connection).finally(() => connection.destroy())) === 0;
+  };
+  await eventually('the reads have ended', 3 * WAIT_MS_MAX, haveEnded, LOOK_MS);
 }
 
 export async function overloadAll({ cluster }: Sites): Promise<AsyncDisposable> {

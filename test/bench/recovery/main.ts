@@ -18,7 +18,7 @@ const USAGE = `usage: npm run bench:recovery -- [--rows ROW,…] [--runs N] [--c
   --logs DIR      Keeps the nodes' logs there.
 
 rows:
-${ROWS.map(({ name, title }) => `  ${name.padEnd(16)}${title}`).join('\n')}`;
+${ROWS.map(({ name, title }) => `  ${name.padEnd(18)}${title}`).join('\n')}`;
 const NO_RESULT = Number.POSITIVE_INFINITY;
 
 const names = ROWS.map(({ name }) => name);

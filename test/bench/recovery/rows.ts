@@ -8,7 +8,7 @@ import { longestGap } from '../../support/workloads/writers.ts';
 import { bytesCarried, type LinkShape } from '../hosts/links.ts';
 import { median } from '../matrix.ts';
 import { Client, WAIT_MS_MAX } from './client.ts';
-import { hangMysqld, keepAtCpuLimit, loseHost, overloadAll } from './faults.ts';
+import { crowdWithReaders, hangMysqld, keepAtCpuLimit, loseHost, overloadAll } from './faults.ts';
 import type { Roles, Sites } from './sites.ts';
 
 export type Result = Readonly<{ value: number; detail: string }>;
@@ -35,6 +35,8 @@ const STEADY_WRITES = 5;
 const LOOK_MS = 100;
 /** An agent judges the load on its host by the last five seconds. */
 const OVERLOAD_MS = 6_000;
+/** A healthy master has to keep its lease for this long while the replicas are crowded. */
+const CROWDED_MS = 20_000;
 const RECENT_FAILOVERS = 3;
 const RECENT_MS = 300_000;
 const LARGE_BYTES = 100e6;
@@ -79,6 +81,7 @@ export const ROWS: readonly Row[] = [
     unit: 's',
     measure: hostLostWithBusyReplicas,
   },
+  ...[32, 128].flatMap(crowdRows),
   {
     name: 'hang-after',
     title: "the master's mysqld hangs after failovers and an overload",
@@ -98,6 +101,56 @@ export const ROWS: readonly Row[] = [
 function hostLostRow(roundTripMs: number, limit: number): Row {
   const title = `the master's host is lost, at a round trip of ${roundTripMs} ms`;
   return { name: `lost-${roundTripMs}`, title, limit, unit: 's', measure: (sites) => hostLost(sites, roundTripMs) };
+}
+
+function crowdRows(readers: number): readonly Row[] {
+  const crowd = `${readers} readers on each replica's 0.4 cores`;
+  return [
+    {
+      name: `readers-${readers}`,
+      title: `the longest pause of a healthy master, with ${crowd}`,
+      limit: DEFAULT_LEASE.leaseMs / 1000,
+      unit: 's',
+      measure: (sites) => withCrowdedReplicas(sites, readers, (roles) => keepsLease(sites, roles)),
+    },
+    {
+      name: `lost-readers-${readers}`,
+      title: `the master's host is lost, with ${crowd}`,
+      limit: 12,
+      unit: 's',
+      measure: (sites) =>
+        withCrowdedReplicas(sites, readers, (roles) =>
+          pauseAt(sites, roles, (master) => loseHost(sites, master, NEAR.roundTripMs), OVERLOAD_MS),
+        ),
+    },
+  ];
+}
+
+async function withCrowdedReplicas(
+  sites: Sites,
+  readers: number,
+  measure: (roles: Roles) => Promise<Result>,
+): Promise<Result> {
+  const roles = await sites.roles();
+  await using load = new AsyncDisposableStack();
+  const crowding = roles.replicas.map(async (replica) => load.use(await crowdWithReaders(sites, replica, readers)));
+  // If one crowd fails, the other must still be ended.
+  await Promise.allSettled(crowding);
+  await Promise.all(crowding);
+  return await measure(roles);
+}
+
+async function keepsLease(sites: Sites, { epoch, master }: Roles): Promise<Result> {
+  using writer = writerAt(sites, master);
+  await writer.untilAnswered(STEADY_WRITES);
+  await pause(CROWDED_MS);
+  await writer.untilAnswered(STEADY_WRITES);
+  await requireEpoch(sites, epoch);
+  const commitMs = median(writer.answers.map(({ tookMs }) => tookMs));
+  return {
+    value: longestPauseOf(writer) / 1000,
+    detail: `${writer.answers.length} commits took a median of ${commitMs.toFixed(1)} ms`,
+  };
 }
 
 async function hostLost(sites: Sites, roundTripMs: number): Promise<Result> {

@@ -39,6 +39,13 @@ export const limitMemory = (pids: readonly number[]): End =>
 export const limitCpu = (pids: readonly number[], cores: number): End =>
   confine('cpu', pids, [['cpu.cfs_quota_us', String(Math.round(cores * CPU_PERIOD_US)), '-1']]);
 
+/** Does the same, and makes sure that the processes get those cores even if the machine has other work. */
+export const dedicateCpu = (pids: readonly number[], cores: number): End =>
+  confine('cpu', pids, [
+    ['cpu.cfs_quota_us', String(Math.round(cores * CPU_PERIOD_US)), '-1'],
+    ['cpu.shares', '16384', '1024'],
+  ]);
+
 /** `path` is any file on the disk. */
 export function throttleDisk(pids: readonly number[], path: string): End {
   const disk = diskOf(path);
