@@ -6,6 +6,7 @@ const silentMaster = { mysqld: writable({ silentMs: 11_000 }) };
 const silentReplica = { mysqld: running({ silentMs: 30_000 }) };
 const late = { reason: 'it is late', sinceMs: 7_000 };
 const overdue = { view: view({ takeoverDue: true }) };
+const afterShedding = { ...overdue, masterlessMs: 500, shedMs: 500 };
 const reclone = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as const;
 const failed = { role: 'failed', failure: 'it has diverged', recloneCause: { kind: 'lostGtids' }, reclone } as const;
 
@@ -35,14 +36,14 @@ table('an overloaded host', [
   ['A replica that answers nothing is killed.', observe(silentReplica), 'recover', /30.0 s/],
   ['A starved node takes over as soon as the lease is over.', observe({ ...overdue, slowdown: 20 }), 'fence', null],
   [
-    'A starved node with a slow mysqld takes over.',
-    observe({ ...overdue, slowdown: 20, mysqld: running({ probeAgeMs: 2_000 }) }),
+    'A starved node with a slow mysqld takes over once it has shed its readers.',
+    observe({ ...afterShedding, slowdown: 20, mysqld: running({ probeAgeMs: 2_000 }) }),
     'fence',
     null,
   ],
   [
     'A starved node with a hung mysqld does not take over.',
-    observe({ ...overdue, slowdown: 20, mysqld: running({ probeAgeMs: 4_000 }) }),
+    observe({ ...afterShedding, slowdown: 20, mysqld: running({ probeAgeMs: 4_000 }) }),
     'wait',
     /not answered/,
   ],
