@@ -14,7 +14,7 @@ import { callerMay } from './kill-procedures.ts';
 import { lockFunctionStatements } from './lock-function.ts';
 
 /** Raise it with any change of a body, so that the next master of an existing cluster replaces the procedures. */
-export const ADMIN_VERSION = '(version 1)';
+export const ADMIN_VERSION = '(version 2)';
 
 const LOGS = ['slow', 'general', 'error', 'engine'];
 

@@ -131,6 +131,31 @@ const QUERIES = {
 /** The kinds of object that the procedure describes. */
 export const OBJECT_KINDS: readonly string[] = Object.keys(QUERIES);
 
+/** This further kind is for `switchover --warm`, and is not compared. */
+export const CACHED_INDEXES = 'cached indexes';
+
+/**
+ * Lists the cached leaf pages of each B-tree on stored columns, and all leaf pages of each index. INNODB_TABLES encodes
+ * special characters in its names, which the name of a table's own tablespace does not. The query is prepared, because
+ * MySQL cannot load a procedure that names innodb_index_stats.
+ */
+const CACHED_INDEX_QUERIES: readonly string[] = [
+  select(
+    `IF(t.SPACE_TYPE <> 'Single', ${text('t.NAME')}, ${text('s.NAME')})`,
+    "JSON_OBJECT('index', i.NAME, 'cached', c.N_CACHED_PAGES)",
+    `information_schema.INNODB_CACHED_INDEXES c
+     JOIN information_schema.INNODB_INDEXES i ON i.INDEX_ID = c.INDEX_ID AND i.SPACE = c.SPACE_ID
+     JOIN information_schema.INNODB_TABLES t ON t.TABLE_ID = i.TABLE_ID
+     LEFT JOIN (SELECT DISTINCT CAST(SPACE AS SIGNED) AS id, NAME FROM information_schema.INNODB_TABLESPACES_BRIEF) s
+       ON s.id = c.SPACE_ID WHERE i.TYPE <= 3 AND c.N_CACHED_PAGES > 0`,
+  ),
+  select(
+    "CONCAT(database_name, '/', table_name)",
+    "JSON_OBJECT('schema', database_name, 'table', table_name, 'index', index_name, 'pages', stat_value)",
+    "mysql.innodb_index_stats WHERE stat_name = 'n_leaf_pages' AND database_name NOT IN ('mysql', 'sys')",
+  ),
+];
+
 /** Many applications have EXECUTE on *.*, so the procedure checks its caller. */
 export const describeProcedureStatements = (version: string): readonly string[] => [
   `DROP PROCEDURE IF EXISTS mysql.${DESCRIBE_PROCEDURE}`,
@@ -143,6 +168,10 @@ export const describeProcedureStatements = (version: string): readonly string[] 
      CASE kind ${Object.entries(QUERIES)
        .map(([kind, queries]) => `WHEN '${kind}' THEN ${queries.join(' UNION ALL ')};`)
        .join('\n')}
+       WHEN '${CACHED_INDEXES}' THEN
+         PREPARE listing FROM ${sqlText(CACHED_INDEX_QUERIES.join(' UNION ALL '))};
+         EXECUTE listing;
+         DEALLOCATE PREPARE listing;
      END CASE;
    END`,
 ];

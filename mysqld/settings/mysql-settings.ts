@@ -126,6 +126,8 @@ export const DEFAULTS: readonly Setting[] = [
   // The I/O thread reconnects after this many seconds without data or heartbeats.
   { name: 'replica_net_timeout', value: '10' },
   { name: 'innodb_buffer_pool_size', value: '128M' },
+  // MySQL would reload only a quarter of the pool, and in a rolling restart the node may be master a moment later.
+  { name: 'innodb_buffer_pool_dump_pct', value: '100' },
   { name: 'innodb_redo_log_capacity', value: '100M', since: [8, 0, 30] },
   { name: 'innodb_log_file_size', value: '48M', until: [8, 0, 30] },
   // The clients of all nodes connect to the master, and an idle connection costs little.

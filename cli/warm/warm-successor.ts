@@ -1,0 +1,52 @@
+// The first part of `phxsql switchover --warm`.
+
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import { membersIn, type NodeState } from '../../node/status/status.ts';
+import type { StatusCollector, StatusSource } from '../../node/status/status-collector.ts';
+import { say } from '../output.ts';
+import { openPoolSession } from './pool-session.ts';
+import { warmPool } from './warm-pool.ts';
+
+const ASK_MS_MAX = 5_000;
+const WARM_MS_MAX = 600_000;
+/** The master's procedure is that of an older release. */
+const ER_SP_CASE_NOT_FOUND = 1339;
+
+/**
+ * Warms node `to`, or the best successor if that is 0, and returns the node that should take over.
+ * @throws PhxError MEMBER_REFUSED
+ */
+export async function warmSuccessor(source: StatusSource, collector: StatusCollector, to: number): Promise<number> {
+  const { status, replies } = await collector.poll(ASK_MS_MAX);
+  // The switchover itself says what is wrong with these.
+  if (status.master === null || status.master === to) return to;
+  const electionOf = ({ id }: NodeState): string | undefined =>
+    membersIn(replies).find(({ node }) => node === id)?.election;
+  const rank = (node: NodeState): number => Number(electionOf(node) !== 'prefer');
+  const [chosen] = status.nodes
+    .filter((node) => node.state === 'slave' && node.serving && node.kind === 'voter' && electionOf(node) !== 'never')
+    .filter(({ notes }) => !notes.some(({ about }) => about === 'maintenance'))
+    .filter(({ id, suspect }) => (to === 0 ? suspect === undefined : id === to))
+    .sort((a, b) => rank(a) - rank(b) || (b.executedIndex ?? 0) - (a.executedIndex ?? 0));
+  const { nodes } = await collector.ask(ASK_MS_MAX);
+  const [master, successor] = [status.master, chosen?.id].map((wanted) => nodes.find(({ id }) => id === wanted));
+  if (master === undefined || successor === undefined) {
+    const who = to === 0 ? 'No node is' : `Node ${to} is not`;
+    throw new PhxError('MEMBER_REFUSED', `${who} a healthy replica that may become master.`, {
+      hint: 'Run `phxsql status` to see the state of each node.',
+    });
+  }
+  say(`Warming the buffer pool of node ${successor.id}. Node ${master.id} stays the master meanwhile.`);
+  try {
+    using from = await openPoolSession(master, source.security, WARM_MS_MAX);
+    using into = await openPoolSession(successor, source.security, WARM_MS_MAX + ASK_MS_MAX);
+    await warmPool(from.query, into.query, WARM_MS_MAX, say);
+  } catch (error) {
+    const reason = sqlErrno(error) === ER_SP_CASE_NOT_FOUND ? 'the master runs an older release' : reasonOf(error);
+    throw new PhxError('MEMBER_REFUSED', `Cannot warm node ${successor.id}: ${reason}.`, {
+      hint: 'Without --warm, the switchover goes ahead with the buffer pool as it is.',
+    });
+  }
+  return successor.id;
+}
