@@ -43,6 +43,7 @@ import {
 } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
+import { awaitPoolReload } from '../../warm/pool-reload.ts';
 import { isAtTerminal } from './long-statements.ts';
 import { keepsContainerAlive, requestFullRestart } from './restart-in-place.ts';
 import { makeWay, requireFreeWay } from './switchover.ts';
@@ -110,6 +111,7 @@ export async function restartNodes(nodes: readonly number[], flags: RestartOptio
     });
     left.delete(node);
     done.push(node);
+    await awaitPoolReload(source, collector, node, flags.timeout * 1000);
   }
   await report(flags.json, { restarted: done, ...killedField(killed) }, `restarted ${list(done)}`);
   const waiting = flags.appliesConfig ? awaitingRestart((await collector.ask(ASK_MS_MAX)).replies) : [];

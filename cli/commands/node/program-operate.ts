@@ -35,8 +35,9 @@ export function addSwitchoverCommand(program: Command): void {
       'how long open transactions may take, in seconds or with a unit (default: [proxy] drain_ms, which is 1s)',
       drainTime,
     )
+    .option('--warm', "first read the indexes that the master caches into the next master's buffer pool")
     .option('--force', 'switch over even if the master may hold writes that are not in the log; it keeps its data')
-    .option('--timeout <seconds>', 'give up after this long, not counting the drain', integer, 10)
+    .option('--timeout <seconds>', 'give up after this long, not counting the warming and the drain', integer, 10)
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', "a node's configuration file, instead of --dir")
     .addHelpText(
@@ -68,7 +69,12 @@ export function addRestartCommand(node: Command): void {
     .option('--all', 'restart all nodes, the master last')
     .option('--new-data', "clone another node's data; the old data directory is set aside, as after a divergence")
     .option('--force', 'restart even if no node can take over, or a newer MySQL cannot read some objects')
-    .option('--timeout <seconds>', 'how long to wait for each node to be healthy again', integer, 120)
+    .option(
+      '--timeout <seconds>',
+      'how long to wait for each node to be healthy again, and then for its buffer pool',
+      integer,
+      120,
+    )
     .option('--json', 'print the restarted nodes as JSON')
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', "a node's configuration file, instead of --dir")

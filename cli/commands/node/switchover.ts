@@ -10,12 +10,14 @@ import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { isVerbose, print, printJson, say, worded } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
+import { warmSuccessor } from '../../warm/warm-successor.ts';
 import { type Consent, confirmLongStatements, requireNoReplicatedDdl } from './long-statements.ts';
 
 export type SwitchoverOptions = Readonly<{
   json?: true;
   yes?: true;
   force?: true;
+  warm?: true;
   drain?: number;
   timeout: number;
   dir: string;
@@ -28,9 +30,14 @@ const EXIT_UNKNOWN = 3;
 export async function switchover(to: number, flags: SwitchoverOptions): Promise<void> {
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
+  let successor = to;
+  const prepare = async (): Promise<void> => {
+    if (flags.warm) successor = await warmSuccessor(source, collector, to);
+    await confirmLongStatements(source, flags);
+  };
   const result =
-    (await earlyRefusal(source, collector, flags)) ??
-    (await requestSwitchover(source, collector, to, flags.timeout * 1000, say, {
+    (await earlyRefusal(collector, prepare)) ??
+    (await requestSwitchover(source, collector, successor, flags.timeout * 1000, say, {
       drainMs: flags.drain,
       force: flags.force,
     }));
@@ -42,12 +49,11 @@ export async function switchover(to: number, flags: SwitchoverOptions): Promise<
 
 /** Returns the command's own refusal in the form of the master's, so that `--json` has one shape. */
 async function earlyRefusal(
-  source: StatusSource,
   collector: StatusCollector,
-  flags: Consent,
+  prepare: () => Promise<void>,
 ): Promise<SwitchoverResult | null> {
   try {
-    await confirmLongStatements(source, flags);
+    await prepare();
     return null;
   } catch (error) {
     if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;

@@ -171,6 +171,16 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(after.nodes.map(({ pids }) => pids.mysqld)).toEqual(before.nodes.map(({ pids }) => pids.mysqld));
   });
 
+  test('with --warm, the node that has read the indexes takes over', async () => {
+    const { master } = await cluster.healthy();
+    expect(await switchover('9', '--warm')).toMatchObject({ result: 'refused', to: master });
+    const { result, to } = await switchover('--warm');
+    expect(result).toBe('done');
+    const scans = `SELECT 1 FROM performance_schema.events_statements_summary_by_digest
+      WHERE QUERY_SAMPLE_TEXT LIKE 'SELECT /*+%SUM(1) FROM _kills_%' AND SUM_ROWS_EXAMINED > 0`;
+    expect(await cluster.adminQuery(to, scans)).not.toEqual([]);
+  });
+
   test('no acknowledged commit is lost and all three nodes are equal', async () => {
     await writers.stop();
     await cluster.converged();
