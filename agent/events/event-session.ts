@@ -1,6 +1,6 @@
 // The SQL session in which the master alters scheduled events.
 
-import { isAtConnectionLimit } from '../../mysqld/host/admin-connection.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { MysqldAdmin } from '../../mysqld/mysqld-admin.ts';
 import { isLockError, type RunStatements } from '../../mysqld/objects/event-states.ts';
 
@@ -24,7 +24,7 @@ export class EventSession implements Disposable {
       if (own !== undefined) return new EventSession((statements) => own.run(statements, STATEMENT_MS_MAX), own);
     } catch (error) {
       own?.destroy();
-      if (!isAtConnectionLimit(error)) throw error;
+      if (!(error instanceof PhxError) || error.code !== 'MYSQL_DOWN') throw error;
     }
     return new EventSession((statements) => admin.runInBackground(statements, STATEMENT_MS_MAX), null);
   }
