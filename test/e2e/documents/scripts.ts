@@ -411,6 +411,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench:size', /empty: idle/),
   until('npm run bench:recovery', /run 1: \d/),
   until('node test/bench/probes/applier-deadlock.ts', /The longest standstill was \d+ ms/),
+  until('node test/bench/probes/cpu-priority.ts', /p99/),
   until('npm run bench:proposals', /renewals only: \d/),
   until('npm run bench:store', /times written/),
   until('node test/bench/probes/catch-up.ts', /MB in appends/),
