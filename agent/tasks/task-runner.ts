@@ -6,11 +6,11 @@ import { BatchedApply } from '../applier/batched-apply.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
 import type { TaskContext } from '../shared/context.ts';
 import { TaskCosts } from '../shared/task-costs.ts';
-import { StandbyUpkeep } from '../standby/standby-upkeep.ts';
 import { DeletionWatch } from './deletion-watch.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { Pace } from './pace.ts';
 import { SafetyChecks } from './safety-checks.ts';
+import { StandbyUpkeep } from './standby-upkeep.ts';
 import type { Duty, Work } from './task.ts';
 
 /**

@@ -2,8 +2,8 @@
 
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { openEpoch, type TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from '../tasks/task.ts';
-import { StandbyAccounts } from './standby-accounts.ts';
+import { StandbyAccounts } from '../standby/standby-accounts.ts';
+import { Interval, type Task, type Work } from './task.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 const PASSWORDS_EVERY_MS = 500;
