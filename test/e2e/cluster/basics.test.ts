@@ -11,7 +11,9 @@ import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
 describe('a running cluster', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await TestCluster.start({ config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n` });
+    cluster = await TestCluster.start({
+      config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n[server]\ncpu_priority = "auto"\n`,
+    });
   });
   afterAll(async () => {
     await cluster?.destroy();
