@@ -174,6 +174,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql verify --report-only
     phxsql verify --json --report-only
     phxsql events --kind check
+    phxsql events --kind session
     phxsql repair --from 1
     phxsql repair 1 --from 2
     phxsql upgrade finalize`),
