@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
+import { readRecord, writeRecord } from '../../../agent/events/scheduler-record.ts';
 import { Prng } from '../../../base/prng.ts';
 import { afterDefinition, type DisabledEvents } from '../../../binlogsvr/state/disabled-events.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
@@ -154,4 +155,23 @@ test('we compute the same times as the scheduler, which makes up for a run after
     );
     return true;
   });
+});
+
+test("the scheduler's stored record opens, and the next one applies on a replica that lacks the table", async () => {
+  await using server = await writableMysqld(0);
+  const run = (statements: readonly string[]) => Array.fromAsync(statements, (sql) => server.query<Row>(sql));
+  await server.query(readFileSync(join(import.meta.dirname, 'testdata', 'scheduler-record-1.sql'), 'utf8'));
+  expect(await readRecord(run)).toEqual({ epoch: 4, state: 'stopped', since: 1798761600 });
+
+  const [binlog] = (await server.query<Row>('SHOW BINARY LOGS')).slice(-1);
+  const next = { epoch: 5, state: 'starting', since: 1798761600 } as const;
+  await writeRecord(run, next);
+  expect(await readRecord(run)).toEqual(next);
+  const logged = await server.query<Row>(
+    `SHOW BINLOG EVENTS IN '${binlog?.['Log_name']}' FROM ${binlog?.['File_size']}`,
+  );
+  expect(JSON.stringify(logged).match(/CREATE TABLE IF NOT EXISTS|\w+_rows/g)).toEqual([
+    'CREATE TABLE IF NOT EXISTS',
+    'Write_rows',
+  ]);
 });

@@ -6,6 +6,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
+const LAST_RECORD = '(SELECT * FROM mysql.phxsql_event_scheduler ORDER BY id DESC LIMIT 1) AS last';
 const EVENTS = count(400, 32);
 /** The events are due in this many consecutive seconds. */
 const SECONDS = count(12, 8);
@@ -55,7 +56,7 @@ async function expectOnceOrNamed(
   await until(Math.max(...dueTimes.values()));
   const { epoch } = await cluster.status();
   await eventually('all events have run or are named', 60_000, async () => {
-    expect(await sql('SELECT epoch, state FROM mysql.phxsql_event_scheduler')).toEqual([{ epoch, state: 'running' }]);
+    expect(await sql(`SELECT epoch, state FROM ${LAST_RECORD}`)).toEqual([{ epoch, state: 'running' }]);
     const doubtful = await named('doubtful');
     const runs = (await sql<{ name: string }>(`SELECT name FROM ${schema}.runs`)).map(({ name }) => name);
     const skipped = [...dueTimes].filter(([name]) => !runs.includes(name));
@@ -76,7 +77,7 @@ async function slowSwitchover(schema: string, isUndone: boolean): Promise<number
   await client.query(`BEGIN; INSERT INTO ${schema}.runs (name) VALUES ('the client')`);
   const switching = cluster.refused('switchover', String(successor!.id), '--drain', '30s', '--timeout', '60', '--json');
   const stoppedAt = await eventually('the scheduler has stopped', 60_000, async () => {
-    const stopped = "SELECT since FROM mysql.phxsql_event_scheduler WHERE state = 'stopped'";
+    const stopped = `SELECT since FROM ${LAST_RECORD} WHERE state = 'stopped'`;
     return (await cluster.adminQuery<{ since: number }>(master.id, stopped))[0]?.since;
   });
   await until(stoppedAt + 3);
@@ -121,7 +122,7 @@ test('after a crash, they run or are named', async () => {
   await until(Math.min(...dueTimes.values()) + 1);
   await cluster.killNode(master as number);
   const since = await eventually('the next scheduler', 60_000, async () => {
-    const [row] = await sql<{ since: number }>(`SELECT since FROM mysql.phxsql_event_scheduler WHERE epoch > ${epoch}`);
+    const [row] = await sql<{ since: number }>(`SELECT since FROM ${LAST_RECORD} WHERE epoch > ${epoch}`);
     return row?.since;
   });
   await expectOnceOrNamed('crashed', dueTimes, since);
