@@ -338,6 +338,8 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
         'rpl_semi_sync_source_enabled=OFF',
       ],
     });
+    // The master would otherwise revoke the privilege before the replica has connected.
+    await cluster.cli(['config', 'set', 'server.privileged_accounts=["stranger@%"]']);
     await cluster.adminQuery(
       master.id,
       "CREATE USER stranger IDENTIFIED BY 'x'; GRANT REPLICATION SLAVE ON *.* TO stranger",
