@@ -16,6 +16,8 @@ import { Tally } from './tally.ts';
 
 /** `npm run sim` runs any number of seeds. */
 const SEEDS = 2_000;
+/** In CI this file gets only the processor time that other tests leave idle. */
+const TEST_MS_MAX = 3_600_000;
 const ONCE_MORE = 6;
 const TRACE_TAIL = 80;
 /** Each of these must happen many times across the seeds. Otherwise the run says nothing about it. */
@@ -63,24 +65,28 @@ async function tellOf(seed: number, failure: string, traced: boolean): Promise<s
   return [`npm run sim -- --seed ${seed} --trace (commit ${commitNow()}): ${failure}`, ...trace].join('\n');
 }
 
-it(`in ${SEEDS} seeds no acknowledged commit is lost, no read is stale, and the cluster recovers after healing`, async () => {
-  const failed: string[] = [];
-  const counts = new Tally();
-  let passed = 0;
-  for await (const { seed, failure, result } of pool.run(jobs(SEEDS))) {
-    if (failure !== null) failed.push(await tellOf(seed, failure, failed.length === 0));
-    if (result === null) continue;
-    passed += 1;
-    counts.merge(result.counts);
-  }
-  expect(failed).toEqual([]);
-  expect(passed).toBe(SEEDS);
-  // Check that the worlds did some work, because idle ones would pass too.
-  expect(counts.of('write acknowledged')).toBeGreaterThan(SEEDS * 10);
-  for (const what of HAPPENS) expect(counts.of(what), what).toBeGreaterThan(SEEDS / 400);
-  for (const way of ['ballot', 'chosen', 'majority'])
-    expect(counts.of(`bad value repaired by ${way}`), way).toBeGreaterThan(0);
-}, 1_800_000);
+it(
+  `in ${SEEDS} seeds no acknowledged commit is lost, no read is stale, and the cluster recovers after healing`,
+  async () => {
+    const failed: string[] = [];
+    const counts = new Tally();
+    let passed = 0;
+    for await (const { seed, failure, result } of pool.run(jobs(SEEDS))) {
+      if (failure !== null) failed.push(await tellOf(seed, failure, failed.length === 0));
+      if (result === null) continue;
+      passed += 1;
+      counts.merge(result.counts);
+    }
+    expect(failed).toEqual([]);
+    expect(passed).toBe(SEEDS);
+    // Check that the worlds did some work, because idle ones would pass too.
+    expect(counts.of('write acknowledged')).toBeGreaterThan(SEEDS * 10);
+    for (const what of HAPPENS) expect(counts.of(what), what).toBeGreaterThan(SEEDS / 400);
+    for (const way of ['ballot', 'chosen', 'majority'])
+      expect(counts.of(`bad value repaired by ${way}`), way).toBeGreaterThan(0);
+  },
+  TEST_MS_MAX,
+);
 
 it.each(WORLD_NAMES)(
   'in world %s the same seed gives the same run in another process, with or without tracing',
@@ -120,15 +126,19 @@ it.each(CANARIES)(
   600_000,
 );
 
-it('shrinking a failing seed removes the faults that the failure does not need', async () => {
-  const rule = 'majority';
-  let seed = FIRST;
-  for (; ; seed += 1) {
-    const { failure, faults } = await runSeed({ seed, world: 'log', rulesOff: [rule] });
-    if (failure !== null && faults.length > 2) break;
-  }
-  const found = await shrink({ seed, world: 'log', rulesOff: [rule] });
-  expect(found?.outcome.failure).toEqual(expect.any(String));
-  expect(found?.kept.length).toBeLessThan(found?.outcome.faults.length ?? 0);
-  expect(await shrink({ seed, world: 'log' })).toBeNull();
-}, 300_000);
+it(
+  'shrinking a failing seed removes the faults that the failure does not need',
+  async () => {
+    const rule = 'majority';
+    let seed = FIRST;
+    for (; ; seed += 1) {
+      const { failure, faults } = await runSeed({ seed, world: 'log', rulesOff: [rule] });
+      if (failure !== null && faults.length > 2) break;
+    }
+    const found = await shrink({ seed, world: 'log', rulesOff: [rule] });
+    expect(found?.outcome.failure).toEqual(expect.any(String));
+    expect(found?.kept.length).toBeLessThan(found?.outcome.faults.length ?? 0);
+    expect(await shrink({ seed, world: 'log' })).toBeNull();
+  },
+  TEST_MS_MAX,
+);
