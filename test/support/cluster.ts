@@ -21,13 +21,14 @@ import type { NodeState } from '../../node/status/status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.ts';
+import { createWithCachedTemplate } from './cached-template.ts';
 import { nodeLogs, TEST_ROOT_PASSWORD } from './node-logs.ts';
 import { eventually } from './wait.ts';
 
 const run = promisify(execFile);
 export const BIN = fileURLToPath(new URL('../../bin/phxsql.js', import.meta.url));
 /** The program that starts clusters. It is the build from build.ts, or the sources for benchmarks and chaos runs. */
-const program = (): string => process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
+export const program = (): string => process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
 
 const STATUS_MS = 5000;
 
@@ -115,6 +116,8 @@ export class TestCluster implements AsyncDisposable {
       config?: string;
       /** Leaves `pause_ms` of the background check to the configuration. */
       defaultCheck?: boolean;
+      /** Lets `cluster start` create the whole directory, as it also does with `program` or `startEnv`. */
+      fromNothing?: boolean;
       /** A folder with a MySQL to use in place of the default one. */
       mysql?: string;
       /** bin/phxsql.js of another checkout. */
@@ -129,6 +132,8 @@ export class TestCluster implements AsyncDisposable {
     if (options.defaultCheck) delete cluster.#env['PHXSQL_CHECK_PAUSE_MS'];
     if (options.program !== undefined) cluster.#program = options.program;
     if (options.mysql !== undefined) cluster.#env = { ...cluster.#env, PHXSQL_MYSQLD: options.mysql };
+    if (!options.fromNothing && options.program === undefined && options.startEnv === undefined)
+      await createWithCachedTemplate(cluster.dir, options.nodes ?? 3, cluster.offset);
     try {
       const nodes = ['--nodes', String(options.nodes ?? 3)];
       const ports = ['--port-offset', String(cluster.offset)];

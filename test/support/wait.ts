@@ -5,6 +5,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 const SAID_MAX = 4;
 /** The last poll starts at the deadline and may take this long. */
 const LAST_LOOK_MS = 1_000;
+/** A costly poll is followed by a longer pause, so that it leaves the processor to the work that it waits for. */
+const PAUSE = { msMin: 25, msMax: 150, perMsOfPoll: 8 } as const;
+
+const pauseAfter = (pollMs: number): number => Math.min(PAUSE.msMax, Math.max(PAUSE.msMin, PAUSE.perMsOfPoll * pollMs));
 
 /**
  * Polls until `check` returns something other than false, null or undefined. A result that comes too late does not
@@ -14,12 +18,13 @@ export async function eventually<T>(
   what: string,
   timeoutMs: number,
   check: () => Promise<T | false | null | undefined> | T | false | null | undefined,
-  everyMs = 25,
+  everyMs?: number,
 ): Promise<T> {
   const end = Date.now() + timeoutMs;
   /** The distinct error messages, with the newest last. */
   const said = new Set<string>();
   for (;;) {
+    const began = Date.now();
     try {
       const value = await check();
       if (value !== false && value !== null && value !== undefined) {
@@ -35,6 +40,6 @@ export async function eventually<T>(
       const last = [...said].slice(-SAID_MAX).join('; then: ');
       throw new Error(`${what}: not within ${timeoutMs} ms (${last || 'condition not met'})`);
     }
-    await pause(Math.max(1, Math.min(everyMs, end - Date.now())));
+    await pause(Math.max(1, Math.min(everyMs ?? pauseAfter(Date.now() - began), end - Date.now())));
   }
 }

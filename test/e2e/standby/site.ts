@@ -7,7 +7,7 @@ import { expect } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
-import { BIN, TestCluster } from '../../support/cluster.ts';
+import { program, TestCluster } from '../../support/cluster.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -19,7 +19,7 @@ export type Ran = Readonly<{ code: number; stdout: string; stderr: string }>;
 
 export function phxsql(...args: string[]): Promise<Ran> {
   const env = { ...process.env, PHXSQL_ROOT_PASSWORD: 'test root password' };
-  return promisify(execFile)(process.execPath, [BIN, ...args], { env, timeout: 200_000 }).then(
+  return promisify(execFile)(process.execPath, [program(), ...args], { env, timeout: 200_000 }).then(
     (output) => ({ code: 0, ...output }),
     (error: Ran) => error,
   );

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { OfflineServer } from '../../../mysqld/host/offline-server.ts';
-import { BIN, kill, runToEnd, type TestCluster } from '../cluster.ts';
+import { kill, program, runToEnd, type TestCluster } from '../cluster.ts';
 import { testMysqlInstall } from '../mysqld.ts';
 import { type Contents, contentsOf, differenceOf, type Query } from './contents.ts';
 
@@ -73,7 +73,7 @@ export async function beginRestore(cluster: TestCluster) {
       await cluster.cli(['backup', 'archive', '--to', target]);
       using restored = mkdtempDisposableSync(join(work.path, 'restored-'));
       const where = ['--dir', restored.path, '--port-offset', String(cluster.offset + 50)];
-      const output = await runToEnd(process.execPath, [BIN, 'restore', '--from', target, ...where], 900_000);
+      const output = await runToEnd(process.execPath, [program(), 'restore', '--from', target, ...where], 900_000);
       const datadir = join(restored.path, 'node-1', 'mysql');
       const options = { install: testMysqlInstall(), datadir, args: ['--skip-log-bin'], clock: systemClock };
       await using server = await OfflineServer.start(options);

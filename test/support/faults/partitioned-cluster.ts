@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Cut } from '../../../chaos/run/target.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
-import { BIN } from '../cluster.ts';
+import { program } from '../cluster.ts';
 import { Hosts, type RunOptions, type Said } from '../hosts.ts';
 import { eventually } from '../wait.ts';
 
 const WRITER = fileURLToPath(new URL('../workloads/timed-writer.ts', import.meta.url));
-const PHXSQL = `${process.execPath} ${process.env['PHXSQL_TEST_PROGRAM'] ?? BIN}`;
+const PHXSQL = `${process.execPath} ${program()}`;
 const CLIENT = 'client';
 
 /** An acknowledged write: when it was acknowledged, through which node's port, and on which master. */
