@@ -120,11 +120,13 @@ async function start(subject: Subject): Promise<Figures> {
   const replica = await aReplica(subject);
   await subject.run('node', 'stop', replica);
   const ours = await subject.run('node', 'start', replica);
+  await subject.cluster.killAll();
+  const startAll = await subject.run('cluster', 'start', '--detach');
   using home = mkdtempDisposableSync(join(tmpdir(), 'phx-stock-'));
   const stock = await referenceServer(subject.size, home.path);
   const stockStart = await secondsOf(() => stock.start([`--innodb-buffer-pool-size=${BUFFER_POOL}`]));
   await stock.kill();
-  return { start: ours, stockStart };
+  return { start: ours, startAll, stockStart };
 }
 
 async function reclone(subject: Subject): Promise<Figures> {

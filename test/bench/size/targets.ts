@@ -1,5 +1,6 @@
 // Lists the figures of `npm run bench:size`, and their limits at the large size.
 
+import { recoveryMsMax } from '../../../base/recovery-time.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import type { Size } from '../../support/reference/shape.ts';
 
@@ -10,7 +11,7 @@ type Target = Readonly<{ label: string; limit?: Limit }>;
 const TWICE_EMPTY: Limit = { times: 2, of: 'empty' };
 const LINEAR: Limit = { times: 12, of: 'usual' };
 /** This is the recovery time of docs/SAFETY.md, without a round trip or a backlog. */
-const RECOVERY_S = (2 * DEFAULT_LEASE.leaseMs) / 1000 + 3;
+const RECOVERY_S = recoveryMsMax({ leaseMs: DEFAULT_LEASE.leaseMs, roundTripMs: 0, backlogMs: 0 }) / 1000;
 
 const TARGETS = {
   idleMaster: { label: 'idle master, % of a core', limit: TWICE_EMPTY },
@@ -26,6 +27,7 @@ const TARGETS = {
   masterChanges: { label: 'changes of master then', limit: 1 },
   poolsBack: { label: 'time until every connection has served again, s' },
   start: { label: "a node's start, s", limit: LINEAR },
+  startAll: { label: 'start of all nodes after they were killed, s', limit: LINEAR },
   stockStart: { label: "a stock server's start, s" },
   reclone: { label: 're-clone, s', limit: LINEAR },
   verify: { label: '`verify`, s', limit: LINEAR },

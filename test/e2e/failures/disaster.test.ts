@@ -2,13 +2,13 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { recoveryMsMax } from '../../../base/recovery-time.ts';
+import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { slownessNow } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
-/** Most of this time goes to three mysqlds that start at once. Where they take longer, the cluster may too. */
-const RESUMED_MS_MAX = 15_000;
+const RECOVERY_MS = recoveryMsMax({ leaseMs: DEFAULT_LEASE.leaseMs, roundTripMs: 0, backlogMs: 0 });
 /** Polling the status more often would take processor time from the start that is being timed. */
 const LOOK_MS = 300;
 
@@ -109,7 +109,7 @@ describe('losing more nodes than the cluster tolerates', () => {
     expect(new Set(await cluster.checksums('ua')).size).toBe(1);
   });
 
-  test('after kill -9 of the whole cluster under load, no acknowledged commit is lost and a master is elected within 15 s', async () => {
+  test('after kill -9 of the whole cluster under load, no acknowledged commit is lost and a master follows the first mysqld within the recovery time', async () => {
     const { nodes } = await cluster.converged();
     const writers = await Writers.start(
       cluster,
@@ -120,11 +120,11 @@ describe('losing more nodes than the cluster tolerates', () => {
     await writers.firstAckAfter(Date.now() + 1000, 15_000);
     await cluster.killAll();
     await writers.stop();
-    const withinMs = RESUMED_MS_MAX * (await slownessNow());
-    const startedAt = Date.now();
     const resumed = cluster.resume();
-    await eventually('a master', withinMs, async () => (await cluster.status()).master !== null, LOOK_MS);
-    console.log(`master ${Date.now() - startedAt} ms after cluster start, of ${Math.round(withinMs)}`);
+    // The time to start the processes depends on the machine, and `npm run bench:size` measures it.
+    const anyAnswer = () => Promise.any(nodes.map(({ id }) => cluster.adminQuery(id, 'SELECT 1')));
+    await eventually('the first mysqld', 60_000, anyAnswer, LOOK_MS);
+    await eventually('a master', RECOVERY_MS, async () => (await cluster.status()).master !== null, LOOK_MS);
     await resumed;
     await cluster.converged();
     for (const { id } of nodes) expect(await writers.check(id)).toEqual({ lost: [], invented: [] });
