@@ -1,6 +1,7 @@
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { keepCompiledCode } from './cli/compile-cache.ts';
 import { SlowestFiles } from './test/support/slowest-files.ts';
 
 /*
@@ -14,6 +15,8 @@ import { SlowestFiles } from './test/support/slowest-files.ts';
  * So a new end-to-end file runs in CI and not in `npm test`, unless it is added to BASICS. PHXSQL_COUNTS=large
  * chooses the large counts, and gives each end-to-end file the machine to itself.
  */
+
+keepCompiledCode(); // The workers inherit the cache.
 
 const tier = process.env['PHXSQL_TIER'];
 const full = tier === 'full';
@@ -56,8 +59,11 @@ const NEED_TOOLS = [
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{accounts,agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
-  'test/e2e/cluster/{reference,reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
-  'test/e2e/{backup/partial-restore,backup/point-in-time,check/kept-data,failures/mistakes,failures/power-cut,standby/promotion}.test.ts',
+  'test/e2e/cluster/{reference,repaired-rows,reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
+  'test/e2e/backup/{partial-restore,point-in-time}.test.ts',
+  'test/e2e/check/{kept-data,upkeep}.test.ts',
+  'test/e2e/failures/{cut-off-node,forced-shutdown,mistakes,power-cut}.test.ts',
+  'test/e2e/standby/{promotion,replica-source}.test.ts',
 ];
 
 const ONLY_IN_FULL = ['test/{e2e,integration}/**/*.full.test.ts'];
@@ -93,6 +99,8 @@ function include(patterns: readonly string[], except: readonly string[] = []): s
 }
 
 const unit = {
+  // Node loads the sources itself. Under Vite every use of an import calls a getter, which slows down the simulator.
+  experimental: { viteModuleRunner: false, nodeLoader: false },
   maxWorkers: availableParallelism(),
   sequence: { groupOrder: 0 },
   testTimeout: full || large ? 1_800_000 : 60_000,

@@ -123,7 +123,7 @@ it.each(CANARIES)(
     const found = await hunt(canary, pool);
     expect(isCaught(canary, found), JSON.stringify(found)).toBe(true);
   },
-  600_000,
+  TEST_MS_MAX,
 );
 
 it(

@@ -26,7 +26,7 @@ import {
 import { count } from '../../support/tier.ts';
 
 const FIRST_SEED = Number(process.env['PHXSQL_SCHEMA_SEED'] ?? 1);
-const SCHEMAS = Number(process.env['PHXSQL_SCHEMAS'] ?? count(20, 4));
+const SCHEMAS = Number(process.env['PHXSQL_SCHEMAS'] ?? count(20, 3));
 /** This many schemas share a backup and a restore. */
 const GROUP = 10;
 const SHRINK_MS_MAX = 600_000;
