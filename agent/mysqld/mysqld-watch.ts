@@ -304,7 +304,9 @@ export class MysqldWatch {
       watched.progress = progress;
       watched.progressAt = this.#clock.now();
     }
-    return this.#clock.now() - watched.progressAt;
+    // Any probe may catch a commit in its usual wait. If the next probe is late, that commit may have ended long ago.
+    const isSeenTwice = watched.isHeldUp && watched.waitingSince !== watched.probe.answeredAt;
+    return isSeenTwice ? this.#clock.now() - watched.progressAt : 0;
   }
 
   /** `storeSet` and `xa` are the store's state at the time `storeSetAsOf`. */

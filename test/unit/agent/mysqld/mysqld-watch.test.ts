@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { HEALTH_AGE_MS_MAX } from '../../../../agent/health/health.ts';
 import { BUSY_MS_MAX, CHANNEL_EVERY_MS, MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
 import { watchMode } from '../../../../agent/watch-mode.ts';
+import { monoMs } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import type { MysqldAdmin } from '../../../../mysqld/mysqld-admin.ts';
 import type { AgentRole } from '../../../../proto/binlogsvr-types.ts';
@@ -97,6 +98,22 @@ test('a master too busy for its probes is not silent while it answers pings, for
   mysqld.probes = false;
   expect(await silence(BUSY_MS_MAX)).toBeLessThan(HEALTH_AGE_MS_MAX);
   expect(await silence(4000)).toBeGreaterThan(3000);
+});
+
+test.each([
+  [1, 0],
+  [2, 4000],
+])('commits that %i probes saw waiting count as stuck for %i ms when no further probe returns', async (probes, ms) => {
+  const { mysqld, watch, silence } = await watching('master');
+  for (let i = 0; i < probes; i += 1) {
+    const { answeredAt, semiSync } = mysqld.answer;
+    mysqld.answer = probe({ answeredAt: monoMs(answeredAt + 1), semiSync: { ...semiSync, waiting: 1 } });
+    await watch.probeNow();
+  }
+  mysqld.probes = false;
+  watch.stuckMs(0);
+  await silence(4000);
+  expect(watch.stuckMs(0)).toBe(ms);
 });
 
 test('a master that answers nothing is silent from its last answer on', async () => {
