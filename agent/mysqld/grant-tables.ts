@@ -32,6 +32,8 @@ const WRITTEN_TABLES = GRANT_TABLES.slice(0, 4);
 
 export const SERVICE_ACCOUNTS: readonly ServiceAccount[] = [...CLUSTER_ACCOUNTS, ...MYSQL_ACCOUNTS];
 const IS_SERVICE_ACCOUNT = `User IN (${SERVICE_ACCOUNTS.map(({ user }) => sqlText(user)).join(', ')})`;
+/** The keys of most grant tables begin with the host, so this condition saves a scan of all accounts. */
+const IS_SERVICE_HOST = `Host IN (${[...new Set(SERVICE_ACCOUNTS.map(({ host }) => sqlText(host)))].join(', ')})`;
 
 /**
  * A privilege that the agent never uses. A repair takes it away first and grants it last, so that the next master
@@ -66,7 +68,7 @@ function checksumOf(table: string): string {
   const columns = CHECKED_COLUMNS[table];
   if (columns === undefined) return `(SELECT 1 FROM mysql.${table} LIMIT 0)`;
   const row = `JSON_ARRAY(User, Host, ${[...new Set(columns)].join(', ')})`;
-  return `(SELECT SUM(CRC32(${row})) FROM mysql.${table} WHERE ${IS_SERVICE_ACCOUNT})`;
+  return `(SELECT SUM(CRC32(${row})) FROM mysql.${table} WHERE ${IS_SERVICE_HOST} AND ${IS_SERVICE_ACCOUNT})`;
 }
 
 /** Selects one value that changes with whatever matters in the results of GRANT_ROWS_SQL, and fails when they would. */

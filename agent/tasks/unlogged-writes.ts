@@ -28,7 +28,9 @@ const WITH_PRIVILEGED = `WITH RECURSIVE privileged (name) AS (
 
 const RISK = `(SELECT JSON_ARRAYAGG(name) FROM privileged WHERE name NOT IN (${SERVICE_USERS.map(sqlText).join(', ')})) AS clients,
   (SELECT COALESCE(SUM(COUNT_STAR - SUM_ERRORS), 0) FROM performance_schema.events_statements_summary_global_by_event_name
-    WHERE EVENT_NAME IN (${REVOCATIONS.map((name) => `'statement/sql/${name}'`).join(', ')})) AS revocations`;
+    WHERE EVENT_NAME IN (${REVOCATIONS.map((name) => `'statement/sql/${name}'`).join(', ')})) AS revocations,
+  (SELECT SUM(COUNT_STAR) FROM performance_schema.events_statements_summary_by_user_by_event_name
+    WHERE USER = '${INTERNAL_ACCOUNTS.agent}' AND EVENT_NAME = 'statement/sql/set_option') AS sets`;
 
 /** Reading the variables of one session is slow, so this should come after all other conditions on `threads`. */
 const HAS_IT_OFF = `(SELECT MAX(VARIABLE_VALUE) FROM performance_schema.variables_by_thread AS own
@@ -82,6 +84,8 @@ export type Occasion = 'regular' | 'ifClientsCould' | 'afterRevoke';
 
 export class UnloggedWrites {
   #last = AT_START;
+  /** How many SET statements the agent's account had run before `#last` was read. An operator may use that account. */
+  #agentSets = 0;
 
   /** Whether a client was able to write past the log at the last poll. */
   get clientsCould(): boolean {
@@ -94,12 +98,17 @@ export class UnloggedWrites {
     const [risk] = await query(`${WITH_PRIVILEGED} ${RISK}`);
     const [clients, revocations] = [namesIn(risk?.['clients']), Number(risk?.['revocations'] ?? 0)];
     const hasRevoked = revocations !== before.revocations;
-    if (occasion === 'ifClientsCould' && !hasRevoked && clients.length === 0 && !this.clientsCould) return false;
+    const agentSets = Number(risk?.['sets']);
+    const agentCould = before === AT_START || agentSets !== this.#agentSets;
+    const isAboutClients = occasion === 'ifClientsCould' || (occasion === 'regular' && !agentCould);
+    // The next query reads all sessions and up to 10,000 digests.
+    if (isAboutClients && !hasRevoked && clients.length === 0 && !this.clientsCould) return false;
     const users = [...new Set([INTERNAL_ACCOUNTS.agent, ...clients, ...before.sessions])];
     const [row] = await query(countersSql(users, hasRevoked));
     const count = (name: string): number => Number(row?.[name] ?? 0);
     const [writes, assignments, sessions] = [count('writes'), count('assignments'), namesIn(row?.['sessions'])];
     this.#last = { pid, clients, revocations, writes, assignments, sessions };
+    this.#agentSets = agentSets;
     // Once the table of digests is full, a short session leaves no trace of its assignment.
     if (occasion === 'afterRevoke' && count('overflow') > 0) return true;
     const wasOff = assignments > before.assignments || sessions.length > 0 || before.sessions.length > 0;

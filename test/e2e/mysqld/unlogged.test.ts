@@ -92,6 +92,18 @@ test('finds and follows a session that keeps the variable off after a REVOKE', a
   expect([await warns(), await warns()]).toEqual([true, false]);
 });
 
+test("without privileged clients the digests are read only after the agent's account has run a SET", async () => {
+  const statements: string[] = [];
+  const recording = (sql: string) => {
+    statements.push(sql);
+    return server.query(sql);
+  };
+  expect(await writes.poll(recording, server.pid)).toBe(false);
+  expect(statements.join()).not.toContain('by_digest');
+  await server.query(`SET sql_log_bin = 0; ${INSERT}; SET sql_log_bin = ON`);
+  expect([await warns(), await warns()]).toEqual([true, false]);
+});
+
 test('a revoked grant that was not used counts only if mysqld has no room for further digests', async () => {
   expect(await warns('afterRevoke')).toBe(false);
   await server.query(Array.from({ length: 200 }, (_, i) => `SELECT 1 AS c${i}`).join(';'));
