@@ -1,7 +1,8 @@
 /** The digest of "Unix crypt using SHA-256". MySQL's salt is longer than the 16 bytes that libraries accept. */
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 
 const ROUNDS_PER_STEP = 250;
+const ROUNDS_PER_CYCLE = 2 * 3 * 7;
 const CRYPT_ALPHABET = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 
 export function shaCrypt(password: Buffer, salt: Buffer, rounds: number): string {
@@ -18,14 +19,22 @@ export function* shaCryptSteps(password: Buffer, salt: Buffer, rounds: number): 
   const alternate = sha256([password, salt, password]);
   const start = createHash('sha256').update(password).update(salt).update(Buffer.alloc(password.length, alternate));
   for (let bits = password.length; bits > 0; bits >>= 1) start.update(bits & 1 ? alternate : password);
-  let digest: Buffer = start.digest();
+  const first = start.digest();
   const key = Buffer.alloc(password.length, sha256(Array<Buffer>(password.length).fill(password)));
-  const spice = Buffer.alloc(salt.length, sha256(Array<Buffer>(16 + digest[0]!).fill(salt)));
-  for (let round = 0; round < rounds; round += 1) {
+  const spice = Buffer.alloc(salt.length, sha256(Array<Buffer>(16 + first[0]!).fill(salt)));
+  // Allocating a hash and its buffers would take most of a round's time, so only the digest in each input is replaced.
+  const inputs = Array.from({ length: ROUNDS_PER_CYCLE }, (_, round) => {
     const middle = [...(round % 3 === 0 ? [] : [spice]), ...(round % 7 === 0 ? [] : [key])];
-    digest = sha256(round % 2 === 1 ? [key, ...middle, digest] : [digest, ...middle, key]);
+    return Buffer.concat(round % 2 === 1 ? [key, ...middle, first] : [first, ...middle, key]);
+  });
+  let last = first.toString('binary');
+  for (let round = 0; round < rounds; round += 1) {
+    const input = inputs[round % ROUNDS_PER_CYCLE]!;
+    input.write(last, round % 2 === 1 ? input.length - last.length : 0, 'binary');
+    last = hash('sha256', input, 'binary');
     if ((round + 1) % ROUNDS_PER_STEP === 0) yield;
   }
+  const digest = Buffer.from(last, 'binary');
   let text = '';
   for (let group = 0; group < 10; group += 1) {
     const byte = (offset: number): number => digest[(group * 21 + offset) % 30]!;

@@ -33,7 +33,7 @@ const PACKAGES: Readonly<Record<string, readonly string[] | null>> = {
   'node:path': null,
   'node:net': ['isIP'],
   'node:zlib': ['crc32', 'constants', 'deflateSync', 'inflateSync', 'zstdCompressSync', 'zstdDecompressSync'],
-  'node:crypto': ['createHash', 'createHmac', 'timingSafeEqual'],
+  'node:crypto': ['createHash', 'createHmac', 'hash', 'timingSafeEqual'],
   '@node-rs/crc32': null,
   'ipaddr.js': null,
   zod: null,
