@@ -23,6 +23,8 @@ export type Account = Readonly<{
   expired: boolean;
   /** The server runs with require_secure_transport. */
   serverRequiresTls: boolean;
+  /** The account has FAILED_LOGIN_ATTEMPTS. */
+  countsFailures: boolean;
 }>;
 
 /** 'unknown' means that the port may not read the accounts, as during an upgrade, or that two of them fit equally. */
@@ -177,16 +179,21 @@ class AccountReader {
   }
 }
 
-/** An anonymous account matches every user name. The LIMIT overrides a global sql_select_limit. */
+/**
+ * An anonymous account matches every user name. The table's key begins with the host, so going through the hosts saves a
+ * scan of all accounts at each login. The LIMIT overrides a global sql_select_limit.
+ */
 function accountsSql(user: string): string {
-  return `SELECT SUBSTRING_INDEX(USER(), '@', -1), User, Host, plugin, HEX(authentication_string),
-      HEX(User_attributes->>'$.additional_password'), ssl_type, account_locked, password_expired,
-      @@require_secure_transport
-    FROM mysql.user WHERE User IN ('', ${literal(user)}) LIMIT 10000`;
+  const named = (name: string): string => `SELECT SUBSTRING_INDEX(USER(), '@', -1), User, u.Host, plugin,
+      HEX(authentication_string), HEX(User_attributes->>'$.additional_password'), ssl_type, account_locked,
+      password_expired, @@require_secure_transport, User_attributes->'$.Password_locking' IS NOT NULL
+    FROM known STRAIGHT_JOIN mysql.user u ON u.Host = known.Host WHERE User = ${literal(name)}`;
+  const names = user.trimEnd() === '' ? [''] : ['', user];
+  return `WITH known AS (SELECT DISTINCT Host FROM mysql.user) ${names.map(named).join(' UNION ALL ')} LIMIT 10000`;
 }
 
 function accountOf(row: Rows[number]): Account {
-  const [, user, host, plugin, hash, oldHash, sslType, locked, expired, serverRequiresTls] = row;
+  const [, user, host, plugin, hash, oldHash, sslType, locked, expired, serverRequiresTls, countsFailures] = row;
   const hashes = [hash ?? '', ...(oldHash ? [oldHash] : [])];
   return {
     user: user ?? '',
@@ -197,5 +204,6 @@ function accountOf(row: Rows[number]): Account {
     locked: locked === 'Y',
     expired: expired === 'Y',
     serverRequiresTls: serverRequiresTls === '1',
+    countsFailures: countsFailures === '1',
   };
 }

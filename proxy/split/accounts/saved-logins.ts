@@ -3,7 +3,8 @@
  *
  * The password may have been changed since the client logged in, and a replica may not have a new password yet. MySQL
  * would count such a login against FAILED_LOGIN_ATTEMPTS and lock the account. So the port first compares the password
- * with the hash on that server. Where it cannot, it tries the password once for all sessions that hold it.
+ * with the hash on that server. Where it cannot, or where the account has no such limit, it tries the password once for
+ * all sessions that hold it.
  */
 
 import { createHmac, hash, pbkdf2, randomBytes } from 'node:crypto';
@@ -86,6 +87,8 @@ export class SavedLogins {
     if (credentials.overTls !== true && (account.requires === 'tls' || account.serverRequiresTls)) {
       return `${name} must connect with TLS`;
     }
+    // A comparison costs more than the login itself, which adds up to minutes with thousands of accounts.
+    if (!account.countsFailures && !this.#refusals.get(this.#key(credentials))?.size) return null;
     const matches = await Promise.all(account.hashes.map((hash) => this.#compare(account.plugin, hash, credentials)));
     if (matches.includes(true)) return '';
     return matches.includes(null) ? null : `the password of ${name} is not the one that this session logged in with`;

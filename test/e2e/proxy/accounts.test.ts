@@ -219,8 +219,11 @@ describe('a saved password', () => {
     expect(await tryRead(servers.replica.port, { ...user, password: 'new' })).toMatch(/^3955 /);
   });
 
-  it('waits until the replica has received it', async () => {
-    const user = await createUser(LOCKS_AT_ONCE);
+  it.each([
+    [0, LOCKS_AT_ONCE],
+    [1, ''],
+  ])('waits until the replica has received it, after %i failed logins %s', async (failures, policy) => {
+    const user = await createUser(policy);
     const change = `ALTER USER ${user.user} IDENTIFIED BY 'new'`;
     await servers.master.query(change);
     await using proxy = await startProxy();
@@ -230,7 +233,7 @@ describe('a saved password', () => {
     await servers.both(change);
     await eventually('a read at the replica', 10_000, async () => (await who(session)) === 'slave');
     await session.end();
-    expect(await failedLogins(servers.replica)).toBe(before);
+    expect(Number(await failedLogins(servers.replica)) - Number(before)).toBe(failures);
   });
 
   it('is tried once for all sessions where the port cannot read the accounts', async () => {
@@ -254,7 +257,7 @@ describe('a saved password', () => {
       skip((await servers.master.query(`SHOW VARIABLES LIKE '${variable}'`)).length === 0, 'this MySQL has no PBKDF2');
       await setGlobal(variable, `'${format}'`);
     }
-    const user = { ...(await createUser('', plugin)), ...TLS };
+    const user = { ...(await createUser(LOCKS_AT_ONCE, plugin)), ...TLS };
     await using proxy = await startProxy();
     const [first, second] = [await dial(proxy, user), await dial(proxy, user)];
     const password = 'a new password that is longer than one SHA-256 digest, with ü';
