@@ -17,6 +17,8 @@ const DIRECT_POLL_MS = 10;
 export const FEW_SESSIONS_MAX = 200;
 /** After a notice, the master waits for as long as the number of its sessions falls within this time. */
 const NOTICE_QUIET_MS = 2000;
+/** With thousands of sessions it waits longer, because mysqld needs seconds to say which of them are idle. */
+const QUIET_MS_PER_SESSION = 1.5;
 /** mysqld has ended the threads of closed sessions when their number does not fall within this time. */
 const SETTLED_MS = 50;
 /** An overdue drain goes on for at most this long while sessions keep leaving. Clients wait meanwhile. */
@@ -139,10 +141,11 @@ export class Drainer {
     const sessions = await this.#count();
     if (sessions === null || sessions <= FEW_SESSIONS_MAX || signal.aborted) return null;
     const deadline = clock.now() + NOTICE_MS_MAX;
+    const quietMs = Math.max(NOTICE_QUIET_MS, sessions * QUIET_MS_PER_SESSION);
     this.#notice = { id, to, overdue: false };
     this.#drained.clear();
     changed();
-    await this.#whileSessionsLeave(() => this.#untilReported(clock.now() + NOTICE_QUIET_MS, signal), deadline);
+    await this.#whileSessionsLeave(() => this.#untilReported(clock.now() + quietMs, signal), deadline);
     await this.#whileSessionsLeave(() => delay(clock, SETTLED_MS, signal).then(() => false), deadline);
     return await this.#count();
   }

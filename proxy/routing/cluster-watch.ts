@@ -20,6 +20,7 @@ import {
 } from './master-view.ts';
 import { NodeWatch } from './node-watch.ts';
 import type { Confirmation } from './read-confirmer.ts';
+import { extraMsFor } from './session-states.ts';
 import {
   type FromProxy,
   NO_VIEW,
@@ -133,9 +134,11 @@ export class ClusterWatch implements AsyncDisposable {
 
   async #sessionStates({ kind, ticket, node, ids }: StatesQuestion): Promise<ToProxy> {
     const client = this.#watches.get(node)?.client;
-    const states = await client?.sessionStates?.(ids, DRAIN_CALL_MS).catch((error: unknown) => {
-      this.#log.debug('a node did not tell the state of its sessions', { node, reason: reasonOf(error) });
-    });
+    const states = await client
+      ?.sessionStates?.(ids, DRAIN_CALL_MS + extraMsFor(ids.length))
+      .catch((error: unknown) => {
+        this.#log.debug('a node did not tell the state of its sessions', { node, reason: reasonOf(error) });
+      });
     return { kind, ticket, states: states ?? [] };
   }
 

@@ -13,18 +13,20 @@ export const BATCH_MAX = 32;
 export type Departure = () => Promise<void>;
 
 export interface SweptPort {
+  /** Its clients do not notice a departure, so those that have come back during the sweep can leave again. */
+  readonly keepsClients?: boolean;
   /** Returns a departure for each session that has sent its server nothing after `idleSince`. */
   departures?(notice: ProxyDrain, idleSince: number): readonly Departure[];
 }
 
-/** Goes through the ports once, in their order. It stops when `isWanted` turns false. */
+/** Goes through the ports in their order. It stops when `isWanted` turns false. */
 export async function sweepIdleSessions(
   ports: readonly SweptPort[],
   notice: ProxyDrain,
   clock: Clock,
   isWanted: () => boolean,
 ): Promise<void> {
-  for (const port of ports) {
+  for (const port of [...ports, ...ports.filter(({ keepsClients }) => keepsClients)]) {
     if (!isWanted()) return;
     const departures = port.departures?.(notice, clock.now() - IDLE_MS) ?? [];
     for (let from = 0; from < departures.length && isWanted(); from += BATCH_MAX) {

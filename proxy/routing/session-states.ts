@@ -9,6 +9,9 @@ const RESPONSE_MS_MAX = 2000;
 /** A busy mysqld may miss the time limit of one question. */
 const ATTEMPTS_MAX = 3;
 
+/** A question about a whole pool gets this much more time. If it failed, the pool would leave while writes are paused. */
+export const extraMsFor = (sessions: number): number => 3 * (sessions - 1);
+
 type Asker = Readonly<{ id: number; resolve: (state: SessionState | null) => void }>;
 
 /**
@@ -66,7 +69,7 @@ export class SessionStates {
       const ticket = this.#ticket;
       this.#byTicket.set(ticket, {
         askers,
-        cancel: this.#clock.after(RESPONSE_MS_MAX, () => this.answered(ticket, [])),
+        cancel: this.#clock.after(RESPONSE_MS_MAX + extraMsFor(askers.length), () => this.answered(ticket, [])),
       });
       this.#send({ kind: 'sessionStates', ticket, node, ids: askers.map(({ id }) => id) });
     }

@@ -112,6 +112,7 @@ export function backendHostOf(
 
 /** The listener of the statement-aware port and its sessions. */
 export class SplitPort implements SplitHost, DrainablePort {
+  readonly keepsClients = true;
   readonly clock: Clock;
   readonly log: Logger;
   readonly limits: SplitLimits;

@@ -386,8 +386,20 @@ describe('a master with many sessions', () => {
     expect(await nodes.of(outcome)).toMatchObject({ accepted: true });
   });
 
-  test('goes on without a proxy that hangs or does not know the notice', async () => {
-    expect(await nodes.of(nodes.service.switchover(2, 2000), 4000)).toMatchObject({ accepted: true });
+  test('does not begin its drain because no session has left for a few seconds', async () => {
+    const outcome = nodes.service.switchover(2, 2000);
+    await nodes.clock.run(5000);
+    await letSessionsLeave(5000);
+    expect(nodes.drainer).toMatchObject({ notice: { to: 2 }, announced: null });
+    expect(await nodes.of(outcome)).toMatchObject({ accepted: true });
+  });
+
+  test.each([
+    [1000, 4000],
+    [5000, 9500],
+  ])('with %i of them, goes on within %i ms if a proxy hangs or does not know the notice', async (sessions, ms) => {
+    nodes.sessions = sessions;
+    expect(await nodes.of(nodes.service.switchover(2, 2000), ms)).toMatchObject({ accepted: true });
   });
 
   test('does not drain if the successor has failed meanwhile', async () => {
@@ -399,6 +411,7 @@ describe('a master with many sessions', () => {
   });
 
   test('ends no session while others are still leaving an overdue drain', async () => {
+    nodes.sessions = 1000;
     const outcome = nodes.service.switchover(2, 2000);
     await nodes.clock.run(2500);
     await letSessionsLeave(3000);
