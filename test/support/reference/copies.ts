@@ -5,11 +5,13 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { passwordFileOf } from '../../../cli/local/cluster-dir.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { runToEnd, TestCluster } from '../cluster.ts';
 import { testMysqlInstall } from '../mysqld.ts';
 import { TEST_ROOT_PASSWORD } from '../node-logs.ts';
 import { PlainServer } from '../plain-server.ts';
+import { eventually } from '../wait.ts';
 import { BIG_TABLE_SQL, range, SIZES, type Size, tenantSql } from './shape.ts';
 
 export const STEP_MS_MAX = 3_600_000;
@@ -77,6 +79,9 @@ function builtCluster(size: Size): Promise<string> {
       await run('cluster', 'start', '--detach', ...PATIENTLY);
       await run('member', 'add', ...PATIENTLY);
       await run('member', 'add', ...PATIENTLY);
+      // An adopted or cloned node opens every object once, which would otherwise burden each copy.
+      const isChecked = (id: number): boolean => existsSync(nodePaths(cluster.nodeDir(id)).checkedVersion);
+      await eventually('the objects are checked', STEP_MS_MAX, () => [1, 2, 3].every(isChecked), 500);
     } finally {
       await run('cluster', 'stop');
     }

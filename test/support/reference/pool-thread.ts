@@ -15,6 +15,11 @@ const RETRY_MS = 250;
 const RETRIES_MS_MAX = 300_000;
 /** Steady traffic is at most 50 requests a second, each with a read and a commit. */
 const TRAFFIC = { callers: 10, pauseMs: 200 } as const;
+/** mysql2 makes a costly TLS context for each such object, so all connections share one. */
+const TLS = { rejectUnauthorized: false } as const;
+
+// mysql2 warns of each error packet that an idle connection gets.
+console.error = () => {};
 
 const { size, ports } = workerData as PoolOptions;
 const slots = range(countOf(size, 'connections'));
@@ -29,7 +34,7 @@ async function connect(slot: number): Promise<Connection> {
     ...accountOf(slot % countOf(size, 'accounts')),
     password: ACCOUNT_PASSWORD,
     connectTimeout: REQUEST_MS_MAX,
-    ...(slot % 2 === 0 ? {} : { ssl: { rejectUnauthorized: false } }),
+    ...(slot % 2 === 0 ? {} : { ssl: TLS }),
   });
   connection.on('error', () => {});
   held.set(slot, connection);
