@@ -121,7 +121,7 @@ export class RunningNode {
     writeSetup(this.#setup);
     for (const warning of config.warnings) log.warn(warning);
     this.#proxies = proxyCommands(componentOf('proxy', config, PROXY_RUNTIME), config, log);
-    const atQueryPriority = arrangePriorities(config.cpuPriority ?? 'off', log);
+    const priorities = arrangePriorities(config.cpuPriority ?? 'auto', log);
     const batched = config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING;
     const supervisor: Supervisor = new Supervisor({
       nodeDir: config.dataDir,
@@ -132,10 +132,10 @@ export class RunningNode {
       },
       binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
       agent: install === null ? null : componentOf('agent', config, AGENT_RUNTIME),
-      proxies: this.#proxies.map(batched),
-      monitor: atQueryPriority(componentOf('monitor', config, BACKGROUND_RUNTIME)),
-      archiver: atQueryPriority(componentOf('archiver', config, BACKGROUND_RUNTIME)),
-      scheduled: (command) => atQueryPriority(batched(command)),
+      proxies: this.#proxies.map(batched).map(priorities.proxies),
+      monitor: priorities.queries(componentOf('monitor', config, BACKGROUND_RUNTIME)),
+      archiver: priorities.queries(componentOf('archiver', config, BACKGROUND_RUNTIME)),
+      scheduled: (command) => priorities.queries(batched(command)),
       startFeed: (deliver) => startFeed(config, log, deliver),
       clock: systemClock,
       log,

@@ -12,7 +12,8 @@ describe('a running cluster', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({
-      config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n[server]\ncpu_priority = "auto"\n`,
+      fromNothing: true,
+      config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n`,
     });
   });
   afterAll(async () => {
@@ -32,6 +33,7 @@ describe('a running cluster', () => {
     async () => {
       const { supervisor, binlogsvr, agent, proxy, mysqld, monitor } = (await cluster.master()).pids;
       for (const pid of [supervisor, binlogsvr, agent, ...proxy]) expect(getPriority(pid!)).toBeLessThan(getPriority());
+      for (const pid of proxy) expect(getPriority(pid)).toBeGreaterThan(getPriority(agent!));
       for (const pid of [mysqld, monitor]) expect(getPriority(pid!)).toBe(getPriority());
     },
   );

@@ -9,7 +9,7 @@ import { mayRaisePriority } from '../../../support/scheduling.ts';
 
 const NORMAL = getPriority();
 const LOWERED = Math.min(19, NORMAL + 19);
-const RAISED = Math.max(-20, NORMAL - 19);
+const RAISED = Math.max(-20, NORMAL - 12);
 const WITHOUT_PRIVILEGE = [
   ...[findProgram('prlimit')!, '--nice=0'],
   ...(process.getuid?.() === 0 ? [findProgram('setpriv')!, '--bounding-set=-sys_nice', '--inh-caps=-sys_nice'] : []),
@@ -23,8 +23,8 @@ function nicesAfter(prefix: readonly string[], settings: readonly string[], hasO
     import { readdirSync } from 'node:fs';
     import { getPriority } from 'node:os';
     import { arrangePriorities } from ${source('node/process/cpu-priority.ts')};
-    const scheduled = ${JSON.stringify(settings)}.map((each) => arrangePriorities(each, { info() {} }, ${hasOwnGroup})).at(-1);
-    const { file, args } = scheduled({ file: ${JSON.stringify(findProgram('nice'))}, args: [] });
+    const priorities = ${JSON.stringify(settings)}.map((each) => arrangePriorities(each, { info() {} }, ${hasOwnGroup})).at(-1);
+    const { file, args } = priorities.queries({ file: ${JSON.stringify(findProgram('nice'))}, args: [] });
     const supervisor = [...new Set(readdirSync('/proc/self/task').map((thread) => getPriority(Number(thread))))];
     console.log(JSON.stringify({ supervisor, mysqld: Number(execFileSync(file, args)) }));`;
   const [file, ...args] = [...prefix, process.execPath, '--input-type=module', '--eval', script];
