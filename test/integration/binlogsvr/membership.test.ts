@@ -248,7 +248,9 @@ test("a node that learns of a member's removal and return in one step keeps that
   await rm(join(dir, '4'), { recursive: true });
   await start(4, [1], true);
   await expect.poll(() => seatOf(4), WAIT).toBe('learner');
-  await change(1, { change: 'add', node: 4, kind: 'voter', election: 'neutral' });
+  // Node 1 refuses the change until it is connected to the new store. `phxsql member add` asks again too.
+  const promote = () => client(1).changeMember({ change: 'add', node: 4, kind: 'voter', election: 'neutral' }, 15_000);
+  await expect.poll(promote, WAIT).toMatchObject({ accepted: true });
 
   await start(5, [1], true);
   await expect.poll(() => seatOf(5), WAIT).toBe('learner');
