@@ -121,7 +121,7 @@ export class RunningNode {
     writeSetup(this.#setup);
     for (const warning of config.warnings) log.warn(warning);
     this.#proxies = proxyCommands(componentOf('proxy', config, PROXY_RUNTIME), config, log);
-    const priorities = arrangePriorities(config.cpuPriority ?? 'auto', log);
+    const priorities = arrangePriorities(config.cpuPriority ?? 'off', log);
     const batched = config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING;
     const supervisor: Supervisor = new Supervisor({
       nodeDir: config.dataDir,

@@ -13,7 +13,7 @@ describe('a running cluster', () => {
   beforeAll(async () => {
     cluster = await TestCluster.start({
       fromNothing: true,
-      config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n`,
+      config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n[server]\ncpu_priority = "auto"\n`,
     });
   });
   afterAll(async () => {
