@@ -99,6 +99,11 @@ export class ServerRefused extends PhxError {
   get errno(): number {
     return this.err.readUInt16LE(1);
   }
+
+  /** The server closes the connection after this error, as it does when init_connect has failed. */
+  get endsSession(): boolean {
+    return parseErr(this.err).sqlState === '08S01';
+  }
 }
 
 /** Whether KILL QUERY has hit one of the port's own statements. It was meant for the client's. */

@@ -46,7 +46,7 @@ export class ClientTracking {
     this.#reportsBoundaries = has('characteristics') && !has('transaction') && !this.#defaults.kinds.has('transaction');
   }
 
-  /** Reads a server's global settings, unless another session has just done so. Rejects with MYSQL_DOWN. */
+  /** Reads a server's global settings, unless another session has just done so. Rejects if the session is over. */
   async learnDefaults(backend: BackendSession, now: number): Promise<void> {
     const { host, port } = backend.target;
     const key = `${host}:${port}`;
@@ -59,7 +59,7 @@ export class ClientTracking {
       this.#defaults = parseDefaults((await backend.query(DEFAULTS_QUERY)).rows[0] ?? []);
       defaultsByServer.set(key, { defaults: this.#defaults, at: now });
     } catch (error) {
-      if (!(error instanceof ServerRefused)) throw error;
+      if (!(error instanceof ServerRefused) || error.endsSession) throw error;
     }
   }
 

@@ -394,6 +394,15 @@ describe('the packets that end a login', () => {
     expect(results.map(({ inSequence }) => inSequence)).toEqual(Array(5).fill(true));
   });
 
+  it('the first login at a server learns that init_connect has failed', async () => {
+    const user = await createUser();
+    await using proxy = await startProxy();
+    // The port asks a server for its settings when it meets it under a new name.
+    proxy.set({ master: { node: 1, host: 'localhost', port: servers.master.port } });
+    await setGlobal('init_connect', "'CALL nothing()'");
+    expect(await tryRead(proxy.worker.ports.split, user)).toMatch(/^1184 08S01 .*init_connect/);
+  });
+
   it('a login that arrives while the master goes offline is served by the next master', async () => {
     const user = await createUser();
     await using proxy = await startProxy();
