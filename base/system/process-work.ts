@@ -15,19 +15,30 @@ export type ProcessWork = Readonly<{
 const TICK_MS = 10;
 
 export function workOf(pid: number): ProcessWork {
-  const [stat, counters] = [read(pid, 'stat'), read(pid, 'io') + read(pid, 'status')];
+  const counters = read(pid, 'io') + read(pid, 'status');
   const counter = (name: string): number => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(counters)?.[1] ?? 0);
+  return {
+    processorMs: processorMsOf(pid),
+    diskBytes: counter('read_bytes') + counter('write_bytes'),
+    sleeps: counter('voluntary_ctxt_switches'),
+  };
+}
+
+export function processorMsOf(pid: number): number {
+  const stat = read(pid, 'stat');
   // The command name, in parentheses, may hold spaces.
   const [user = 0, system = 0] = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ')
     .slice(11, 13)
     .map(Number);
-  return {
-    processorMs: (user + system) * TICK_MS,
-    diskBytes: counter('read_bytes') + counter('write_bytes'),
-    sleeps: counter('voluntary_ctxt_switches'),
-  };
+  return (user + system) * TICK_MS;
+}
+
+/** Returns how long a process's main thread has run, and how long it has waited for a core. */
+export function schedulingOf(pid: number): Readonly<{ ranMs: number; waitedMs: number }> {
+  const [ranNs = 0, waitedNs = 0] = read(pid, 'schedstat').split(' ').map(Number);
+  return { ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6 };
 }
 
 function read(pid: number, file: string): string {

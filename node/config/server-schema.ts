@@ -32,9 +32,9 @@ export const serverSchema = z.strictObject({
     ),
   cpu_priority: z
     .enum(['auto', 'lower', 'off'])
-    .default('off')
+    .default('auto')
     .describe(
-      "How the processes that vote and keep the lease get the processor before queries. With auto, the node raises their priority if it may, as under our systemd unit or as root. In our image it lowers mysqld's instead. With lower, it always lowers mysqld's, which suits only a container or a machine where nothing else runs. With off, all processes keep the priority that the node was started with.",
+      "What the node does when queries leave too little processor time for the processes that vote and keep the lease. With auto, the node raises their priority if it may, as under our systemd unit or as root. In our image it lowers mysqld's instead. With lower, it lowers mysqld's wherever it runs, which suits only a container or a machine where nothing else runs. With off, all processes keep the priority that the node was started with.",
     ),
   components: z
     .array(component)

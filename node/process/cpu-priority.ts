@@ -3,11 +3,9 @@
 import { existsSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
-import type { Logger } from '../../base/ports.ts';
-import { renice } from '../../base/system/nice.ts';
+import type { NodePids } from '../../base/messages/ipc.ts';
+import { childrenOf, renice, reniceTree } from '../../base/system/nice.ts';
 import type { CpuPriority } from '../config/server-schema.ts';
-import { INHERITED_SCHEDULING, type Scheduling } from './batch-scheduling.ts';
-import { findProgram } from './launcher.ts';
 
 /** A thread that is this many nice levels ahead gets the share of about 70 others. */
 const LOWERED_LEVELS = 19;
@@ -18,51 +16,69 @@ const PROXY_LEVELS = 5;
 const NICE = { min: -20, max: 19 } as const;
 const STARTED_WITH = getPriority();
 
-/** How to start the processes that do not keep the supervisor's priority. */
-export type Priorities = Readonly<{ queries: Scheduling; proxies: Scheduling }>;
-
-const UNCHANGED: Priorities = { queries: INHERITED_SCHEDULING, proxies: INHERITED_SCHEDULING };
-
 /**
- * Linux shares the processor among threads, so binlogsvr would get no more of it than each running query. This sets the
- * priority of the supervisor, which its children inherit, and returns how to start the others.
+ * Linux shares the processor among threads, so binlogsvr gets no more of it than each running query.
  *
- * Raising the supervisor leaves mysqld as it was, but needs a privilege. Lowering mysqld needs none, but would let it lose
- * against every other program in its control group, so that is done only where the node has the group to itself.
+ * Raising the node's own processes leaves mysqld as it was, but needs a privilege. Lowering mysqld needs none. But it cannot
+ * be undone, and mysqld loses against every other program in its control group, so the node must have the group to itself.
  */
-export function arrangePriorities(
-  setting: CpuPriority,
-  log: Pick<Logger, 'info'>,
-  hasOwnGroup: boolean = process.env['PHXSQL_MAIN_PID'] === String(process.pid) && containerHasCpuGroup(),
-): Priorities {
-  // `config apply` may have changed the setting.
-  renice(process.pid, STARTED_WITH);
-  if (setting === 'off') return UNCHANGED;
-  const unavailable = (reason: string): Priorities => {
-    log.info("the node's own processes get no priority over queries; see [server] cpu_priority", { reason });
-    return UNCHANGED;
-  };
-  const program = findProgram('nice');
-  if (program === null) return unavailable('nice (coreutils) is not installed');
-  const lowers = setting === 'lower' || hasOwnGroup;
-  const supervisor = lowers ? STARTED_WITH : raiseOwnPriority();
-  const mysqld = lowers ? Math.min(NICE.max, supervisor + LOWERED_LEVELS) : STARTED_WITH;
-  if (mysqld === supervisor) return unavailable('the node may not raise its priority');
-  log.info("the node's own processes get the processor before queries", { nice: supervisor, mysqldNice: mysqld });
-  const at =
-    (nice: number): Scheduling =>
-    (command) => ({
-      ...command,
-      file: program,
-      args: ['-n', String(nice - supervisor), command.file, ...command.args],
-    });
-  return { queries: at(mysqld), proxies: at(Math.max(supervisor, mysqld - PROXY_LEVELS)) };
+export class Priorities {
+  /** The nice values in a crowd. The check, backups and hooks count as queries. */
+  readonly #lease: number;
+  readonly #queries: number;
+  /** The processes that have those values. */
+  #arranged: ReadonlySet<number> = new Set();
+
+  constructor(
+    setting: Exclude<CpuPriority, 'off'>,
+    hasOwnGroup: boolean = process.env['PHXSQL_MAIN_PID'] === String(process.pid) && containerHasCpuGroup(),
+  ) {
+    this.#lease = setting === 'lower' ? STARTED_WITH : highestPriority();
+    const lowers = setting === 'lower' || (hasOwnGroup && this.#lease === STARTED_WITH);
+    this.#queries = lowers ? Math.min(NICE.max, STARTED_WITH + LOWERED_LEVELS) : STARTED_WITH;
+  }
+
+  /** Completes the sentence that tells the operator of a crowd. */
+  get effect(): string {
+    if (this.#lease === this.#queries) return 'and the node may not raise its priority; see [server] cpu_priority';
+    return this.#lowers
+      ? "so mysqld has a lower priority than the node's own processes until the node restarts"
+      : "so the node's own processes have a higher priority until that ends";
+  }
+
+  get #lowers(): boolean {
+    return this.#queries > STARTED_WITH;
+  }
+
+  /** The supervisor calls this regularly, because each process that it starts inherits its priority. */
+  arrange(pids: NodePids, isCrowded: boolean): void {
+    if (this.#lease === this.#queries || (!isCrowded && this.#arranged.size === 0)) return;
+    if (!isCrowded && !this.#lowers) {
+      for (const pid of processesOf(pids)) reniceTree(pid, STARTED_WITH);
+      this.#arranged = new Set();
+      return;
+    }
+    const processes = processesOf(pids);
+    for (const pid of processes.difference(this.#arranged)) {
+      if ([pids.supervisor, pids.binlogsvr, pids.agent].includes(pid)) renice(pid, this.#lease);
+      else if (pids.proxy.includes(pid)) renice(pid, Math.max(this.#lease, this.#queries - PROXY_LEVELS));
+      else reniceTree(pid, this.#queries);
+    }
+    this.#arranged = processes;
+  }
 }
 
-/** Returns the nice value that was reached. RLIMIT_NICE may allow only a part of the way. */
-function raiseOwnPriority(): number {
+/** The supervisor and mysqld come first, because the supervisor is starved until they differ. */
+function processesOf({ supervisor, mysqld, binlogsvr, agent, proxy, monitor }: NodePids): ReadonlySet<number> {
+  const named = [supervisor, mysqld, binlogsvr, agent, ...proxy, monitor].filter((pid) => pid !== null);
+  return new Set([...named, ...childrenOf(process.pid)]);
+}
+
+/** Finds out how far the node may raise its priority. RLIMIT_NICE may allow only a part of the way. */
+function highestPriority(): number {
   let nice = Math.max(NICE.min, STARTED_WITH - RAISED_LEVELS);
   while (nice < STARTED_WITH && !renice(process.pid, nice)) nice += 1;
+  renice(process.pid, STARTED_WITH);
   return nice;
 }
 

@@ -10,8 +10,9 @@ import { programArgs } from '../../../node/entry.ts';
 import { sampleOfViews } from '../../../node/monitor/cluster-sample.ts';
 import { APPLY_SIGNAL, type ApplyOutcome, writeApplyState } from '../../../node/process/apply-request.ts';
 import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/batch-scheduling.ts';
-import { arrangePriorities } from '../../../node/process/cpu-priority.ts';
+import { Priorities } from '../../../node/process/cpu-priority.ts';
 import type { Command } from '../../../node/process/launcher.ts';
+import { watchPriorities } from '../../../node/process/priority-watch.ts';
 import { proxyCommands } from '../../../node/process/proxy-workers.ts';
 import {
   AGENT_RUNTIME,
@@ -37,6 +38,7 @@ export class RunningNode {
   #setup: NodeSetup;
   #supervisor: Supervisor;
   #proxies: readonly Command[] = [];
+  #priorityWatch: Disposable | null = null;
   #applying: Promise<void> = Promise.resolve();
   #answered = 0;
   #stopping = false;
@@ -65,11 +67,17 @@ export class RunningNode {
 
   stop(): Promise<void> {
     this.#stopping = true;
-    return this.#supervisor.stop();
+    return this.#stopSupervisor();
   }
 
   killAll(): Promise<void> {
     return this.#supervisor.killAll();
+  }
+
+  async #stopSupervisor(): Promise<void> {
+    using _watch = this.#priorityWatch;
+    this.#priorityWatch = null;
+    await this.#supervisor.stop();
   }
 
   async #apply(): Promise<ApplyOutcome> {
@@ -106,7 +114,7 @@ export class RunningNode {
 
   async #restartAll(next: NodeSetup): Promise<void> {
     this.#log.event('node', 'asked to stop', { signal: APPLY_SIGNAL });
-    await this.#supervisor.stop();
+    await this.#stopSupervisor();
     await endAllOf(next.config.dataDir, 'node', systemClock);
     await checkSeries(next, this.#log);
     if (this.#stopping) return;
@@ -121,7 +129,6 @@ export class RunningNode {
     writeSetup(this.#setup);
     for (const warning of config.warnings) log.warn(warning);
     this.#proxies = proxyCommands(componentOf('proxy', config, PROXY_RUNTIME), config, log);
-    const priorities = arrangePriorities(config.cpuPriority ?? 'off', log);
     const batched = config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING;
     const supervisor: Supervisor = new Supervisor({
       nodeDir: config.dataDir,
@@ -132,16 +139,20 @@ export class RunningNode {
       },
       binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
       agent: install === null ? null : componentOf('agent', config, AGENT_RUNTIME),
-      proxies: this.#proxies.map(batched).map(priorities.proxies),
-      monitor: priorities.queries(componentOf('monitor', config, BACKGROUND_RUNTIME)),
-      archiver: priorities.queries(componentOf('archiver', config, BACKGROUND_RUNTIME)),
-      scheduled: (command) => priorities.queries(batched(command)),
+      proxies: this.#proxies.map(batched),
+      monitor: componentOf('monitor', config, BACKGROUND_RUNTIME),
+      archiver: componentOf('archiver', config, BACKGROUND_RUNTIME),
+      scheduled: batched,
       startFeed: (deliver) => startFeed(config, log, deliver),
       clock: systemClock,
       log,
     });
     log.event('node', 'node starts', { node: config.node, cluster: config.cluster, dataDir: config.dataDir });
     supervisor.start();
+    const { cpuPriority = 'auto' } = config;
+    if (cpuPriority !== 'off') {
+      this.#priorityWatch = watchPriorities(new Priorities(cpuPriority), () => supervisor.pids(), systemClock, log);
+    }
     return supervisor;
   }
 

@@ -19,6 +19,8 @@ const USAGE = `usage: npm run bench:recovery -- [--rows ROW,…] [--runs N] [--c
 
 rows:
 ${ROWS.map(({ name, title }) => `  ${name.padEnd(18)}${title}`).join('\n')}`;
+/** The rows with a CPU limit stand for containers, in which this is what the default does. */
+const AS_IN_THE_IMAGE = '[server]\ncpu_priority = "lower"\n';
 const NO_RESULT = Number.POSITIVE_INFINITY;
 
 const names = ROWS.map(({ name }) => name);
@@ -55,7 +57,11 @@ process.exit([...results].every(([row, values]) => isMet(row, values)) ? 0 : 1);
 /** The runs share a cluster, because the limits hold whatever happened before. A run without a result ends it. */
 async function measureOnCluster(cluster: number): Promise<void> {
   const logs = flags.logs === undefined ? undefined : join(flags.logs, `cluster-${cluster}`);
-  await using sites = await Sites.start({ program, settings: '', logs });
+  await using sites = await Sites.start({
+    program,
+    settings: flags.checkout === undefined ? AS_IN_THE_IMAGE : '',
+    logs,
+  });
   const { master } = await sites.roles();
   for (const statement of SCHEMA) await sites.run(master.rw, statement);
   for (let row = pending.shift(); row !== undefined; row = pending.shift()) {

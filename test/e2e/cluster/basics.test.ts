@@ -1,9 +1,8 @@
-import { getPriority } from 'node:os';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BUSY_MS_MAX } from '../../../agent/mysqld/mysqld-watch.ts';
 import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { mayRaisePriority, policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
+import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
 import { eventually } from '../../support/wait.ts';
 import { BALANCER, describeSessionList } from './session-list.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
@@ -13,7 +12,7 @@ describe('a running cluster', () => {
   beforeAll(async () => {
     cluster = await TestCluster.start({
       fromNothing: true,
-      config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n[server]\ncpu_priority = "auto"\n`,
+      config: `[proxy]\nproxy_protocol_from = ["${BALANCER}"]\n`,
     });
   });
   afterAll(async () => {
@@ -27,16 +26,6 @@ describe('a running cluster', () => {
     for (const pid of [pids.mysqld, ...pids.proxy]) expect(policyOf(pid)).toBe(SCHED_BATCH);
     for (const pid of [pids.binlogsvr, pids.agent]) expect(policyOf(pid)).toBe(policyOf(process.pid));
   });
-
-  test.skipIf(!mayRaisePriority())(
-    'with CAP_SYS_NICE, the lease goes before queries, but the check does not',
-    async () => {
-      const { supervisor, binlogsvr, agent, proxy, mysqld, monitor } = (await cluster.master()).pids;
-      for (const pid of [supervisor, binlogsvr, agent, ...proxy]) expect(getPriority(pid!)).toBeLessThan(getPriority());
-      for (const pid of proxy) expect(getPriority(pid)).toBeGreaterThan(getPriority(agent!));
-      for (const pid of [mysqld, monitor]) expect(getPriority(pid!)).toBe(getPriority());
-    },
-  );
 
   test('status --json has the field names that scripts rely on', async () => {
     await cluster.converged();

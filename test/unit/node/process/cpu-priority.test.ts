@@ -16,38 +16,54 @@ const WITHOUT_PRIVILEGE = [
 ];
 const source = (path: string): string => JSON.stringify(import.meta.resolve(`../../../../${path}`));
 
-/** Applies each of the settings in turn in a new process, and returns the nice values that result. */
-function nicesAfter(prefix: readonly string[], settings: readonly string[], hasOwnGroup: boolean): unknown {
+type Step = 'calm' | 'crowded' | 'restart';
+
+/** Takes the steps in a new supervisor whose children only sleep, and returns the nice values that result. */
+function nicesAfter(prefix: readonly string[], setting: string, hasOwnGroup: boolean, steps: readonly Step[]): unknown {
   const script = `
-    import { execFileSync } from 'node:child_process';
+    import { spawn } from 'node:child_process';
     import { readdirSync } from 'node:fs';
     import { getPriority } from 'node:os';
-    import { arrangePriorities } from ${source('node/process/cpu-priority.ts')};
-    const priorities = ${JSON.stringify(settings)}.map((each) => arrangePriorities(each, { info() {} }, ${hasOwnGroup})).at(-1);
-    const { file, args } = priorities.queries({ file: ${JSON.stringify(findProgram('nice'))}, args: [] });
-    const supervisor = [...new Set(readdirSync('/proc/self/task').map((thread) => getPriority(Number(thread))))];
-    console.log(JSON.stringify({ supervisor, mysqld: Number(execFileSync(file, args)) }));`;
+    import { Priorities } from ${source('node/process/cpu-priority.ts')};
+    const start = () => spawn('sh', ['-c', 'read line']).pid;
+    const pids = { supervisor: process.pid, mysqld: start(), binlogsvr: start(), agent: null, monitor: start(), proxy: [start()] };
+    const priorities = new Priorities('${setting}', ${hasOwnGroup});
+    for (const step of ${JSON.stringify(steps)}) {
+      if (step === 'restart') pids.mysqld = start();
+      else priorities.arrange(pids, step === 'crowded');
+    }
+    const nices = (...ids) => [...new Set(ids.map((id) => getPriority(Number(id))))];
+    const lease = nices(...readdirSync('/proc/self/task'), pids.binlogsvr);
+    console.log(JSON.stringify({ lease, proxy: nices(...pids.proxy), queries: nices(pids.mysqld, pids.monitor) }));
+    process.exit();`;
   const [file, ...args] = [...prefix, process.execPath, '--input-type=module', '--eval', script];
   return JSON.parse(execFileSync(file!, args, { encoding: 'utf8' }));
 }
 
+const NICES = {
+  unchanged: { lease: [NORMAL], proxy: [NORMAL], queries: [NORMAL] },
+  lowered: { lease: [NORMAL], proxy: [Math.max(NORMAL, LOWERED - 5)], queries: [LOWERED] },
+  raised: { lease: [RAISED], proxy: [Math.max(RAISED, NORMAL - 5)], queries: [NORMAL] },
+};
+
 test.each([
-  { setting: 'auto', hasOwnGroup: true, mysqld: LOWERED },
-  { setting: 'auto', hasOwnGroup: false, mysqld: NORMAL },
-  { setting: 'lower', hasOwnGroup: false, mysqld: LOWERED },
-  { setting: 'off', hasOwnGroup: true, mysqld: NORMAL },
-])(
-  'without privileges, $setting gives mysqld nice $mysqld (own group: $hasOwnGroup)',
-  ({ setting, hasOwnGroup, mysqld }) => {
-    expect(nicesAfter(WITHOUT_PRIVILEGE, [setting], hasOwnGroup)).toEqual({ supervisor: [NORMAL], mysqld });
+  { setting: 'auto', hasOwnGroup: true, steps: ['calm'], result: 'unchanged' },
+  { setting: 'auto', hasOwnGroup: true, steps: ['crowded', 'calm', 'restart', 'calm'], result: 'lowered' },
+  { setting: 'auto', hasOwnGroup: false, steps: ['crowded'], result: 'unchanged' },
+  { setting: 'lower', hasOwnGroup: false, steps: ['crowded'], result: 'lowered' },
+] as const)(
+  'without privileges, $setting leaves the priorities $result after $steps (own group: $hasOwnGroup)',
+  ({ setting, hasOwnGroup, steps, result }) => {
+    expect(nicesAfter(WITHOUT_PRIVILEGE, setting, hasOwnGroup, steps)).toEqual(NICES[result]);
   },
 );
 
 test.skipIf(!mayRaisePriority()).each([
-  { settings: ['auto', 'auto'], supervisor: RAISED },
-  { settings: ['auto', 'off'], supervisor: NORMAL },
-])('with CAP_SYS_NICE, $settings leaves mysqld as it was', ({ settings, supervisor }) => {
-  expect(nicesAfter([], settings, false)).toEqual({ supervisor: [supervisor], mysqld: NORMAL });
+  { steps: ['calm'], result: 'unchanged' },
+  { steps: ['crowded', 'restart', 'crowded'], result: 'raised' },
+  { steps: ['crowded', 'restart', 'calm'], result: 'unchanged' },
+] as const)('with CAP_SYS_NICE, the priorities are $result after $steps', ({ steps, result }) => {
+  expect(nicesAfter([], 'auto', true, steps)).toEqual(NICES[result]);
 });
 
 test.each([
