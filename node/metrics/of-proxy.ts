@@ -16,7 +16,10 @@ function splitSamples(stats: SplitStats): readonly Sample[] {
   const { masterSessions, replicaSessions } = stats;
   const nodes = new Set([...Object.keys(masterSessions), ...Object.keys(replicaSessions)].map(Number));
   const sessions = [...nodes].map((node) => [node, (masterSessions[node] ?? 0) + (replicaSessions[node] ?? 0)]);
-  return commonSamples('split', { ...stats, sessions: Object.fromEntries(sessions) });
+  return [
+    ...commonSamples('split', { ...stats, sessions: Object.fromEntries(sessions) }),
+    { name: 'phxsql_proxy_unreadable_answers_total', value: stats.unreadable },
+  ];
 }
 
 function portSamples(port: string, stats: PortStats): readonly Sample[] {

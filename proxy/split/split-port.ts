@@ -72,6 +72,8 @@ export type SplitStats = Readonly<{
   waiting: number;
   /** Sessions that ended because they lost a server, by its node. That is the master's node if they had one. */
   cut: Readonly<Record<number, number>>;
+  /** How many answers of servers the port could not read. */
+  unreadable: number;
   /** The totals of all clients since the start, as sent on the network. */
   bytes: Readonly<{ fromClients: number; toClients: number }>;
 }> &
@@ -148,6 +150,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   /** The totals of closed connections. */
   #bytesRead = 0;
   #bytesWritten = 0;
+  #unreadable = 0;
 
   constructor(options: SplitPortOptions) {
     const { settings, limits, clock } = options;
@@ -156,7 +159,11 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.limits = limits;
     this.sessionStates = options.sessionStates;
     this.logins = options.logins;
-    this.backend = backendHostOf(options, settings);
+    const unreadable = (node: number, reason: string): void => {
+      this.#unreadable += 1;
+      this.log.warn('ended a session because an answer of its server could not be read', { backend: node, reason });
+    };
+    this.backend = { ...backendHostOf(options, settings), unreadable };
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
     this.accounts = new AccountLookup(this.backend, settings.ownPasswords);
     this.savedLogins = new SavedLogins(this.accounts);
@@ -305,6 +312,7 @@ export class SplitPort implements SplitHost, DrainablePort {
     const clients = [...this.#sessions.values()];
     return {
       ...this.#admission.stats,
+      unreadable: this.#unreadable,
       sessions,
       masterSessions,
       replicaSessions,

@@ -260,7 +260,9 @@ export class Reply {
     if (this.#stage === 'columnsEof') return this.#columnsEof(parseEofAsOk(payload), sequence);
     if (shape === 'prepared') return encodePacket(this.#prepared(payload), sequence);
     if (this.#stage === 'rows' || marker === 0x00 || (marker === 0xfe && shape === 'ok')) {
-      if (marker === 0xfe && eofPackets) return this.#endEof(parseEofAsOk(payload), sequence);
+      // A result that a stored program's handler breaks off ends with an EOF packet, whatever the client has negotiated.
+      if (marker === 0xfe && (eofPackets || payload.length === EOF_BYTES))
+        return this.#endEof(parseEofAsOk(payload), sequence);
       return this.#endOk(parseOk(payload), sequence);
     }
     if (shape === 'ok') throw new PhxError('MYSQL_PROTOCOL', `relay answer: ${marker} where OK belongs`);
@@ -366,6 +368,8 @@ function parseOk(payload: Buffer): TrackedOk {
 }
 
 const HEADER_BYTES = 4;
+/** An OK packet has at least two more. */
+const EOF_BYTES = 5;
 /** Where the answer to a prepare says whether the definitions of its columns follow. */
 const PREPARED_METADATA_AT = 12;
 /** Session changes can make an OK packet long, but not this long. */

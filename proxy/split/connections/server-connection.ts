@@ -82,6 +82,8 @@ export type BackendHost = Readonly<{
   serverCa: (() => Buffer) | null;
   /** Whether a certificate must also name the host that was dialled. */
   serverNames: boolean;
+  /** Called when a session is ended because the port cannot read what its server has sent. */
+  unreadable?: (node: number, reason: string) => void;
 }>;
 
 /** The answer to one of the port's own queries. `ok` is its last packet. See BackendSession.reportAfter. */
@@ -159,6 +161,7 @@ export class ServerConnection implements ReadHolder {
   #lost: PhxError | null = null;
   /** Why the server has closed, if its last bytes are still held for a majority. */
   #lastWord: string | null = null;
+  #wasClosedByServer = false;
   #farewell: Buffer | null = null;
   #drainWaiters: (() => void)[] = [];
 
@@ -267,6 +270,10 @@ export class ServerConnection implements ReadHolder {
 
   get lost(): string | null {
     return this.#lost?.message ?? null;
+  }
+
+  get wasClosedByServer(): boolean {
+    return this.#wasClosedByServer;
   }
 
   get busy(): boolean {
@@ -519,6 +526,7 @@ export class ServerConnection implements ReadHolder {
       if (this.#activity.kind === 'relaying') this.#pass(chunk, this.#activity);
       else this.#collect(chunk);
     } catch (error) {
+      this.#host.unreadable?.(this.target.node, reasonOf(error));
       this.#fail(reasonOf(error), false);
     }
   }
@@ -551,6 +559,7 @@ export class ServerConnection implements ReadHolder {
     if (this.#lost !== null) return;
     const error = new PhxError('MYSQL_DOWN', `mysqld of node ${this.target.node}: ${reason}`);
     this.#lost = error;
+    this.#wasClosedByServer = byServer;
     this.#host.confirmer?.forget(this);
     this.#socket.destroy();
     this.#releaseDrain();

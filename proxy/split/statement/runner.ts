@@ -26,6 +26,7 @@ import {
   openReplica,
   whatIsLost,
 } from './choose-server.ts';
+import { LostServers } from './lost-servers.ts';
 import { keepsWarnings, mayAskCollation, noteNamedLocks, noteServer, noteText } from './note-state.ts';
 import { OwnAnswers } from './own-answers.ts';
 import { type Job, type Outcome, Relay } from './relay.ts';
@@ -35,8 +36,6 @@ import { hasReached, waitOnMaster, waitOnReplica } from './wait-for-position.ts'
 const REPLICA_ERRORS: ReadonlySet<number> = new Set([1053, 1290, 1836, 3032, 1927]);
 /** These errors mean that the statement writes, although it looks like a read. */
 const READ_ONLY_ERRORS: ReadonlySet<number> = new Set([1290, 1836]);
-/** A read that has lost this many servers may be what crashes them, so it is not tried again. */
-const SERVERS_LOST_MAX = 2;
 const REPLICAS_TRIED_MAX = 2;
 /** The client gets these errors of ours as an answer, and its session goes on. */
 const ANSWERED_ERRORS: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE', 'MYSQL_DOWN']);
@@ -48,7 +47,7 @@ const ANSWERED_ERRORS: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE'
  *
  * If the master is lost during a command:
  *
- *   a read, nothing sent on, no session state lost   it runs on the next master
+ *   a read, nothing sent on, no session state lost   it runs on the next master (lost-servers.ts)
  *   a read, whole packets sent on                    the result ends with an error
  *   anything else                                    the connection closes without an error, because the outcome
  *                                                    is unknown and nothing may run twice
@@ -58,13 +57,13 @@ export class Runner {
   readonly relay: Relay;
   readonly #channel: ClientChannel;
   readonly #servers: Servers;
-  /** How many servers the current command has lost. */
-  #serversLost = 0;
+  readonly #lost: LostServers;
   #endReason = '';
 
   constructor(channel: ClientChannel, servers: Servers) {
     this.#channel = channel;
     this.#servers = servers;
+    this.#lost = new LostServers(servers);
     this.answers = new OwnAnswers(channel, servers);
     this.relay = new Relay(channel, servers);
   }
@@ -75,7 +74,7 @@ export class Runner {
     if (ownError !== null && (statement.asksWarnings || keepsWarnings(job.command))) {
       return this.answers.addToWarnings(ownError).then(() => this.run(statement, shape, job));
     }
-    this.#serversLost = 0;
+    this.#lost.beginCommand();
     const choice = chooseServer(this.#servers, statement, job.command);
     switch (choice.kind) {
       case 'replica':
@@ -134,10 +133,12 @@ export class Runner {
         case 'discarded':
           if (reply.error?.readUInt16LE(1) === QUERY_INTERRUPTED) return this.answers.refuse(job.command, reply.error);
           return this.#runOnMaster(statement, shape, job);
-        case 'server lost':
+        case 'server lost': {
           servers.replica.drop();
-          this.#serversLost += 1;
           if (reply.passed) return this.answers.cutOff(reply, outcome.reason);
+          const refusal = await this.#lost.note(replica);
+          if (refusal !== '') return this.answers.error(job.command, 1053, '08S01', `${outcome.reason}; ${refusal}`);
+        }
       }
     }
     // A view may call a stored function that writes.
@@ -231,11 +232,10 @@ export class Runner {
         servers.master.lostInUse(master);
         if (!statement.replayable || lostWithMaster !== '' || command.long !== null) return this.#channel.destroy();
         if (reply.passed) return this.answers.cutOff(reply, outcome.reason);
-        this.#serversLost += 1;
         repeats = true;
-        if (this.#serversLost < SERVERS_LOST_MAX) continue;
-        const again = `${this.#serversLost} servers were lost while they ran this statement`;
-        return this.answers.error(command, 1053, '08S01', `${outcome.reason}; ${again}`);
+        const refusal = await this.#lost.note(master);
+        if (refusal === '') continue;
+        return this.answers.error(command, 1053, '08S01', `${outcome.reason}; ${refusal}`);
       }
       if (substitutesEngine || command.long !== null || !isRefusedForEngine(statement, reply.error)) {
         return this.#answeredByMaster(master, reply, statement, shape, command);

@@ -266,6 +266,35 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
       expect(await record(proxy.worker.ports.split)).toEqual(await record(servers.master.port));
     });
 
+    it.each([0, CAPABILITY.DEPRECATE_EOF])('are those of mysqld wherever a result fails, flags %i', async (flags) => {
+      const handlers = ['', 'EXIT HANDLER FOR SQLEXCEPTION RESIGNAL', 'CONTINUE HANDLER FOR SQLEXCEPTION DO 0'];
+      const statements: string[] = [];
+      // The table has three rows, so the last of these fails only after its result.
+      for (const row of [1, 2, 4]) {
+        const select = `SELECT JSON_TYPE(IF(id = ${row}, v, '1')) FROM n ORDER BY id`;
+        statements.push(select);
+        for (const [i, handler] of handlers.entries()) {
+          const body = `${handler && `DECLARE ${handler};`} ${select}; SELECT nothing; SELECT 2;`;
+          await servers.both(`CREATE PROCEDURE IF NOT EXISTS d.fails${row}${i}() BEGIN ${body} END`);
+          statements.push(`CALL fails${row}${i}()`);
+        }
+      }
+      const record = async (port: number): Promise<string[]> => {
+        await servers.replicate();
+        using session = await RawSession.open(port, user, flags);
+        const client = new PacketClient(session, flags);
+        for (const sql of statements) {
+          await client.query(sql);
+          await client.execute((await client.prepare(sql))!, []);
+        }
+        return client.take();
+      };
+      const direct = await record(servers.master.port);
+      expect(await record(proxy.worker.ports.split)).toEqual(direct);
+      expect(await record(proxy.worker.ports.rw)).toEqual(direct);
+      expect(proxy.worker.stats.split?.unreadable).toBe(0);
+    });
+
     it('answer a read from the replica in these runs', async () => {
       const [row] = await servers.replica.query<{ n: number }>(
         "SELECT COUNT_FETCH AS n FROM performance_schema.table_io_waits_summary_by_table WHERE OBJECT_NAME = 'n'",

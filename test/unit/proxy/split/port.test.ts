@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Connection, type ConnectionOptions, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
@@ -11,6 +12,7 @@ import { encodeEof, parseErr } from '../../../../mysql/protocol/result.ts';
 import { encodeQueryFor } from '../../../../mysql/protocol/statement.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
+import { LONG_READ_MS } from '../../../../proxy/split/statement/lost-servers.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
 import { Client, leaseFor, TestWorker, until } from '../fakes.ts';
@@ -166,6 +168,60 @@ describe('a session whose server is lost', () => {
     expect(first.statements.filter((sql) => sql === MASTER_READ)).toHaveLength(2);
     expect(await who(connection, '/*phxsql:master*/ SELECT 1 AS name')).toBe('first');
     await connection.end();
+  });
+
+  it.concurrent.for([
+    ['crashes', /went down after it had run this statement for [\d.]+ s, so the statement was not repeated/],
+    ['kills the session', /^first$/],
+    ['is stopped', /^first$/],
+  ] as const)('repeats a long read unless its replica has crashed: it %s', async ([how, result], { expect }) => {
+    await using master = await FakeMysqld.start('first');
+    await using replica = await FakeMysqld.start('busy', (sql) => (sql === 'SELECT name' ? null : undefined));
+    await using proxy = await start();
+    proxy.master(1, master.port, 1);
+    proxy.replicas({ node: 4, port: replica.port });
+    const connection = await dial(proxy);
+    const answer = who(connection).catch(String);
+    await until(() => replica.statements.includes('SELECT name'), 'the read to be there');
+    await pause(LONG_READ_MS + 10);
+    proxy.set({ replicas: [], stopping: how === 'is stopped' ? [4] : [] });
+    if (how === 'kills the session') replica.crash();
+    else await replica[Symbol.asyncDispose]();
+    expect(await answer).toMatch(result);
+    expect(master.statements.includes('SELECT name')).toBe(how !== 'crashes');
+    expect(await who(connection)).toBe('first');
+    await connection.end();
+  });
+
+  it('spares the master a short read that has crashed both replicas', async () => {
+    await using master = await FakeMysqld.start('first');
+    await using proxy = await start();
+    const alive = new Map<number, FakeMysqld>();
+    const announce = (): void => proxy.replicas(...[...alive].map(([node, { port }]) => ({ node, port })));
+    for (const node of [2, 3]) {
+      const die: Script = (sql) => {
+        if (sql !== 'SELECT name') return undefined;
+        void alive.get(node)?.[Symbol.asyncDispose]();
+        alive.delete(node);
+        announce();
+        return null;
+      };
+      alive.set(node, await FakeMysqld.start('frail', die));
+    }
+    proxy.master(1, master.port, 1);
+    announce();
+    const connection = await dial(proxy);
+    await expect(who(connection)).rejects.toThrow('2 servers were lost');
+    expect(master.statements).not.toContain('SELECT name');
+    await connection.end();
+  });
+
+  it('is counted if the port cannot read an answer', async () => {
+    await using master = await FakeMysqld.start('first', (sql) => (sql === INSERT ? Buffer.from([0, 0]) : undefined));
+    await using proxy = await start();
+    proxy.master(1, master.port, 1);
+    await expect((await dial(proxy)).query(INSERT)).rejects.toThrow();
+    expect(proxy.worker.stats.split?.unreadable).toBe(1);
   });
 
   it('ends and frees its login slot if the server freezes after its greeting', async () => {
