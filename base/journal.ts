@@ -39,3 +39,9 @@ const WARNINGS: ReadonlySet<EventKind> = new Set([
 
 /** Returns the level at which the event appears in the log. */
 export const levelOf = (kind: EventKind): 'info' | 'warn' => (WARNINGS.has(kind) ? 'warn' : 'info');
+
+/** The texts of the events that `phxsql doctor` looks for. */
+export const INCIDENTS = {
+  crash: 'mysqld has crashed, or was killed by something other than the node',
+  noFiles: 'the proxy refuses clients, because it has reached its limit of open files',
+} as const;

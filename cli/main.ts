@@ -2,6 +2,7 @@
 
 import { keepCompiledCode } from './compile-cache.ts';
 import { exitOnError, fail } from './exit.ts';
+import { abandonLookupsAtExit } from './pending-lookups.ts';
 
 type Load = () => Promise<unknown>;
 
@@ -29,6 +30,7 @@ async function run(args: readonly string[]): Promise<void> {
 }
 
 async function runCommand(): Promise<void> {
+  abandonLookupsAtExit();
   (await import('./container/command-priority.ts')).takePriorityOfMysqld();
   await (await import('./program.ts')).run(process.argv);
 }

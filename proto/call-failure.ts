@@ -30,6 +30,8 @@ export const certificateFailure = (fault: CertificateFault, words: string): Cert
   words,
 });
 
+export const NAME_SERVER_IS_LATE = 'the name server did not answer in time';
+
 const TIMEOUT: CallFailure = { kind: 'timeout', words: 'no answer in time' };
 
 /** gRPC gives the cause only as text. The first match counts, because it wraps that in "No connection established". */
@@ -37,6 +39,7 @@ const FAILURES: readonly (readonly [RegExp, CallFailure])[] = [
   [/ECONNREFUSED/, { kind: 'refused', words: 'connection refused' }],
   [/EHOSTUNREACH|ENETUNREACH/, { kind: 'route', words: 'no route to the host' }],
   [/Name resolution failed|ENOTFOUND|EAI_AGAIN/, { kind: 'name', words: 'the host name does not resolve' }],
+  [/waiting for name resolution/, { kind: 'timeout', words: NAME_SERVER_IS_LATE }],
   [/does not hold the secret/, { kind: 'secret', words: 'it has a different cluster secret' }],
   [
     /No connection established.*(?:certificate has expired|CERT_HAS_EXPIRED)/,

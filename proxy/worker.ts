@@ -9,6 +9,7 @@ import type { NodeAddress } from '../base/topology.ts';
 import { ConnectionIds } from './net/connection-ids.ts';
 import type { ProxyLimits } from './net/limits.ts';
 import { Logins } from './net/logins.ts';
+import { lookUpAhead } from './net/lookup.ts';
 import { Networks } from './net/networks.ts';
 import { type PortStats, ProxyPort } from './relay/port.ts';
 import { DrainReporter } from './routing/drain-reporter.ts';
@@ -145,6 +146,8 @@ export class ProxyWorker implements AsyncDisposable {
     this.#ro.setView(view);
     this.#split?.setView(view);
     this.#reporter.setView(view);
+    for (const server of [view.master, ...view.replicas])
+      if (server !== null) lookUpAhead(server.host, this.#clock.now());
     if (this.#closing === undefined) this.#watchLease();
   }
 

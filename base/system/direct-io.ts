@@ -62,3 +62,6 @@ export function copyOf(bytes: Buffer, from: number, to: number): Buffer {
   bytes.copy(copy, 0, from, to);
   return copy;
 }
+
+/** Returns the file descriptor of a socket, or -1 if it is closed. */
+export const descriptorOf = (socket: Socket): number => (socket as unknown as Inside)._handle?.fd ?? -1;

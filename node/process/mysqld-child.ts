@@ -2,6 +2,7 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { reasonOf } from '../../base/errors.ts';
+import { INCIDENTS } from '../../base/journal.ts';
 import type { FromAgent, ToAgent } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldEnv } from '../../mysqld/mysqld-command.ts';
@@ -26,6 +27,8 @@ export type MysqldOptions = Readonly<{
 
 /** Exit code reported when the program could not be run at all, as a shell would. */
 const NOT_STARTED = 127;
+/** mysqld exits with this status after it has caught a fatal signal. */
+const CRASH_STATUS = 2;
 
 export class MysqldChild {
   readonly #options: MysqldOptions;
@@ -35,6 +38,7 @@ export class MysqldChild {
   #exit: ToAgent['exit'] = null;
   #onGone: (() => void)[] = [];
   #starts = 0;
+  #sentSignals = new Set<NodeJS.Signals>();
 
   constructor(options: MysqldOptions) {
     this.#options = options;
@@ -90,6 +94,7 @@ export class MysqldChild {
     });
     if (child.pid === undefined) return;
     this.#starts += 1;
+    this.#sentSignals = new Set();
     this.#id = identify(child.pid) ?? { pid: child.pid, startTicks: -1 };
     this.#startedAt = clock.now();
     this.#exit = null;
@@ -107,6 +112,7 @@ export class MysqldChild {
       });
       return;
     }
+    this.#sentSignals.add(signal);
     signalProcess(this.#id, signal);
   }
 
@@ -116,7 +122,7 @@ export class MysqldChild {
   kill(): Promise<void> {
     if (this.#process === null) return Promise.resolve();
     const gone = new Promise<void>((resolve) => this.#onGone.push(resolve));
-    if (this.#id !== null) signalProcess(this.#id, 'SIGKILL');
+    if (this.#id !== null) this.signal(this.#id.pid, 'SIGKILL');
     return gone;
   }
 
@@ -128,6 +134,8 @@ export class MysqldChild {
     this.#exit = { pid, code, signal };
     this.#options.log.warn('mysqld ended', { child: pid, code, signal });
     this.#options.changed();
+    const hasCrashed = signal === null ? code === CRASH_STATUS : !this.#sentSignals.has(signal);
+    if (hasCrashed) this.#options.log.event('mysqld', INCIDENTS.crash, { mysqld: pid, code, signal });
     for (const resolve of this.#onGone.splice(0)) resolve();
   }
 }

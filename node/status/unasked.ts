@@ -1,5 +1,5 @@
 /** Tells nodes that are down from nodes that could not be asked, which says nothing about the cluster. */
-import type { CallFailure, CertificateFailure } from '../../proto/call-failure.ts';
+import { type CallFailure, type CertificateFailure, NAME_SERVER_IS_LATE } from '../../proto/call-failure.ts';
 import { failureOf, type Reply } from './reply.ts';
 
 /** `what` is a clause, and `next` says what to do about it. */
@@ -60,6 +60,9 @@ function troubleIn(failures: readonly CallFailure[]): Trouble | null {
   const fault = failures.find((failure) => failure.kind === 'certificate');
   if (fault !== undefined)
     return { what: fault.words.replace(/^the node's/, "a node's"), next: certificateAdvice(fault) };
+  if (failures.every(({ words }) => words === NAME_SERVER_IS_LATE)) {
+    return { what: NAME_SERVER_IS_LATE, next: 'Check DNS on this host, or add the nodes to /etc/hosts.' };
+  }
   // A stopped container loses its name, and a stopped host its route. That does not explain why the others are late.
   const isMostlyLate = kinds.filter((kind) => LATE.has(kind)).length * 2 > kinds.length;
   const causes = isMostlyLate ? kinds.filter((kind) => kind !== 'name' && kind !== 'route') : kinds;

@@ -3,9 +3,11 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { ConnectionsBySubnet, plainAddress } from '../../base/connections-by-subnet.ts';
 import { PhxError } from '../../base/errors.ts';
+import { INCIDENTS } from '../../base/journal.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { AddressCount } from './address-count.ts';
 import { encodeRefusal, type RefusalCode } from './client-error.ts';
+import { isNearLimit, readFileLimit } from './file-limit.ts';
 import type { AdmissionLimits } from './limits.ts';
 import { LingeringClose } from './lingering-close.ts';
 import { Networks } from './networks.ts';
@@ -16,6 +18,7 @@ const BACKLOG = 4096;
 const KEEPALIVE_MS = 30_000;
 /** At most this many clients are being sent a refusal at once. Further ones are closed without an error packet. */
 const REFUSING_MAX = 1000;
+const NO_FILES_EVENT_MS = 600_000;
 
 /** An admitted client. Call `loggedIn` after its login, and `leave` once it is gone. */
 export type Admitted = Readonly<{
@@ -64,6 +67,8 @@ export class Admission {
   #accepted = 0;
   #refused = 0;
   #warnedAt = 0;
+  readonly #fileLimit = readFileLimit();
+  #noFilesAt = Number.NEGATIVE_INFINITY;
   /** `limits.allowFrom` in parsed form. A reload of the configuration replaces the list. */
   #allowed: Readonly<{ list: readonly string[]; networks: Networks }> | null = null;
 
@@ -127,9 +132,20 @@ export class Admission {
     this.#accepted += 1;
     const { limits, headersFrom } = this.#options;
     const source = { address: plainAddress(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 };
-    if (!headersFrom.has(source.address)) this.#admit(socket, source, null);
+    if (isNearLimit(socket, this.#fileLimit)) this.#refuseForFiles(socket);
+    else if (!headersFrom.has(source.address)) this.#admit(socket, source, null);
     else if (this.#awaitingHeader.size < limits.connectionsMax) this.#readHeader(socket, source);
     else this.#refuseFull(socket);
+  }
+
+  /** Without a free descriptor, Node would close the client unseen. */
+  #refuseForFiles(socket: Socket): void {
+    const { clock, log, port } = this.#options;
+    const limit = this.#fileLimit;
+    this.#refuse(socket, 'TOO_MANY_CONNECTIONS', `too many connections (the proxy may open only ${limit} files)`);
+    if (clock.now() - this.#noFilesAt < NO_FILES_EVENT_MS) return;
+    this.#noFilesAt = clock.now();
+    log.event('process', INCIDENTS.noFiles, { port, limit });
   }
 
   #refuseFull(socket: Socket): void {

@@ -1,7 +1,7 @@
 // Resolves the host names of servers, and remembers their addresses.
 
 import { type LookupAddress, lookup as resolve } from 'node:dns';
-import type { LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 
 type Ask = (host: string, done: (error: Error | null, found: readonly LookupAddress[]) => void) => void;
 
@@ -40,3 +40,13 @@ export function remembering(ask: Ask): LookupFunction {
 
 /** All connections of a process share this cache. */
 export const lookup = remembering((host, done) => resolve(host, { all: true }, done));
+
+const AHEAD_EVERY_MS = 10_000;
+const askedAheadAt = new Map<string, number>();
+
+/** Learns the address of a server that no client has needed yet, so that a failover to it needs no name server. */
+export function lookUpAhead(host: string, now: number): void {
+  if (now - (askedAheadAt.get(host) ?? Number.NEGATIVE_INFINITY) < AHEAD_EVERY_MS) return;
+  askedAheadAt.set(host, now);
+  if (isIP(host) === 0) lookup(host, {}, () => {});
+}

@@ -2,7 +2,6 @@ import { closeSync } from 'node:fs';
 import { adviceOf, PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { rpcAddress } from '../../../base/topology.ts';
 import { readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { keepStartedFile } from '../../../node/config/started-file.ts';
@@ -24,6 +23,7 @@ import {
 import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { ClusterWatch, type ViewListener } from '../../../proxy/routing/cluster-watch.ts';
+import { rememberedTarget } from '../../../proxy/routing/remembered-target.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { endAllOf } from '../../local/manager.ts';
 import { checkSeries, checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
@@ -182,7 +182,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): Prox
     self: config.self,
     connect: (node) => {
       const host = node.id === config.node ? config.local : node.host;
-      return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id, 'seldom');
+      return createBinlogsvrClient(rememberedTarget({ host, rpc: node.rpc }), config.security, node.id, 'seldom');
     },
     fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
     readsWithoutMajority: config.proxy.readsWithoutMajority,

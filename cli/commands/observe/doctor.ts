@@ -16,6 +16,7 @@ import { withBlockerClients } from '../../doctor/blocker-clients.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { judgeHungDisks } from '../../doctor/hung-disks.ts';
+import { askForIncidents } from '../../doctor/incidents.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeStatus, SEE_WARNING } from '../../doctor/judge-status.ts';
 import { judgeDisk, judgeMysql, judgePrograms, judgeSetAside } from '../../doctor/local.ts';
@@ -62,6 +63,8 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   // A node that does not answer on its rpc port has been reported as down.
   const up = clients.nodes.filter(({ id }) => 'status' in (replies.get(id) as Reply));
   findings.push(...judgeAddresses(up, source.nodes));
+  const upIds = up.map(({ id }) => id);
+  findings.push(...(await askForIncidents(clients, upIds, systemClock.wall(), where)));
   const kindOf = (id: number) => members.find(({ node }) => node === id)?.kind ?? 'voter';
   findings.push(
     ...(
