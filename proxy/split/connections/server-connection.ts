@@ -24,6 +24,7 @@ import type { LeaseGuard } from '../../routing/lease-guard.ts';
 import type { ReadConfirmer, ReadHolder } from '../../routing/read-confirmer.ts';
 import type { Backend } from '../../routing/view.ts';
 import type { Reply } from './reply.ts';
+import { contextTrusting } from './tls-context.ts';
 
 /** The error of a statement that KILL QUERY has ended. */
 export const QUERY_INTERRUPTED = 1317;
@@ -448,7 +449,7 @@ export class ServerConnection implements ReadHolder {
       rejectUnauthorized: serverCa !== null,
       checkServerIdentity: (_, certificate) =>
         serverNames ? checkServerIdentity(this.target.host, certificate) : undefined,
-      ...(serverCa === null ? {} : { ca: serverCa() }),
+      secureContext: contextTrusting(serverCa?.() ?? null),
     });
     await new Promise<void>((resolve, reject) => {
       secure.once('secureConnect', resolve);
