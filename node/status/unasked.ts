@@ -45,6 +45,17 @@ export const saysLate = ({ kind }: CallFailure): boolean => LATE.has(kind);
 export const isLate = (reply: Reply | undefined): boolean =>
   reply !== undefined && 'error' in reply && saysLate(failureOf(reply));
 
+/**
+ * Whether late answers are probably the caller's fault: all are late, or the caller has itself used up most of the time
+ * of a node that another one is connected to. `busyShare` is the part of that time in which it ran or waited for a core.
+ */
+export function isCallerTooBusy(replies: ReadonlyMap<number, Reply>, busyShare: number): boolean {
+  const all = [...replies.values()];
+  const links = all.flatMap((reply) => ('status' in reply ? reply.status.peers : []));
+  const missesLiveNode = links.some(({ node, connected }) => connected && isLate(replies.get(node)));
+  return all.every(isLate) || (busyShare > 0.5 && missesLiveNode);
+}
+
 /** Whether another poll may show more: the result is unknown, or dropped connections may hide a master. */
 export function isWorthRepeating(replies: ReadonlyMap<number, Reply>): boolean {
   const kinds = [...replies.values()].flatMap((reply) => ('error' in reply ? [failureOf(reply).kind] : []));

@@ -1,7 +1,8 @@
+import { schedulingOf } from '../../../base/system/process-work.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
 import { STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
-import { isLate } from '../../../node/status/unasked.ts';
+import { isCallerTooBusy } from '../../../node/status/unasked.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { paintFor, print, printJson, worded } from '../../output.ts';
 import { sourceOf, whereFlag } from '../../status-source.ts';
@@ -20,7 +21,7 @@ export type StatusOptions = Readonly<{
 /** The command answers within 2 s, so the time that a busy machine took to start it is taken from the nodes' time. */
 const ASKING_ENDS_MS = 1700;
 const ASKING_MS_MIN = 400;
-/** The time for a second poll, if every node was too late for the first. */
+/** The time for a second poll, if this machine was too busy for the first. */
 const BUSY_MS_MAX = 5000;
 
 /** `phxsql status`: exits with 0 if there is a master, and with 1 if there is none. */
@@ -28,15 +29,21 @@ export async function showStatus(flags: StatusOptions): Promise<void> {
   const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 }, systemClock);
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
   if (flags.lastFailover) return await showLastFailover(collector, timeoutMs, flags.json === true);
+  const busyBefore = ownBusyMs();
   const { status, replies } = await collector.poll(timeoutMs);
-  // If no node answered in time, this machine is probably too busy, which says nothing about the nodes.
-  const busy = flags.timeout === undefined && [...replies.values()].every(isLate);
+  const busy = flags.timeout === undefined && isCallerTooBusy(replies, (ownBusyMs() - busyBefore) / timeoutMs);
   const shown = busy ? await collector.collect(BUSY_MS_MAX) : status;
   const where = whereFlag(flags);
   if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
   else await print(statusText(shown, paintFor(process.stdout), where));
   // Connections to nodes that are down would keep the process alive for a while.
   process.exit(shown.master === null ? 1 : 0);
+}
+
+/** Returns how long this command has run or waited for a core. */
+function ownBusyMs(): number {
+  const { ranMs, waitedMs } = schedulingOf(process.pid);
+  return ranMs + waitedMs;
 }
 
 function askingMs(): number {

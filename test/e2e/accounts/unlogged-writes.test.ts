@@ -23,7 +23,7 @@ const marked = async () => (await cluster.status()).nodes.filter(({ unlogged }) 
 
 /** Runs the command that `status` names after these words. */
 async function obey(words: string): Promise<void> {
-  const status = (await cluster.cli(['status'])).replaceAll(/\s+/g, ' ');
+  const status = (await cluster.cli(['status', '--timeout', '10'])).replaceAll(/\s+/g, ' ');
   const [, command] = new RegExp(`${words} \`phxsql ([^\`]+)\``).exec(status) ?? [];
   expect(command, status).toBeDefined();
   await cluster.cliAt(command!.split(' '), 280_000);

@@ -62,7 +62,7 @@ describe('right data is never replaced with wrong data', { timeout: 600_000 }, (
     await write('INSERT INTO s.t VALUES (1, 7) ON DUPLICATE KEY UPDATE n = n + 7');
     const [{ stoppedAt }] = [await keepsData(first), await keepsData(right)];
     await write('INSERT INTO s.t VALUES (3, 3)');
-    const status = await cluster.cli(['status']);
+    const status = await cluster.cli(['status', '--timeout', '10']);
     expect(status).toContain(`phxsql repair ${first} --from ${wrong}`);
     expect(status).toContain(`phxsql skip-transaction ${stoppedAt}`);
     await eventually('its rows', 30_000, async () => (await rowsThrough(first, '--direct').catch(String)) === '1,2');

@@ -62,7 +62,7 @@ test('A master with a damaged page crashes once, stays during a pause, and is re
   expect(lastPass?.skipped).toMatchObject([{ table: 's.a', why: `node ${id} could not read it (page 9 is corrupt)` }]);
   expect(differences).toEqual([]);
   expect((await cluster.healthy()).master).toBe(id);
-  const status = await cluster.cli(['status']);
+  const status = await cluster.cli(['status', '--timeout', '10']);
   expect(status).toContain(`Writes work, but node ${id} cannot read s.a (page 9 is corrupt).`);
   expect(status).toContain('found no difference in what it could compare');
   const verified = await cluster.cli(['verify', '--table', 's', '--json']).catch((error) => error);

@@ -177,7 +177,7 @@ describe('XA transactions that are prepared when the master changes', () => {
         return warnings.map((warning) => named.exec(warning)).find((match) => match !== null);
       });
       expect(found.slice(2)).toEqual([found[1], found[1]]);
-      expect(await cluster.cli(['status'])).toContain(`warning: XA transaction ${found[1]}`);
+      expect(await cluster.cli(['status', '--timeout', '10'])).toContain(`warning: XA transaction ${found[1]}`);
       const { rw } = await cluster.master();
       await cluster.sql(rw, `XA ROLLBACK ${found[3]}`);
       await expectOnAll(id, false);

@@ -149,5 +149,5 @@ test('a node keeps its data and waits for the operator if that mysqld wrote to t
   await cluster.refused('node', 'start', String(id), '--timeout', '1');
   await eventually('the node keeps its data', 120_000, async () => (await cluster.node(id)).keepsData);
   expect(globSync(`${pathsOf(id).datadir}/d/by_hand.ibd`)).toHaveLength(1);
-  expect(await cluster.cli(['status'])).toContain(`phxsql repair ${id} --from`);
+  expect(await cluster.cli(['status', '--timeout', '10'])).toContain(`phxsql repair ${id} --from`);
 });

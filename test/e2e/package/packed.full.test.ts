@@ -15,7 +15,8 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const PORT_OFFSET = 6900;
 const scratch = mkdtempSync(join(tmpdir(), 'phx-packed-'));
 
-afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+// A file system that discards the blocks of each deleted file can need minutes for these thousands.
+afterAll(() => rmSync(scratch, { recursive: true, force: true }), 900_000);
 
 /** A user's environment: nothing of the checkout is in the PATH, and no settings are inherited from `npm test`. */
 const env = {
@@ -96,7 +97,7 @@ test.runIf(FULL).each(INSTALLS)(
     nodeLogs.watch(join(dir, 'data'));
     try {
       await phxsql('cluster', 'start', '--detach', '--port-offset', String(PORT_OFFSET));
-      const status = JSON.parse(await phxsql('status', '--json')) as ClusterStatus;
+      const status = JSON.parse(await phxsql('status', '--json', '--timeout', '10')) as ClusterStatus;
       expect(status.master).toBeGreaterThan(0);
       const { rw, http } = status.nodes.at(-1)!;
       const connection = await createConnection({ ...rw, user: 'root', password: 'packed' });

@@ -4,7 +4,7 @@ import { setVerbose } from '../../../../cli/output.ts';
 import { statusText } from '../../../../cli/status-text.ts';
 import { plainWords } from '../../../../node/status/plain-words.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
-import { isWorthRepeating } from '../../../../node/status/unasked.ts';
+import { isCallerTooBusy, isWorthRepeating } from '../../../../node/status/unasked.ts';
 import { problemsOf, problemText, verdictOf } from '../../../../node/status/verdict.ts';
 import { failedCall, master, merge, up } from '../../../support/fakes/status-replies.ts';
 
@@ -174,6 +174,17 @@ it.each<[string, Reply[], boolean]>([
   ['only a replica is missing', [master(), up(2), DROPPED], false],
 ])('a poll is repeated only if that may help: %s', (_, replies, isRepeated) => {
   expect(isWorthRepeating(new Map(replies.map((reply, i) => [i + 1, reply])))).toBe(isRepeated);
+});
+
+it.each([
+  { connected: true, busyShare: 0.9, asksAgain: true },
+  { connected: true, busyShare: 0.2, asksAgain: false },
+  { connected: false, busyShare: 0.9, asksAgain: false },
+])('status asks a late node again only if it is alive and the command was too busy: %j', (row) => {
+  const { status } = master() as Extract<Reply, { status: unknown }>;
+  const peers = [{ ...status.peers[0]!, node: 2, connected: row.connected }];
+  const replies = new Map<number, Reply>().set(1, { status: { ...status, peers } }).set(2, LATE);
+  expect(isCallerTooBusy(replies, row.busyShare)).toBe(row.asksAgain);
 });
 
 it('A replica that answers but has missed many renewals is not healthy.', () => {
