@@ -8,11 +8,11 @@ import { childrenOf, renice, reniceTree } from '../../base/system/nice.ts';
 import type { CpuPriority } from '../config/server-schema.ts';
 
 /** A thread that is this many nice levels ahead gets the share of about 70 others. */
-const LOWERED_LEVELS = 19;
+export const LOWERED_LEVELS = 19;
 /** Under a CPU limit, Linux was seen to leave threads at nice -19 waiting for longer than those at the normal priority. */
 const RAISED_LEVELS = 12;
 /** A proxy that is further ahead relays whole bursts before mysqld gets to run, which doubles the slowest latencies. */
-const PROXY_LEVELS = 5;
+export const PROXY_LEVELS = 5;
 const NICE = { min: -20, max: 19 } as const;
 const STARTED_WITH = getPriority();
 

@@ -1,16 +1,18 @@
 /**
- * Measures what `[server] cpu_priority` does to throughput and latency:
+ * Measures throughput and latency after queries have made a node lower its mysqld:
  *
  *   node test/bench/probes/cpu-priority.ts [--seconds 10] [--rounds 5] [--threads 1,16,128] [--cores N] [--neighbours N]
  *
  * Each node gets a control group, as in a container, and `--cores` limits it. `--neighbours` runs that many busy loops
  * in a further group. The priorities alternate on one running cluster. It needs root and control groups of version 1.
  */
+
 import { spawn } from 'node:child_process';
 import { availableParallelism, getPriority } from 'node:os';
 import { parseArgs } from 'node:util';
 import { renice } from '../../../base/system/nice.ts';
 import { dyingWithUs } from '../../../base/system/run-command.ts';
+import { LOWERED_LEVELS, PROXY_LEVELS } from '../../../node/process/cpu-priority.ts';
 import { limitCpu } from '../../support/faults/cgroups.ts';
 import { whenInterrupted } from '../interrupt.ts';
 import { commitNow, loadAverage } from '../machine.ts';
@@ -34,14 +36,18 @@ async function main(): Promise<void> {
   console.log(`${commitNow()}, load average before ${loadAverage()}`);
   await using cleanUp = new AsyncDisposableStack();
   whenInterrupted(() => cleanUp.disposeAsync());
-  const rig = cleanUp.adopt(await startOurs({ config: '[server]\ncpu_priority = "lower"\n' }), (each) => each.down());
+  const rig = cleanUp.adopt(await startOurs({ config: '[server]\ncpu_priority = "off"\n' }), (each) => each.down());
   const { cluster, endpoint } = rig;
   await prepare(endpoint, TABLES);
   const nodes = await Promise.all([1, 2, 3].map((id) => cluster.processes(cluster.nodeDir(id))));
   for (const pids of nodes) cleanUp.defer(limitCpu(pids, Number(flags.cores)));
   const neighbours = Array.from({ length: Number(flags.neighbours) }, () => startBusyLoop(cleanUp));
   if (neighbours.length > 0) cleanUp.defer(limitCpu(neighbours, availableParallelism()));
-  const arranged = new Map(nodes.flat().map((pid) => [pid, getPriority(pid)]));
+  const arranged = new Map<number, number>();
+  for (const { pids } of (await cluster.status()).nodes) {
+    for (const pid of [pids.mysqld, pids.monitor]) arranged.set(pid!, LOWERED_LEVELS);
+    for (const pid of pids.proxy) arranged.set(pid, LOWERED_LEVELS - PROXY_LEVELS);
+  }
   const row = table('         workload', 'threads', 'priorities', '     tps', 'p99, ms', 'tps of each run');
   for (const workload of ['oltp_point_select', 'oltp_write_only'] as const) {
     for (const threads of flags.threads.split(',').map(Number)) {
