@@ -388,7 +388,7 @@ export const replicationSchema = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      'true: as a replica, this node writes what it applies to its own binlog, so it needs no restart to become master while XA transactions are prepared. It then syncs each commit and gets no batches.',
+      'true: as a replica, this node writes what it applies to its own binlog, so it needs no restart to become master while XA transactions are prepared. It then syncs each commit and gets no batches, and planned work kills its mysqld instead of shutting it down.',
     ),
   sync_master: z
     .boolean()

@@ -45,7 +45,7 @@ export function addSwitchoverCommand(program: Command): void {
       `
 Writes continue until the next master has nearly caught up. Then new transactions wait, and open ones may finish.
 Those that outlast --drain are ended and named. At a terminal, it asks first if a statement has run for over a second.
-Without a terminal, it refuses to end a large transaction unless --yes or --force is given.
+Without a terminal, it refuses to end a transaction of 20,000 changed rows or more, unless --yes or --force is given.
 If a step fails, the old master stays the master.
 The master carries out the switchover, so Ctrl-C only ends the waiting. --verbose shows how long each step took.
 Exit status: 0 if it is done, 1 if it was refused or undone, 3 if the result is not known yet (see phxsql status).
