@@ -4,7 +4,6 @@ import { spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { readLivePids } from '../../../node/process/pids-file.ts';
@@ -13,8 +12,6 @@ import { kill, program, type Status } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 
 const IDS = [1, 2, 3];
-/** The proxies replace their connection to a node that has been silent for this long. */
-const SILENT_MS = 5000;
 
 test.skipIf(networkObstacle() !== null)('a failover and `status` do not wait for a silent name server', async () => {
   await using network = await Network.start(bestNetworkKind());
@@ -54,7 +51,13 @@ test.skipIf(networkObstacle() !== null)('a failover and `status` do not wait for
   for (const id of IDS) await eventually(`a write through node ${id} after the crash`, 30_000, () => writeAt(id));
 
   await network.shape({ roundTripMs: 0, isCut: true });
-  await pause(SILENT_MS);
+  // A client is refused after 8 s without a master. By then each proxy has replaced its silent connections.
+  const isRefused = (): Promise<boolean> =>
+    writeAt(1).then(
+      () => false,
+      ({ errno }) => errno === 1053,
+    );
+  await eventually('a refused client', 60_000, isRefused);
   await network.shape({ roundTripMs: 0 });
   for (const id of IDS) await eventually(`a write through node ${id} after the cut`, 60_000, () => writeAt(id));
 

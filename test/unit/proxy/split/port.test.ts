@@ -2,9 +2,10 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { setTimeout as pause } from 'node:timers/promises';
 import { type Connection, type ConnectionOptions, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
+import type { MonoMs } from '../../../../base/brands.ts';
+import { systemClock } from '../../../../base/system/system-clock.ts';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
 import { CompressedStream, FRAME_BYTES_MAX } from '../../../../mysql/protocol/compressed.ts';
 import { encodePacket, encodePackets } from '../../../../mysql/protocol/packet.ts';
@@ -170,20 +171,24 @@ describe('a session whose server is lost', () => {
     await connection.end();
   });
 
-  it.concurrent.for([
+  it.each([
     ['crashes', /went down after it had run this statement for [\d.]+ s, so the statement was not repeated/],
     ['kills the session', /^first$/],
     ['is stopped', /^first$/],
-  ] as const)('repeats a long read unless its replica has crashed: it %s', async ([how, result], { expect }) => {
+  ] as const)('repeats a long read unless its replica has crashed: it %s', async (how, result) => {
     await using master = await FakeMysqld.start('first');
     await using replica = await FakeMysqld.start('busy', (sql) => (sql === 'SELECT name' ? null : undefined));
-    await using proxy = await start();
+    let aheadMs = 0;
+    await using proxy = await start(
+      {},
+      { clock: { ...systemClock, now: () => (systemClock.now() + aheadMs) as MonoMs } },
+    );
     proxy.master(1, master.port, 1);
     proxy.replicas({ node: 4, port: replica.port });
     const connection = await dial(proxy);
     const answer = who(connection).catch(String);
     await until(() => replica.statements.includes('SELECT name'), 'the read to be there');
-    await pause(LONG_READ_MS + 10);
+    aheadMs = LONG_READ_MS;
     proxy.set({ replicas: [], stopping: how === 'is stopped' ? [4] : [] });
     if (how === 'kills the session') replica.crash();
     else await replica[Symbol.asyncDispose]();
