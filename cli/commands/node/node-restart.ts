@@ -274,6 +274,7 @@ async function bounce(
     }
     if (answer !== null && appliesConfig) say(`node ${node}: ${RESTARTED[answer.restarted]}`);
   } else if (before !== null) {
+    if (appliesConfig) say(`node ${node}: it runs another installation of PhxSQL, so the whole node restarts`);
     say(`node ${node}: stopping (process ${before.pid})`);
     signalProcess(before, 'SIGTERM');
     const stillRuns = `Cannot restart node ${node}: process ${before.pid} does not end`;
