@@ -180,6 +180,7 @@ export const METRICS = {
   phxsql_proxy_cut_total: counter('Sessions closed because their server may no longer be used', 'port', 'backend'),
   phxsql_proxy_unreadable_answers_total: counter(
     'Server sessions that the statement-aware port ended because it could not read an answer',
+    'port',
   ),
   phxsql_proxy_received_bytes_total: counter('Bytes received from clients', 'port'),
   phxsql_proxy_sent_bytes_total: counter('Bytes sent to clients', 'port'),

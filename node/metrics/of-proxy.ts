@@ -18,7 +18,7 @@ function splitSamples(stats: SplitStats): readonly Sample[] {
   const sessions = [...nodes].map((node) => [node, (masterSessions[node] ?? 0) + (replicaSessions[node] ?? 0)]);
   return [
     ...commonSamples('split', { ...stats, sessions: Object.fromEntries(sessions) }),
-    { name: 'phxsql_proxy_unreadable_answers_total', value: stats.unreadable },
+    { name: 'phxsql_proxy_unreadable_answers_total', labels: { port: 'split' }, value: stats.unreadable },
   ];
 }
 
