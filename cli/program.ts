@@ -205,9 +205,9 @@ function addStatusCommand(parent: Command, name: string): void {
     .addHelpText(
       'after',
       `
-Without --timeout it answers within 2 s, whatever is down. On a very busy machine it may say that it could not
-reach the nodes in time, so give a longer timeout there. Exit status: 0 if the cluster accepts writes, 1 if it does not
-or if that is not known. A distant node gets more time while its connection is being set up.
+Without --timeout it answers within 2 s, whatever is down. On a busy machine it may ask again for up to 5 s.
+If it still cannot reach the nodes in time, give a longer timeout. A distant node gets more time while it connects.
+Exit status: 0 if the cluster accepts writes, 1 if it does not or if that is not known.
 
 Examples:
   phxsql ${name}

@@ -41,7 +41,7 @@ export function judgeIncidents(node: number, entries: readonly JournalEntry[], w
 
 function judgeCrashes(node: number, crashes: readonly JournalEntry[], where: string): Finding {
   const last = crashes.at(-1);
-  if (last === undefined) return ok('crashes', node, 'its mysqld has not crashed in the last day');
+  if (last === undefined) return ok('crashes', node, 'it has recorded no crash of its mysqld in the last day');
   const what = `its mysqld crashed ${countOf(crashes.length, 'time')} in the last day, most recently at ${timeOf(last)}`;
   const remedy =
     last.facts['signal'] === 'SIGKILL'

@@ -68,7 +68,7 @@ export class Priorities {
   }
 }
 
-/** The supervisor and mysqld come first, because the supervisor is starved until they differ. */
+/** The supervisor and mysqld come first, because the supervisor is itself starved until it has priority over mysqld. */
 function processesOf({ supervisor, mysqld, binlogsvr, agent, proxy, monitor }: NodePids): ReadonlySet<number> {
   const named = [supervisor, mysqld, binlogsvr, agent, ...proxy, monitor].filter((pid) => pid !== null);
   return new Set([...named, ...childrenOf(process.pid)]);

@@ -368,7 +368,7 @@ function parseOk(payload: Buffer): TrackedOk {
 }
 
 const HEADER_BYTES = 4;
-/** An OK packet has at least two more. */
+/** The length of an EOF packet. An OK packet has at least 7 bytes. */
 const EOF_BYTES = 5;
 /** Where the answer to a prepare says whether the definitions of its columns follow. */
 const PREPARED_METADATA_AT = 12;
