@@ -60,6 +60,8 @@ export class Membership {
   readonly #fallbackCampaign: FallbackCampaign;
   /** A description of the change in progress, or '' if there is none. */
   #busy = '';
+  /** The change in progress is one that a caller has asked for, and not one of the leader's own. */
+  #isRequested = false;
   #admitAt = 0;
   #recordMoveAt = 0;
   #allowBatchesAt = 0;
@@ -235,10 +237,13 @@ export class Membership {
     timeoutMs: number,
     work: (deadline: number) => Promise<Applied>,
   ): Promise<MemberOutcome> {
-    const { clock, state, lead } = this.#port;
+    const { clock, conditions, state, lead } = this.#port;
     const deadline = clock.now() + timeoutMs;
     const drained: Pick<MemberOutcome, 'drain'> = {};
     try {
+      // The leader's own changes are short, and a caller cannot know of them.
+      const isOwnOver = (): boolean => this.#isRequested || (this.#busy === '' && !this.#replacer.busy);
+      while (!isOwnOver() && clock.now() < deadline) await conditions.wait(isOwnOver, deadline);
       if (this.#busy !== '' || this.#replacer.busy) {
         throw new PhxError(
           'BUSY',
@@ -246,6 +251,7 @@ export class Membership {
         );
       }
       this.#busy = what;
+      this.#isRequested = true;
       this.#drained = drained;
       try {
         if (state().baseline === null)
@@ -255,6 +261,7 @@ export class Membership {
         return { ...this.#outcome(accepted, code ?? '', reason, instance), ...drained };
       } finally {
         this.#busy = '';
+        this.#isRequested = false;
       }
     } catch (error) {
       if (!(error instanceof PhxError) || !NOTHING_DONE.has(error.code)) throw error;

@@ -378,6 +378,19 @@ describe('refused', () => {
   });
 });
 
+test('a requested change waits while the leader admits a joining node', async () => {
+  const world = await World.start();
+  await world.elect(1);
+  for (const node of [2, 3]) world.stallDisk(node);
+  await world.join(4);
+  await world.run(1000);
+  expect(world.at(1).state.members).toHaveLength(3);
+  const change = world.at(1).membership.setElection(nodeId(2), 'never', 5000);
+  for (const node of [2, 3]) world.resumeDisk(node);
+  await must(world, change);
+  expect(world.at(1).state.members).toHaveLength(4);
+});
+
 test('a campaign that nobody answers is given up: no prepare comes of it when the network is back', async () => {
   const world = await World.start();
   await world.elect(1);
