@@ -35,6 +35,7 @@ const STATUS_MS = 5000;
 const ELECTORATE_MS = 2000;
 const SWITCHOVER_MS = 10_000;
 const MEMBERS_MS = 240_000;
+const SWITCHOVER_REFUSED = /nothing was done|only idle connections were closed|called off during the drain/;
 /** A replica that lags more than this is not healthy. */
 const LAG_MS_MAX = 1000;
 
@@ -222,8 +223,15 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     return added.id;
   }
 
+  /** A master rightly refuses to leave while other faults keep its successor behind, and an operator would try again. */
   async #removeMember(node: number): Promise<void> {
-    await this.runMemberCommand('remove', String(node), '--delete-data');
+    for (const end = performance.now() + MEMBERS_MS; ; ) {
+      try {
+        return await this.runMemberCommand('remove', String(node), '--delete-data');
+      } catch (error) {
+        if (!SWITCHOVER_REFUSED.test(reasonOf(error)) || performance.now() > end) throw error;
+      }
+    }
   }
 
   /** Runs `phxsql member` as an operator would. The command itself retries until its timeout. */

@@ -145,6 +145,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     stopped = true;
     writer.write({ type: 'end', time: writer.now(), interrupted: options.signal?.aborted === true });
     await Promise.all(clients);
+    await target.stopOwnLoad?.();
     const behind = await untilEqual(target, HEALED_MS_MAX);
     if (behind !== '') found(`the nodes hold different data: ${behind}`);
     // Nodes that do not converge would not answer the final reads either.

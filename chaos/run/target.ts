@@ -76,6 +76,8 @@ export interface ChaosTarget {
   readonly means: Means;
   /** Undoes every fault that is still active. It may be called more than once. */
   heal(): Promise<void>;
+  /** Stops the clients that the target runs itself, so that the nodes can become equal. */
+  stopOwnLoad?(): Promise<void>;
   /** Copies the nodes' logs into a directory, if they are available. */
   keepLogs?(dir: string): Promise<void>;
 }

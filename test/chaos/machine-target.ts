@@ -58,9 +58,13 @@ export class MachineTarget extends RunningTarget {
     return join(this.cluster.dir, 'node-*', 'log');
   }
 
+  async stopOwnLoad(): Promise<void> {
+    await this.#pools?.[Symbol.asyncDispose]();
+  }
+
   override async [Symbol.asyncDispose](): Promise<void> {
     try {
-      await this.#pools?.[Symbol.asyncDispose]();
+      await this.stopOwnLoad();
       await super[Symbol.asyncDispose]();
     } finally {
       await this.destroyCluster();
