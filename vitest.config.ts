@@ -51,7 +51,7 @@ const NEED_TOOLS = [
   'test/unit/chaos/{netem,wall-clock}.test.ts',
   'test/unit/migrate/import/dump-file.test.ts',
   'test/unit/deploy/{manifests,monitoring}.test.ts',
-  'test/unit/node/logger.test.ts',
+  'test/unit/node/{logger,process/spare-core}.test.ts',
   'test/unit/support/{power-cut,small-disk}.test.ts',
 ];
 
@@ -59,7 +59,7 @@ const NEED_TOOLS = [
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{accounts,agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
-  'test/e2e/cluster/{reference,repaired-rows,reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
+  'test/e2e/cluster/{composed-statements,reference,repaired-rows,reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
   'test/e2e/backup/{partial-restore,point-in-time}.test.ts',
   'test/e2e/check/{kept-data,upkeep}.test.ts',
   'test/e2e/failures/{cut-off-node,forced-shutdown,mistakes,power-cut}.test.ts',

@@ -34,7 +34,7 @@ export const serverSchema = z.strictObject({
     .enum(['auto', 'lower', 'off'])
     .default('auto')
     .describe(
-      "What the node does when queries leave too little processor time for the processes that vote and keep the lease. With auto, the node raises their priority if it may, as under our systemd unit or as root. In our image it lowers mysqld's instead. With lower, it lowers mysqld's wherever it runs, which suits only a container or a machine where nothing else runs. With off, all processes keep the priority that the node was started with.",
+      "What the node does when queries leave too little processor time for the processes that vote and keep the lease. With auto, the node raises their priority if it may, as under our systemd unit or as root. In our image it lowers mysqld's instead. With lower, it lowers mysqld's wherever it runs, which suits only a container or a machine where nothing else runs. Under a CPU limit, both also keep one core free of mysqld. With off, all processes keep the priority and the cores that the node was started with.",
     ),
   components: z
     .array(component)

@@ -5,6 +5,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { processorMsOf, schedulingOf } from '../../base/system/process-work.ts';
 import type { Priorities } from './cpu-priority.ts';
 import { Crowding } from './crowding.ts';
+import type { SpareCore } from './spare-core.ts';
 
 const LOOK_MS = 500;
 
@@ -14,6 +15,7 @@ const LOOK_MS = 500;
  */
 export function watchPriorities(
   priorities: Priorities,
+  spareCore: SpareCore,
   pidsNow: () => NodePids,
   clock: Clock,
   log: Logger,
@@ -31,6 +33,7 @@ export function watchPriorities(
     const wasCrowded = crowding.isCrowded;
     sample(pids);
     priorities.arrange(pids, crowding.isCrowded);
+    void spareCore.arrange(pids.mysqld, crowding.isCrowded);
     if (crowding.isCrowded && !wasCrowded) log.event('node', `queries use up the processor, ${priorities.effect}`);
     cancel = clock.after(LOOK_MS, look);
   };

@@ -20,6 +20,7 @@ import {
   PROXY_RUNTIME,
   type Runtime,
 } from '../../../node/process/runtime.ts';
+import { SpareCore } from '../../../node/process/spare-core.ts';
 import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { ClusterWatch, type ViewListener } from '../../../proxy/routing/cluster-watch.ts';
@@ -151,7 +152,13 @@ export class RunningNode {
     supervisor.start();
     const { cpuPriority = 'auto' } = config;
     if (cpuPriority !== 'off') {
-      this.#priorityWatch = watchPriorities(new Priorities(cpuPriority), () => supervisor.pids(), systemClock, log);
+      this.#priorityWatch = watchPriorities(
+        new Priorities(cpuPriority),
+        new SpareCore(config.node, log),
+        () => supervisor.pids(),
+        systemClock,
+        log,
+      );
     }
     return supervisor;
   }
