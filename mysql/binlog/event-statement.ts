@@ -6,6 +6,7 @@
 import { quotedName } from '../sql/quoted-name.ts';
 import type { QueryWithStatus } from './query-status.ts';
 import { type Token, tokensOfQuery } from './statement-tokens.ts';
+import { TokenReader } from './token-reader.ts';
 
 export type EventChange =
   /** The event was created or altered. `enabled` is null if its state stays as it was. */
@@ -55,26 +56,16 @@ export function identityOf(key: string): string {
   return schema + folded;
 }
 
-class StatementReader {
-  readonly #tokens: Iterator<Token>;
-  readonly #schema: string;
-  #next: Token | null;
-
-  constructor(tokens: Iterator<Token>, schema: string) {
-    this.#tokens = tokens;
-    this.#schema = schema;
-    this.#next = this.#following();
-  }
-
+class StatementReader extends TokenReader {
   /** `changedDictionary` is false for a CREATE EVENT IF NOT EXISTS that found the event. */
   read(changedDictionary: boolean): readonly EventChange[] {
-    if (this.#skip('DROP')) return this.#drop();
-    const creates = this.#skip('CREATE');
-    if (!creates && !this.#skip('ALTER')) return [];
-    if (this.#skip('DEFINER')) this.#definer();
-    if (!this.#skip('EVENT')) return [];
-    if (creates && this.#ifExists() && !changedDictionary) return [];
-    const event = this.#name();
+    if (this.skip('DROP')) return this.#drop();
+    const creates = this.skip('CREATE');
+    if (!creates && !this.skip('ALTER')) return [];
+    if (this.skip('DEFINER')) this.#definer();
+    if (!this.skip('EVENT')) return [];
+    if (creates && this.ifExists() && !changedDictionary) return [];
+    const event = this.name();
     if (event === null) return [];
     const { enabled, renamed } = this.#clauses();
     const status = creates ? (enabled ?? true) : enabled;
@@ -86,38 +77,23 @@ class StatementReader {
   }
 
   #drop(): readonly EventChange[] {
-    if (this.#skip('EVENT')) {
-      this.#ifExists();
-      const event = this.#name();
+    if (this.skip('EVENT')) {
+      this.ifExists();
+      const event = this.name();
       return event === null ? [] : [{ kind: 'drop', ...event }];
     }
-    if (!this.#skip('DATABASE') && !this.#skip('SCHEMA')) return [];
-    this.#ifExists();
-    const name = this.#identifier();
+    if (!this.skip('DATABASE') && !this.skip('SCHEMA')) return [];
+    this.ifExists();
+    const name = this.identifier();
     return name === null ? [] : [{ kind: 'dropSchema', schema: name }];
-  }
-
-  /** IF EXISTS, IF NOT EXISTS. */
-  #ifExists(): boolean {
-    if (!this.#skip('IF')) return false;
-    this.#skip('NOT');
-    return this.#skip('EXISTS');
   }
 
   /** = user, = user@host, = CURRENT_USER(). */
   #definer(): void {
-    this.#sign('=');
-    this.#take();
-    if (this.#sign('@')) this.#take();
-    if (this.#sign('(')) this.#sign(')');
-  }
-
-  #name(): EventName | null {
-    const first = this.#identifier();
-    if (first === null) return null;
-    if (!this.#sign('.')) return { schema: this.#schema, name: first };
-    const second = this.#identifier();
-    return second === null ? null : { schema: first, name: second };
+    this.sign('=');
+    this.take();
+    if (this.sign('@')) this.take();
+    if (this.sign('(')) this.sign(')');
   }
 
   /** Reads the clauses between the name and the body. */
@@ -125,47 +101,19 @@ class StatementReader {
     let enabled: boolean | null = null;
     let renamed: EventName | null = null;
     let depth = 0;
-    while (this.#next !== null) {
-      const before = this.#next;
-      if (depth === 0 && this.#skip('DO')) break;
-      if (depth === 0 && this.#skip('ENABLE')) enabled = true;
-      else if (depth === 0 && this.#skip('DISABLE')) enabled = false;
-      else if (depth === 0 && this.#skip('RENAME') && this.#skip('TO')) renamed = this.#name();
-      else if (this.#next === before) {
-        if (this.#sign('(')) depth += 1;
-        else if (this.#sign(')')) depth -= 1;
-        else this.#take();
+    while (this.next !== null) {
+      const before = this.next;
+      if (depth === 0 && this.skip('DO')) break;
+      if (depth === 0 && this.skip('ENABLE')) enabled = true;
+      else if (depth === 0 && this.skip('DISABLE')) enabled = false;
+      else if (depth === 0 && this.skip('RENAME') && this.skip('TO')) renamed = this.name();
+      else if (this.next === before) {
+        if (this.sign('(')) depth += 1;
+        else if (this.sign(')')) depth -= 1;
+        else this.take();
       }
     }
     return { enabled, renamed };
-  }
-
-  #identifier(): string | null {
-    const token = this.#next;
-    if (token === null || token.kind === 'sign') return null;
-    this.#take();
-    return token.text;
-  }
-
-  #skip(word: string): boolean {
-    if (this.#next?.kind !== 'word' || this.#next.text.toUpperCase() !== word) return false;
-    this.#take();
-    return true;
-  }
-
-  #sign(sign: string): boolean {
-    if (this.#next?.kind !== 'sign' || this.#next.text !== sign) return false;
-    this.#take();
-    return true;
-  }
-
-  #take(): void {
-    this.#next = this.#following();
-  }
-
-  #following(): Token | null {
-    const { value, done } = this.#tokens.next();
-    return done ? null : value;
   }
 }
 
