@@ -22,7 +22,7 @@ import {
   type EventState,
   eventStatements,
   RESET_SESSION,
-  showEvent,
+  readEvent,
   statesToPause,
   statesToRestore,
 } from '../../mysqld/objects/event-states.ts';
@@ -118,7 +118,7 @@ async function disableEvents(server: Pick<OfflineServer, 'query'>, plan: ReplayP
   };
   const disable = async (events: readonly EventState[]): Promise<void> => {
     for (const event of events.filter(({ state }) => state === 'DISABLE')) {
-      const [shown] = await run(showEvent(event));
+      const shown = await readEvent(event, run);
       await run([...eventStatements(event, shown), ...RESET_SESSION]);
     }
   };

@@ -79,6 +79,28 @@ export const showEvent = ({ name }: EventState): readonly string[] => [
   `SHOW CREATE EVENT ${name}`,
 ];
 
+/**
+ * Returns the answer to showEvent. `run` returns the rows of its last statement.
+ *
+ * MySQL converts the whole text from the event's character set, although the definer and the name are in UTF-8. So those
+ * are taken from an unconverted answer. That is read twice, so that the body cannot be one of another definer.
+ */
+export async function readEvent(
+  event: EventState,
+  run: (statements: readonly string[]) => Promise<readonly Row[]>,
+): Promise<Row | undefined> {
+  const partsOf = (row: Row | undefined): string[] => String(row?.['Create Event']).split(' ON SCHEDULE ');
+  const [first] = await run(showEvent(event));
+  const isUtf8 = String(first?.['character_set_client']).startsWith('utf8');
+  if (isUtf8 || !/[^ -~]|\?/.test(partsOf(first)[0] ?? '')) return first;
+  const shownIn = async (charset: string): Promise<Row | undefined> =>
+    (await run([`SET SESSION character_set_results = ${charset}`, ...showEvent(event)]))[0];
+  const [before, shown, after] = [await shownIn('binary'), await shownIn('utf8mb4'), await shownIn('binary')];
+  await run(['SET SESSION character_set_results = utf8mb4']);
+  if (partsOf(before).join() !== partsOf(after).join()) throw new Error('a client has altered the event meanwhile');
+  return { ...shown, 'Create Event': [partsOf(before)[0], ...partsOf(shown).slice(1)].join(' ON SCHEDULE ') };
+}
+
 const SHOWN = new RegExp(
   [
     /^CREATE (?<definer>DEFINER=`(?:[^`]|``)*`@`(?:[^`]|``)*`) EVENT `(?:[^`]|``)*` ON SCHEDULE [^`]*?/,
@@ -89,7 +111,7 @@ const SHOWN = new RegExp(
 );
 
 /**
- * The statements that set an event's state, given the answer to showEvent. There are none if somebody has changed
+ * The statements that set an event's state, given the result of readEvent. There are none if somebody has changed
  * the state meanwhile. The ALTER is logged, which also disables the event on the previous master.
  *
  * ALTER EVENT would make the agent the definer and take sql_mode, time zone and character set from the session, so
@@ -133,7 +155,8 @@ export async function setEventStates(
   let altered = 0;
   for (const event of events) {
     try {
-      const statements = eventStatements(event, (await run(showEvent(event))).at(-1)?.[0]);
+      const shown = await readEvent(event, async (statements) => (await run(statements)).at(-1) ?? []);
+      const statements = eventStatements(event, shown);
       if (statements.length > 0) {
         await run(statements);
         altered += 1;
