@@ -1,4 +1,5 @@
 /** Collects the statements that the archive holds as text, and finds those that may change certain tables. */
+import { asComposed } from '../../mysql/binlog/applier/composed-statement.ts';
 import { EVENT_CRC_BYTES, EVENT_TYPE } from '../../mysql/binlog/binlog-event.ts';
 import { ddlIn } from '../../mysql/binlog/ddl-event.ts';
 import { type QueryWithStatus, readQueryWithStatus } from '../../mysql/binlog/query-status.ts';
@@ -32,7 +33,7 @@ export class LoggedStatements {
       const sql = ddlIn(event);
       if (sql === null || this.#doubtAboutAll !== null) continue;
       // The event is copied, because it shares its memory with a large part of the file.
-      const query = readQueryWithStatus(new Uint8Array(event.subarray(0, -EVENT_CRC_BYTES)));
+      const query = readQueryWithStatus(new Uint8Array(asComposed(event).subarray(0, -EVENT_CRC_BYTES)));
       const key = [query.schema, query.sqlMode, query.clientCollation, sql].join('\0');
       if (this.#kept.has(key)) continue;
       this.#kept.set(key, { gtid, query });

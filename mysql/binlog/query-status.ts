@@ -21,6 +21,8 @@ export type QueryStatus = {
   sqlMode: bigint;
   /** The id of a collation of character_set_client, in which the statement is written. */
   clientCollation: number;
+  /** Where among the status variables that id stands. The id of collation_connection follows it. */
+  collationsAt?: number;
   /** The schemas that the statement changed, as the data dictionary spells them. */
   updatedSchemas: string[];
   /**
@@ -57,6 +59,7 @@ function readVariable(variables: ByteReader, status: QueryStatus): boolean {
       status.sqlMode = variables.u64big();
       return true;
     case CODE.CHARSET:
+      status.collationsAt = variables.offset;
       status.clientCollation = variables.u16();
       variables.skip(4);
       return true;

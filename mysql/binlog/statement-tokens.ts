@@ -1,5 +1,6 @@
 /** Splits a logged statement into tokens as MySQL did, with the character set and the sql_mode of its session. */
-import { Tokenizer, wordEnd } from '../sql/tokenizer.ts';
+import { type TextMode, Tokenizer, wordEnd } from '../sql/tokenizer.ts';
+import { decoded } from './client-charsets.ts';
 import type { QueryWithStatus } from './query-status.ts';
 
 /** A `name` was quoted as an identifier. The name of a variable or of a host, which follows the sign @, is `text`. */
@@ -8,43 +9,12 @@ export type Token = Readonly<{ kind: 'word' | 'name' | 'text' | 'sign'; text: st
 const ANSI_QUOTES = 1n << 2n;
 const NO_BACKSLASH_ESCAPES = 1n << 20n;
 
-/**
- * The ids of the collations of each encoding that Node can decode. Anything else is read as UTF-8, which is right for
- * names in ASCII, because no other client character set of MySQL uses those bytes inside a longer character.
- */
-const COLLATIONS: Readonly<Record<string, readonly number[]>> = {
-  big5: [1, 84],
-  'euc-jp': [12, 91, 97, 98],
-  'euc-kr': [19, 85],
-  gb18030: [24, 28, 86, 87, 248, 249, 250],
-  ibm866: [36, 68],
-  'iso-8859-2': [2, 9, 21, 27, 77],
-  'iso-8859-7': [25, 70],
-  'iso-8859-8': [16, 71],
-  'iso-8859-9': [30, 78],
-  'iso-8859-13': [20, 41, 42, 79],
-  'koi8-r': [7, 74],
-  'koi8-u': [22, 75],
-  macintosh: [39, 53],
-  shift_jis: [13, 88, 95, 96],
-  'windows-874': [18, 89],
-  'windows-1250': [26, 34, 44, 66, 99],
-  'windows-1251': [14, 23, 50, 51, 52],
-  'windows-1252': [5, 8, 15, 31, 47, 48, 49, 94],
-  'windows-1256': [57, 67],
-  'windows-1257': [29, 58, 59],
-};
-
-function textOf({ statement, clientCollation }: QueryWithStatus): string {
-  const encoding = Object.keys(COLLATIONS).find((each) => COLLATIONS[each]?.includes(clientCollation));
-  if (encoding === undefined) return statement.toString();
-  try {
-    // Without `stream`, some releases of Node read windows-1252 as ISO 8859-1.
-    return new TextDecoder(encoding).decode(statement, { stream: true });
-  } catch {
-    return statement.toString(); // This Node was built without that encoding.
-  }
-}
+/** The mode in which the session would read text in UTF-8. */
+export const textModeOf = ({ sqlMode }: QueryWithStatus): TextMode => ({
+  charset: 'utf8mb4',
+  ansiQuotes: (sqlMode & ANSI_QUOTES) !== 0n,
+  backslashEscapes: (sqlMode & NO_BACKSLASH_ESCAPES) === 0n,
+});
 
 const [AT, DOT, ZERO = 0, NINE = 0] = Buffer.from('@.09');
 const isDigit = (byte = 0): boolean => byte >= ZERO && byte <= NINE;
@@ -54,12 +24,8 @@ const isDigit = (byte = 0): boolean => byte >= ZERO && byte <= NINE;
  * not execute as a plain comment.
  */
 export function* tokensOfQuery(query: QueryWithStatus): Generator<Token> {
-  const sql = Buffer.from(textOf(query));
-  const mode = {
-    charset: 'utf8mb4',
-    ansiQuotes: (query.sqlMode & ANSI_QUOTES) !== 0n,
-    backslashEscapes: (query.sqlMode & NO_BACKSLASH_ESCAPES) === 0n,
-  };
+  const sql = Buffer.from(decoded(query.statement, query.clientCollation));
+  const mode = textModeOf(query);
   const tokenizer = new Tokenizer(sql, mode);
   while (tokenizer.next()) {
     const { kind, from, to, closed } = tokenizer;

@@ -85,7 +85,7 @@ export function definitionOf(rows: readonly Row[]): Map<string, string> {
   for (const { kind, name, facts } of rows) {
     if (name === null) continue;
     const part = name === '' ? String(kind) : `${kind} ${quotedName(String(name))}`;
-    parts.set(part, `${parts.get(part) ?? ''}${normalised(String(facts))}`);
+    parts.set(part, `${parts.get(part) ?? ''}${unquoted(normalised(String(facts)))}`);
   }
   return parts;
 }
@@ -115,16 +115,20 @@ const FILLERS: ReadonlySet<string> = new Set(['and', 'false', 'is', 'not', 'null
 /** Reduces such a view to the names, values and operators that it uses. 9.7 gives the argument of a hash an alias. */
 function evenedOut(facts: string): string {
   if (!REWORDED.test(facts)) return facts;
-  const plain = facts.replaceAll(/ AS `(?:[^`]|``)*`(?=\))/g, '').replaceAll('sha1(', 'sha(');
+  const plain = facts.replaceAll(/ AS (?:`(?:[^`]|``)*`|\w+)(?=\))/g, '').replaceAll('sha1(', 'sha(');
   return [...new Set(plain.match(/`[^`]*`|\w+|[^\s()]/g)).difference(FILLERS)].sort().join(' ');
 }
+
+/** A session with sql_quote_show_create OFF stores expressions without needless quotes, unlike a replica. */
+const unquoted = (facts: string): string =>
+  facts.replaceAll(/`((?:[^`]|``)*)`/g, (quoted, name: string) => (/^[\w$]+$/.test(name) ? name : quoted));
 
 /** Reads the rows of mysql.phxsql_describe, which come in any order. */
 export function objectsOf(rows: readonly Row[]): Definition {
   const objects = [...Map.groupBy(rows, ({ name }) => String(name))].sort(([a], [b]) => (a < b ? -1 : 1));
   const textOf = (own: readonly Row[]): string =>
     own
-      .map(({ facts }) => evenedOut(normalised(String(facts))))
+      .map(({ facts }) => evenedOut(unquoted(normalised(String(facts)))))
       .sort()
       .join();
   return new Map(objects.map(([name, own]) => [name, textOf(own)]));

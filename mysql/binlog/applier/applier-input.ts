@@ -8,6 +8,7 @@ import { clockOf, editGtidEvent, typeOfEvent } from '../row-transaction.ts';
 import { endsStatement, isRowsEvent, ROWS_FLAG, rowsFlagsOf, tableIdOf, withRowsFlag } from '../rows-event.ts';
 import { isIgnorable, isUnknownType } from '../unknown-events.ts';
 import { withEscapedRequirements } from './account-statement.ts';
+import { asComposed } from './composed-statement.ts';
 import { LoggedCascades } from './logged-cascades.ts';
 import { withoutChains } from './row-chains.ts';
 import { REPAIR_BYTES_MAX, RowRepair } from './row-repair.ts';
@@ -17,6 +18,7 @@ import type { TableRepair } from './stale-rows.ts';
  * The events for every MySQL replica of the dump port, for a restore and for a standby that is stuck pass through this.
  *
  *      unpack ──► RowRepair (after an error) ──► split chains ──► LoggedCascades ──► StatementFlags
+ *      a statement that MySQL composed ──► make its text agree with its character set and sql_mode
  *      an account statement ──► escape what MySQL did not
  *      OPTIMIZE or REPAIR ──► an empty transaction (after the applier had to be cancelled in it)
  *
@@ -68,7 +70,7 @@ export class ApplierInput {
       if (type === EVENT_TYPE.TRANSACTION_PAYLOAD) this.#addCompressed(event, out);
       // An ignorable event must not release the rows that are held back for a correction.
       else if (isUnknownType(type) && isIgnorable(parseEventHeader(event))) out.push(event);
-      else this.#add(event, out);
+      else this.#add(type === EVENT_TYPE.QUERY ? asComposed(event) : event, out);
     }
     return out;
   }

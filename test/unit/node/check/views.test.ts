@@ -25,3 +25,7 @@ test.each([
 ])('"%s" differs from "%s"', (one, other) => {
   expect(factsOf(one)).not.toBe(factsOf(other));
 });
+
+test('a view equals the one that a session with sql_quote_show_create OFF has stored', () => {
+  expect(factsOf('select t.a AS `b c` from t')).toBe(factsOf('select `t`.`a` AS `b c` from `t`'));
+});
