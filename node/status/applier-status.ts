@@ -1,6 +1,7 @@
 /** What `status` and `doctor` say about running DDL statements and about appliers that have stopped. */
 import { describeApplierError } from '../../base/text/applier-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { kindOfApplierError } from '../../mysqld/applier/applier-errors.ts';
 import type { ApplierError, RunningDdl, View } from '../../proto/binlogsvr-types.ts';
 
 /** For example `running ALTER TABLE on shop.orders for 42 s, 61% done (alter table (merge sort))`. */
@@ -51,13 +52,17 @@ function judge(nodes: readonly number[], error: ApplierError, views: readonly Vi
   return { nodes, error, blocksElection, what, remedy: remedyFor(error, blocksElection, keepsData) };
 }
 
-function remedyFor({ gtid, permanent }: ApplierError, blocksElection: boolean, keepsData: boolean): string {
+function remedyFor(error: ApplierError, blocksElection: boolean, keepsData: boolean): string {
+  const { gtid, permanent } = error;
   if (blocksElection) {
     return `Bring the former master back, or give up the transaction's changes with: phxsql skip-transaction ${gtid}`;
   }
   if (keepsData) return 'The nodes are known to differ, so nothing is re-cloned until you decide which data is right.';
   if (permanent) {
     return 'Replicas are re-cloned automatically, one at a time, unless [recovery] reprovision is "off".';
+  }
+  if (kindOfApplierError(error) !== 'passing') {
+    return 'The agent tries a few more times. Then replicas are re-cloned automatically, unless [recovery] reprovision is "off".';
   }
   return "The agent keeps retrying. Remove the cause; the node's agent.log has MySQL's full message.";
 }

@@ -488,6 +488,12 @@ function notesOf(
 }
 
 /** At most one node is `master`. A node that is elected but does not accept writes is `recovering`. */
+/** An agent whose applier has stopped may only say which master it follows. */
+function whyNoReads({ applierError, reason }: NonNullable<View['agent']>): string {
+  if (!applierError || !reason.startsWith('follows ')) return reason || 'not serving reads yet';
+  return `its replication has stopped with error ${applierError.errno}`;
+}
+
 function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<NodeState, 'state' | 'reason'> {
   const agent = view.agent;
   if (master !== null && 'id' in master && master.id === view.node)
@@ -504,7 +510,7 @@ function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<N
     case 'replica':
       return {
         state: 'slave',
-        reason: withStandingFacts(agent.servingReads ? '' : agent.reason || 'not serving reads yet', view),
+        reason: withStandingFacts(agent.servingReads ? '' : whyNoReads(agent), view),
       };
     case 'failed':
       return { state: 'failed', reason: agent.reason };
