@@ -140,6 +140,7 @@ export class NodeServices {
       state,
       agent,
       chosenUpTo: () => replicatedLog.chosenIndex,
+      lastLarge: () => this.#candidates.lastLarge,
       peer: (node, storeId) => {
         const peer = replicatedLog.peers().find((each) => sameStore(each, { node, storeId }));
         return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };

@@ -100,6 +100,11 @@ export class Candidates {
     this.#p = port;
   }
 
+  /** The instance in which the last large transaction ended, or 0. */
+  get lastLarge(): number {
+    return this.#lastLarge;
+  }
+
   applied({ instance, value, transactions }: Applied): void {
     if (transactions.length > 0) this.#times.applied(instance, this.#p.clock.now());
     for (const item of value.kind === 'append' ? value.items : []) {

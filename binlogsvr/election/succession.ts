@@ -124,7 +124,7 @@ export class Succession {
     const word = this.wordOf(node, epoch);
     if (word === null) return `node ${node} does not answer`;
     if (word.refusal !== '') return `node ${node}: ${word.refusal}`;
-    return `node ${node} has executed ${word.executed} of ${this.#p.state().lastTransactionIndex}`;
+    return `node ${node} has executed ${word.executed} of ${this.#p.state().lastTransactionIndex} entries of the log`;
   }
 
   #answer(): void {

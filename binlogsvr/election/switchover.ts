@@ -55,6 +55,8 @@ export type SwitchoverPort = Readonly<{
   log: Logger;
   state: () => ReplicatedState;
   chosenUpTo: () => number;
+  /** The instance in which the last large transaction ended. */
+  lastLarge: () => number;
   /** The store the log names for that node is connected; how far it said it is. */
   peer: (node: NodeId, storeId: string) => Readonly<{ connected: boolean; chosenUpTo: number }>;
   agent: () => AgentReport | null;
@@ -253,9 +255,11 @@ export class Switchover {
   /** Waits until the successor agrees and has nearly caught up. `harm` begins the refusal if it does not. */
   async #untilClose(to: NodeId, epoch: number, deadline: number, over: () => boolean, harm: string): Promise<void> {
     const { succession } = this.#p;
+    // A large transaction that has just committed shows no lag yet, although it may take long to apply.
+    const large = this.#p.lastLarge();
     const close = (): boolean => {
       const word = succession.wordOf(to, epoch);
-      return word !== null && word.refusal === '' && word.lagMs <= SUCCESSOR_LAG_MS_MAX;
+      return word !== null && word.refusal === '' && word.lagMs <= SUCCESSOR_LAG_MS_MAX && word.executed >= large;
     };
     await succession.until([to], epoch, () => over() || close(), deadline);
     if (over() || close()) return;
@@ -306,7 +310,7 @@ export class Switchover {
     const { lastTransactionIndex } = state();
     const hasAll = (): boolean => (succession.wordOf(to, epoch)?.executed ?? 0) >= lastTransactionIndex;
     if (await succession.until([to], epoch, () => over() || hasAll(), clock.now() + CATCH_UP_MS_MAX)) return;
-    throw refused(this.#calledOff(to, succession.objection(to, epoch)));
+    throw refused(`${this.#calledOff(to, succession.objection(to, epoch))}. Try again when phxsql status shows no lag`);
   }
 
   /** Records the event, and returns the reason for the refusal. */

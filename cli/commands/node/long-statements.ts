@@ -34,7 +34,7 @@ const isLarge = ({ rowsChanged = 0 }: BusySession): boolean => rowsChanged >= LA
 
 const describe = (session: BusySession): string =>
   sessionText(session) +
-  (isLarge(session) ? `, which has changed ${session.rowsChanged?.toLocaleString('en')} rows` : '');
+  (isLarge(session) ? `, in a transaction that has changed ${session.rowsChanged?.toLocaleString('en')} rows` : '');
 
 /**
  * At a terminal, it asks about long statements and large transactions. Otherwise it refuses if a large transaction does

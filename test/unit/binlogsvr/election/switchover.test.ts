@@ -59,6 +59,7 @@ class Trio {
   readonly lagMs: Record<number, number> = { 1: 0, 2: 0, 3: 0 };
   suspects = suspectsOf();
   sessions = 0;
+  lastLarge = 0;
   readonly cut = new Set<number>();
   readonly standing = new Candidacy(this.clock);
   /** What node 1's agent does with an order. */
@@ -101,6 +102,7 @@ class Trio {
       log: silentLogger,
       state: () => this.state,
       chosenUpTo: () => 9,
+      lastLarge: () => this.lastLarge,
       peer: (node) => ({ connected: !this.cut.has(node), chosenUpTo: 9 }),
       agent: () => this.agents[1] as AgentReport | null,
       succession: this.succession,
@@ -416,6 +418,16 @@ describe('a master with many sessions', () => {
     await nodes.clock.run(2500);
     await letSessionsLeave(3000);
     expect(nodes.drainer.announced).toMatchObject({ overdue: true });
+    expect(await nodes.of(outcome)).toMatchObject({ accepted: true });
+  });
+
+  test('begins no drain while the successor applies a large transaction that shows no lag yet', async () => {
+    nodes.lastLarge = 8;
+    nodes.executed[2] = 7;
+    const outcome = nodes.service.switchover(2, 20_000);
+    await nodes.clock.run(2500);
+    expect(nodes.drainer.announced).toBeNull();
+    nodes.executed[2] = 9;
     expect(await nodes.of(outcome)).toMatchObject({ accepted: true });
   });
 
