@@ -36,6 +36,7 @@ import { Succession } from './election/succession.ts';
 import { Switchover } from './election/switchover.ts';
 import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
+import { RecentDdl } from './recent-ddl.ts';
 import type { ReplicatedLogOptions } from './replicated-log.ts';
 import { ReplicatedLog } from './replicated-log.ts';
 import { logEvent } from './state/log-events.ts';
@@ -76,6 +77,7 @@ export class NodeServices {
   readonly feed: ViewFeed;
   readonly check: CheckKeeper;
   readonly drainer: Drainer;
+  readonly recentDdl = new RecentDdl();
   readonly repairedTables = new RepairedTables();
   readonly meters: LogMeters;
   readonly #node: ReplicatedLogOptions['self'];
@@ -194,6 +196,7 @@ export class NodeServices {
       const event = logEvent(applied, state);
       if (event !== null && !this.#isOld(applied.instance)) log.event(event.kind, event.what, event.facts);
       this.#candidates.applied(applied);
+      this.recentDdl.applied(applied);
       if (applied.accepted && applied.value.kind === 'transfer') {
         if (this.#headStart.transferred(state, this.agentReport)) this.#tellReport();
       }

@@ -26,6 +26,7 @@ import type {
   NodeToolClient,
   Outcome,
   PauseRequest,
+  RecentDdlReply,
   SnapshotHoldRequest,
   SwitchoverOutcome,
   TailReply,
@@ -224,6 +225,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void> {
     await this.#call(this.#binlogsvr, 'keepCheck', { epoch, json }, timeoutMs);
+  }
+
+  recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply> {
+    return this.#call(this.#binlogsvr, 'recentDdl', { after }, timeoutMs);
   }
 
   async endUnloggedMark(at: number, timeoutMs: number): Promise<void> {

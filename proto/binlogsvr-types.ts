@@ -20,6 +20,7 @@ type Message<Generated, Optional extends keyof Generated = never, Narrowed = unk
 >;
 
 export type Outcome = Message<Wire.Outcome>;
+export type RecentDdlReply = Message<Wire.RecentDdlReply>;
 
 /** What the agent needs to know about this node's membership. */
 export type MembershipView = Message<
@@ -283,6 +284,8 @@ export interface NodeToolClient {
   endHold(id: number, timeoutMs: number): Promise<boolean>;
   /** Stores the state of the background check, as the master of `epoch`. @throws PhxError */
   keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void>;
+  /** Names the tables that were created or altered behind the instance `after`. */
+  recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply>;
   /** Tells a node that all others have cloned it since its mark of unlogged writes had the time `at`. */
   endUnloggedMark(at: number, timeoutMs: number): Promise<void>;
   /** Orders a replica to clone the node `from`, and returns the id of the order. @throws PhxError */

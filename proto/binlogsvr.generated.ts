@@ -304,6 +304,11 @@ export interface Damage {
   'why': (string);
 }
 
+export interface DefinedTable {
+  'schema': (string);
+  'name': (string);
+}
+
 export interface DisconnectReply {
   'dumps': (number);
 }
@@ -896,6 +901,15 @@ export interface Question {
   'sessionStates'?: (SessionStatesRequest | null);
   'alive'?: (SignOfLife | null);
   'what'?: "report"|"renew"|"lease"|"position"|"drained"|"sessionStates"|"alive";
+}
+
+export interface RecentDdlReply {
+  'tables': (DefinedTable)[];
+  'upTo': (number);
+}
+
+export interface RecentDdlRequest {
+  'after': (number);
 }
 
 export interface RecloneReport {

@@ -53,6 +53,8 @@ export type RunningPass = Tally &
     done: string;
     /** The position within the next table. It is a primary key, so it is encrypted with the cluster's secret. */
     position: string;
+    /** The rows of that table before `position`, which `rows` does not count yet. Older builds omit it. */
+    rowsInTable?: number | undefined;
     /** The number of tables that the pass has to compare. */
     total: number;
     /** The members that have had their present data since the pass began. Older builds omit it. */
@@ -77,6 +79,8 @@ export type CheckState = Readonly<{
   wereEqual: readonly number[];
   /** The id of each node's last clone that `findings` takes into account. */
   clones: Readonly<Record<string, number>>;
+  /** The tables of all DDL up to this instance of the log have been compared. Older builds omit it. */
+  ddlUpTo?: number | undefined;
 }>;
 
 export const NO_CHECK_STATE: CheckState = {

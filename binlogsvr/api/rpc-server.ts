@@ -184,6 +184,7 @@ export function registerRpc(
       await services.check.write(epoch, json, ms);
       return {};
     }),
+    recentDdl: unary('own node', ({ after }: { after: number }) => services.recentDdl.after(after)),
     barrier: unary('members', ({ timeoutMs }: { timeoutMs: number }, ms) =>
       services.barrier(timeoutMs > 0 ? Math.min(timeoutMs, ms) : ms),
     ),

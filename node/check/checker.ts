@@ -10,21 +10,20 @@ import {
   type Finding,
   isAlarm,
   subjectKey,
-  subjectText,
 } from '../../base/check/check-state.ts';
-import { cannotRead } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { nodeList } from '../../base/text/wording.ts';
 import type { Security } from '../../base/topology.ts';
 import { sealPassword, unsealPassword } from '../../mysqld/host/sealed-password.ts';
+import type { RecentDdlReply } from '../../proto/binlogsvr-types.ts';
 import type { CheckConfig } from '../config/check-schema.ts';
-import { alarmOf } from '../status/check-status.ts';
 import type { Collected, StatusCollector } from '../status/status-collector.ts';
+import { recordAlarms } from './alarm-events.ts';
 import { groupsOf } from './compare.ts';
 import { Comparison, type Mismatch, type Step } from './comparison.ts';
-import { topicOf, withClone, withMembers, withMismatch, withOutcome, withReadability } from './findings.ts';
+import { DdlQueue } from './ddl-queue.ts';
+import { withClone, withMembers, withMismatch, withOutcome, withReadability } from './findings.ts';
 import { Obstacle } from './node-reader.ts';
 import { ReadAhead, TABLES_AT_ONCE } from './read-ahead.ts';
 import type { Readability } from './readability.ts';
@@ -45,7 +44,7 @@ const ROUND_MS = 200;
 /** Waiting for a distant node does not count as reading, but a round ends after this time in any case. */
 const ROUND_MS_MAX = 2_000;
 /** A round may read for this long to get through the tables whose definitions it has fetched. */
-const BATCH_MS_MAX = 2 * ROUND_MS;
+const BATCH_MS_MAX = 4 * ROUND_MS;
 const TICK_MS = 1_000;
 const RETRY_MS_MAX = 8_000;
 /** What is measured leaves out logins, and the work of binlogsvr for holds and status requests. */
@@ -54,7 +53,8 @@ const LIST_EVERY_MS = 30_000;
 /** Listing many tables and asking for their changes takes at most this share of the check's time. */
 const LIST_SHARE = 1 / 3;
 const SAVE_EVERY_MS = 10_000;
-const SAVE_MS_MAX = 5_000;
+const CALL_MS_MAX = 5_000;
+const ASK_FOR_DDL_EVERY_MS = 10_000;
 /** Sessions are closed before a longer rest. */
 const IDLE_MS_MAX = 15_000;
 const STALLED_MS = 600_000;
@@ -74,6 +74,8 @@ export type CheckerOptions = Readonly<{
   collector: Pick<StatusCollector, 'ask'>;
   /** Stores the state in this node's binlogsvr. */
   save: (json: string, timeoutMs: number) => Promise<void>;
+  /** Asks this node's binlogsvr for the tables that were created or altered behind an instance of the log. */
+  recentDdl: (after: number, timeoutMs: number) => Promise<RecentDdlReply>;
   /** The processor time that this process has used. */
   cpuMs: () => number;
   clock: Clock;
@@ -106,9 +108,10 @@ export async function runCheck(options: CheckerOptions, signal: AbortSignal): Pr
 export class Checker {
   readonly #options: CheckerOptions;
   readonly #readers: Readers;
-  /** Both are replaced when the first reply of this node shows what the last master has left. */
+  /** These three are replaced when the first reply of this node shows what the last master has left. */
   #state = checkStateOf('');
   #schedule = new Schedule(null);
+  #ddl = new DdlQueue(0);
   readonly #survey = new Survey();
   readonly #ahead = new ReadAhead({ readsRows: false });
   #isLoaded = false;
@@ -122,6 +125,9 @@ export class Checker {
   #damage: ReadonlySet<string> = new Set();
   /** When the check is within its share of the time again. */
   #restsUntil = 0;
+  #retriesAt = 0;
+  #asksForDdlAt = 0;
+  #wasForDdl = false;
   #listed = { at: Number.NEGATIVE_INFINITY, costMs: 0 };
   #passEndedAt = Number.NEGATIVE_INFINITY;
   #failures = 0;
@@ -138,25 +144,45 @@ export class Checker {
     const meter = this.#meter();
     const now = clock.now();
     const mustList = now >= this.#listDue;
-    const hasWork = now >= this.#restsUntil && (mustList || this.#confirming !== null || this.#schedule.hasWork(now));
+    await this.#askForDdl(now);
+    const isDue = now >= this.#restsUntil && (mustList || this.#confirming !== null || this.#schedule.hasWork(now));
+    // A round for DDL may interrupt a rest, which then lasts longer. If both kinds are due, they take turns.
+    const isForDdl = this.#ddl.isDue(now, this.#confirming?.entry) && !(isDue && this.#wasForDdl);
+    const hasWork = now >= this.#retriesAt && (isDue || isForDdl);
     try {
       // An alarm should end soon after a repair, even during a long rest.
       if (hasWork || this.#state.findings.length > 0) {
         const collected = await this.#readers.poll();
         this.#takeNews(collected);
-        if (hasWork) await this.#round(collected, mustList);
+        if (hasWork) await this.#round(collected, mustList, isForDdl);
       }
     } catch (error) {
       this.#failed(error);
     }
     // InnoDB tries to read a corrupt page for seconds before it gives up, and the repair should not wait 25 times as long.
     const costMs = this.#failures === 1 ? Math.min(ROUND_MS, meter()) : meter();
-    if (hasWork) this.#restsUntil = Math.max(this.#restsUntil, now + this.#stretched(costMs));
+    if (hasWork) {
+      this.#restsUntil = Math.max(this.#restsUntil, now) + this.#stretched(costMs);
+      if (isForDdl) this.#ddl.charge(now, this.#stretched(costMs));
+      this.#wasForDdl = isForDdl;
+    }
     await this.#save().catch((error: unknown) =>
       log.info('cannot store the state of the check', { reason: reasonOf(error) }),
     );
     const idleUntil = this.#schedule.hasWork(clock.now()) ? 0 : this.#listDue;
-    if (Math.max(idleUntil, this.#restsUntil) - clock.now() > IDLE_MS_MAX) await this.#readers.close();
+    const isIdle = this.#state.off !== '' || Math.max(idleUntil, this.#restsUntil) - clock.now() > IDLE_MS_MAX;
+    if (isIdle) await this.#readers.close();
+  }
+
+  async #askForDdl(now: number): Promise<void> {
+    if (!this.#isLoaded || this.#state.off !== '' || now < this.#asksForDdlAt) return;
+    const { recentDdl, log } = this.#options;
+    this.#asksForDdlAt = now + ASK_FOR_DDL_EVERY_MS;
+    try {
+      this.#ddl.heard(await recentDdl(this.#ddl.heardUpTo, CALL_MS_MAX));
+    } catch (error) {
+      log.debug('cannot ask which tables were created or altered', { reason: reasonOf(error) });
+    }
   }
 
   /** Returns a function that tells what the check has cost since, on the node where it has cost the most. */
@@ -191,7 +217,7 @@ export class Checker {
     const isExpected = error instanceof PhxError || error instanceof Obstacle;
     log[isExpected ? 'debug' : 'warn']('the check could not read the nodes this time', { reason });
     if (this.#failures === 0) this.#failingSince = clock.now();
-    this.#restsUntil = clock.now() + Math.min(RETRY_MS_MAX, TICK_MS * this.#failures);
+    this.#retriesAt = clock.now() + Math.min(RETRY_MS_MAX, TICK_MS * this.#failures);
     this.#failures += 1;
     const isStalled = clock.now() - this.#failingSince > STALLED_MS;
     if (isStalled && this.#state.stalled === '') this.#change({ stalled: reason.slice(0, 300) });
@@ -238,26 +264,50 @@ export class Checker {
     // A master that never ran the check is missing from `masters`, and could be any node.
     this.#state = { ...state, epoch, stalled: '', wereEqual: epoch > state.epoch + 1 ? [] : state.wereEqual };
     this.#schedule = new Schedule(state.pass);
+    this.#ddl = new DdlQueue(state.ddlUpTo ?? 0);
     // The last master's wall clock may be ahead of ours.
     if (state.last !== null) this.#passEndedAt = clock.now() - Math.max(0, clock.wall() - state.last.endedAt);
   }
 
-  async #round(collected: Collected, mustList: boolean): Promise<void> {
+  async #round(collected: Collected, mustList: boolean, isForDdl: boolean): Promise<void> {
     const { clock, config } = this.#options;
     if (this.#state.off !== '') {
-      this.#restsUntil = clock.now() + Math.min(LIST_EVERY_MS, config.pauseMs);
+      this.#retriesAt = clock.now() + Math.min(LIST_EVERY_MS, config.pauseMs);
       this.#change({ stalled: '' });
       return;
     }
     const opened = await this.#readers.open(collected);
-    if (mustList) await this.#lookForChanges(opened);
+    if (isForDdl) await this.#lookUpDefined(opened);
+    else if (mustList) await this.#lookForChanges(opened);
     this.#hurryDamaged(opened);
-    if (this.#confirming !== null || this.#schedule.hasWork(clock.now())) {
-      await this.#readers.inSnapshot(opened, this.#confirming?.comparison.pinned ?? null, (each) => this.#read(each));
+    if (this.#confirming !== null || (isForDdl ? !this.#ddl.isEmpty : this.#schedule.hasWork(clock.now()))) {
+      const pinned = this.#confirming?.comparison.pinned ?? null;
+      await this.#readers.inSnapshot(opened, pinned, (each) => this.#read(each, isForDdl));
     }
     this.#failures = 0;
-    this.#change({ stalled: '' });
-    if (this.#schedule.atPass === null) this.#endPass(withData(collected).map(({ id }) => id));
+    this.#change({ stalled: '', ...(this.#ddl.isEmpty ? { ddlUpTo: this.#ddl.heardUpTo } : {}) });
+    // A round for DDL may come before the first list, when the pass only seems to have nothing left.
+    if (!isForDdl && this.#schedule.atPass === null) this.#endPass(withData(collected).map(({ id }) => id));
+  }
+
+  /** A table that a statement has named may be gone by now, or may be spelled in another case in the dictionary. */
+  async #lookUpDefined({ readers }: Opened): Promise<void> {
+    const { named } = this.#ddl;
+    if (named.length === 0 || this.#confirming !== null) return;
+    const tables = (await Promise.all(readers.map((reader) => reader.tablesAmong(named)))).flat();
+    const entries = tables.map((table) => this.#schedule.defined(table));
+    for (const { key } of entries) this.#work.get(key)?.comparison.redefined();
+    this.#ddl.lookedUp(entries);
+  }
+
+  /** The rest of a larger table is compared like that of any other table that has changed. */
+  async #leaveToSchedule(entry: Entry, { readers, damage }: Snapshot): Promise<void> {
+    this.#ddl.remove(entry);
+    const now = this.#options.clock.now();
+    this.#schedule.hurry(entry.key, now);
+    const undamaged = readers.find(({ node }) => !damage?.get(node)?.length);
+    const { bytes = 0 } = (await undamaged?.present(entry.subject)) ?? {};
+    this.#schedule.changed([{ ...entry.subject, changedMsAgo: 0, bytes }], now, 0);
   }
 
   /** A damaged node waits with its clone until another node has read the table (binlogsvr/damage-keeper.ts). */
@@ -302,24 +352,27 @@ export class Checker {
     this.#survey.begin(tables, this.#schedule.pass?.done ?? '');
   }
 
-  async #read(snapshot: Snapshot): Promise<void> {
+  async #read(snapshot: Snapshot, isForDdl: boolean): Promise<void> {
     const { clock, log } = this.#options;
     const until = clock.now() + Math.min(ROUND_MS_MAX, this.#options.config.snapshotMsMax);
     const costMs = this.#meter();
     log.debug('the check has a snapshot', { heldMs: Math.round(snapshot.masterHeldMs) });
     const hasTime = (limitMs: number): boolean => costMs() < limitMs && clock.now() < until;
+    const next = (): readonly Entry[] =>
+      isForDdl ? this.#ddl.next() : this.#schedule.next(clock.now(), TABLES_AT_ONCE);
     do {
       let began = clock.now();
-      const batch = this.#confirming === null ? this.#schedule.next(began, TABLES_AT_ONCE) : [this.#confirming.entry];
+      const batch = this.#confirming === null ? next() : [this.#confirming.entry];
       const subjects = batch.map(({ subject }) => subject);
       if (batch.length === 0 || !(await this.#ahead.prepare(snapshot, subjects, 0))) return;
       for (const entry of batch) {
         const work = this.#confirming ?? this.#workOn(entry);
         const step = await this.#readChunk(work, snapshot);
-        this.#schedule.spent(entry, snapshot.beganAt, clock.now() - began);
+        this.#schedule[isForDdl ? 'progressed' : 'spent'](entry, snapshot.beganAt, clock.now() - began);
         began = clock.now();
         if (work.comparison.isDone) this.#finish(work);
         this.#confirming = step.needsSnapshot && !work.comparison.isDone ? work : null;
+        if (!step.needsSnapshot && this.#ddl.countChunk(entry)) await this.#leaveToSchedule(entry, snapshot);
         if (step.needsSnapshot || !hasTime(BATCH_MS_MAX)) return;
       }
     } while (hasTime(ROUND_MS));
@@ -388,6 +441,7 @@ export class Checker {
     const { self, clock, config } = this.#options;
     const { outcome, rows, skipped, tooLargeBytes } = comparison;
     this.#work.delete(entry.key);
+    this.#ddl.remove(entry);
     if (tooLargeBytes > 0 && (this.#tooLarge.get(entry.key)?.until ?? 0) <= clock.now()) {
       const failed = { bytes: tooLargeBytes, limitMs: config.snapshotMsMax, until: clock.now() + TOO_LARGE_MS };
       this.#tooLarge.set(entry.key, failed);
@@ -405,7 +459,7 @@ export class Checker {
   #endPass(members: readonly number[]): void {
     const { self, clock, log } = this.#options;
     if (this.#schedule.pass === null) return;
-    const { done: _, position: __, total: ___, nodes = members, ...tally } = this.#schedule.pass;
+    const { done: _, position: __, rowsInTable: ___, total: ____, nodes = members, ...tally } = this.#schedule.pass;
     const { findings, wereEqual } = this.#state;
     const newcomers = members.filter((node) => !nodes.includes(node) && !tally.leftOut.includes(node));
     const leftOut = [...tally.leftOut, ...newcomers].sort((a, b) => a - b);
@@ -433,33 +487,7 @@ export class Checker {
     const after = { ...before, ...change };
     if (JSON.stringify(before) === JSON.stringify(after)) return;
     this.#state = after;
-    const same = (list: readonly Finding[], finding: Finding): Finding | undefined =>
-      list.find((each) => topicOf(each) === topicOf(finding));
-    for (const finding of after.findings) {
-      const { unreadable, aspect, what } = finding;
-      if (unreadable === undefined || same(before.findings, finding)?.unreadable?.join() === unreadable.join())
-        continue;
-      const facts = { alarm: true, table: subjectText(finding), aspect, unreadable };
-      log.event('check', `${nodeList(unreadable)} ${cannotRead(finding)} (${what})`, facts);
-    }
-    for (const finding of differencesIn(after.findings)) {
-      const { groups, aspect } = finding;
-      if (JSON.stringify(same(before.findings, finding)?.groups) === JSON.stringify(groups)) continue;
-      const { what, next } = alarmOf({ ...finding, table: subjectText(finding) }, self, after.masters, '');
-      log.event('check', what, {
-        alarm: isAlarm(finding),
-        ...(isAlarm(finding) ? {} : { warning: true }),
-        table: subjectText(finding),
-        aspect,
-        groups,
-        next,
-      });
-    }
-    for (const finding of before.findings.filter((each) => same(after.findings, each) === undefined)) {
-      const [table, { aspect }] = [subjectText(finding), finding];
-      const how = finding.unreadable ? 'no node is suspect any more because of' : 'the nodes no longer differ in';
-      log.event('check', `${how} ${table}`, { alarm: false, table, aspect });
-    }
+    recordAlarms(before, after, self, log);
   }
 
   /** Results are stored at once, and mere progress every few seconds. */
@@ -475,9 +503,10 @@ export class Checker {
       // While one node cannot read the table, the others only read it and are not compared.
       const leftOut = [...work.leftOut, ...(readability.skipped === null ? [] : (pass.nodes ?? []))];
       const text = JSON.stringify({ key: work.entry.key, after, rows, leftOut } satisfies Position);
-      if (text.length <= POSITION_CHARS_MAX) pass = { ...pass, position: sealPassword(text, security.clusterSecret) };
+      if (text.length <= POSITION_CHARS_MAX)
+        pass = { ...pass, position: sealPassword(text, security.clusterSecret), rowsInTable: rows };
     }
-    await save(JSON.stringify({ ...state, pass } satisfies CheckState), SAVE_MS_MAX);
+    await save(JSON.stringify({ ...state, pass } satisfies CheckState), CALL_MS_MAX);
     this.#saved = { state, at: clock.now() };
     this.#hasProgressed = false;
   }

@@ -122,6 +122,12 @@ export class Comparison {
     return this.#suspect?.range === undefined || this.readability.skipped !== null ? null : this.subject;
   }
 
+  /** The table was altered, so its definition is compared again before the rows go on. */
+  redefined(): void {
+    this.#stage = 'definition';
+    this.#suspect = null;
+  }
+
   /** @throws PhxError if a session is lost; the step can be repeated */
   async step(snapshot: Snapshot): Promise<Step> {
     try {

@@ -34,6 +34,8 @@ export function bySchema(tables: readonly Subject[]): readonly TableGroup[] {
 export const isAmong = ({ schema, names }: TableGroup, schemaColumn = 'TABLE_SCHEMA'): string =>
   format(`${schemaColumn} = ? AND TABLE_NAME IN (?)`, [schema, [...names]]);
 
+export const namesSql = (group: TableGroup): string => `${TABLES_SQL} AND ${isAmong(group)}`;
+
 /** InnoDB opens each of the tables for this statement. */
 export function changesSql(group: TableGroup): string {
   const age = 'TIMESTAMPDIFF(SECOND, COALESCE(UPDATE_TIME, CREATE_TIME), NOW())';
@@ -53,7 +55,7 @@ export function changesIn(rows: readonly Row[]): readonly ChangedTable[] {
 
 /** Reads what is needed to hash the rows of the tables. */
 export const shapeSql = (group: TableGroup): readonly string[] => [
-  `${TABLES_SQL} AND ${isAmong(group)}`,
+  namesSql(group),
   `SELECT TABLE_NAME AS t, COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset,
      EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
      FROM information_schema.COLUMNS WHERE ${isAmong(group)} ORDER BY ORDINAL_POSITION`,

@@ -16,6 +16,7 @@ import {
   type ChangedTable,
   changesIn,
   changesSql,
+  namesSql,
   type Results,
   type Row,
   shapeIn,
@@ -253,6 +254,11 @@ export class NodeReader {
   async tables(): Promise<readonly Subject[]> {
     const [rows = []] = await this.#askDictionary([TABLES_SQL]);
     return rows.map(subjectIn);
+  }
+
+  /** Returns those of the tables that exist, as the dictionary spells them. */
+  async tablesAmong(tables: readonly Subject[]): Promise<readonly Subject[]> {
+    return (await this.#askDictionary(bySchema(tables).map(namesSql))).flat().map(subjectIn);
   }
 
   /** Returns those of the tables that have changed recently, as far as InnoDB remembers. */

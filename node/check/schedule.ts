@@ -10,6 +10,10 @@ export const SKIPPED_MAX = 5;
 /** Nothing says when a stored object has changed. They are compared after every pause, with at most 1/100 of the time. */
 const OBJECTS_COST_FACTOR = 100;
 
+/** With more tables than this, the pass has a greater weight than each other lane, or it would take half a day. */
+const MANY_TABLES = 2_000;
+const PASS_WEIGHT = 4;
+
 /** What the comparison of one subject has covered. */
 export type Covered = Readonly<{ rows: number; leftOut: readonly number[]; skipped: Omit<Skipped, 'table'> | null }>;
 
@@ -21,6 +25,8 @@ type Tracked = Entry & {
   /** 0 unless the table has changed recently. */
   bytes: number;
   changedAt: number;
+  /** It was altered during its comparison, so the rows that were read before are compared again. */
+  mustRepeat: boolean;
   /** When its last comparison began, and what that one has cost so far. */
   beganAt: number;
   costMs: number;
@@ -37,7 +43,7 @@ type Lane = (typeof LANES)[number];
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /**
- * Three lanes share the time equally, so that none starves another:
+ * Three lanes share the time, so that none starves another:
  *
  *   oldest change   the changed table that has waited longest, so that busy small tables cannot keep one waiting
  *   newest change   the table that changed last, so that it need not wait for thousands that were just imported
@@ -75,18 +81,9 @@ export class Schedule {
   ): void {
     const before = this.#entries;
     this.#entries = new Map();
-    const entryOf = ({ schema, name }: Subject): Tracked => {
-      const key = subjectKey({ schema, name });
-      const fresh = {
-        bytes: 0,
-        changedAt: NEVER,
-        beganAt: NEVER,
-        costMs: 0,
-        isUnderWay: false,
-        dueAt: 0,
-        covered: null,
-      };
-      const entry = this.#entries.get(key) ?? before.get(key) ?? { subject: { schema, name }, key, ...fresh };
+    const entryOf = (subject: Subject): Tracked => {
+      const key = subjectKey(subject);
+      const entry = this.#entries.get(key) ?? before.get(key) ?? tracked(subject);
       this.#entries.set(key, entry);
       return entry;
     };
@@ -133,6 +130,14 @@ export class Schedule {
     this.#due.add(entry);
   }
 
+  /** Takes a table that was just created or altered, which the last list may lack. The caller compares it at once. */
+  defined(subject: Subject): Entry {
+    const entry = this.#entries.get(subjectKey(subject)) ?? tracked(subject);
+    this.#entries.set(entry.key, entry);
+    entry.mustRepeat = entry.isUnderWay;
+    return entry;
+  }
+
   has(key: string): boolean {
     return this.#entries.has(key);
   }
@@ -143,7 +148,8 @@ export class Schedule {
 
   /**
    * Chooses a lane, and returns its next subject. If that is a table whose comparison has yet to begin, further such
-   * tables follow, up to `count` in all. The result is empty if there is nothing to do now.
+   * tables follow, up to `count` in all. They are of one schema, because the dictionary is asked once for each schema.
+   * The result is empty if there is nothing to do now.
    */
   next(now: number, count: number): readonly Entry[] {
     const due = [...this.#due].filter(({ dueAt }) => dueAt <= now);
@@ -160,14 +166,20 @@ export class Schedule {
             .slice(-count)
             .filter(({ covered }) => covered === null)
             .reverse()
-        : due.sort(lane === 'oldest change' ? oldestFirst : newestFirst).slice(0, count);
-    const notBegun = queue.filter((entry) => isTable(entry) && !entry.isUnderWay);
-    return notBegun[0] === queue[0] ? notBegun : queue.slice(0, 1);
+        : due.sort(lane === 'oldest change' ? oldestFirst : newestFirst);
+    const schema = queue[0]?.subject.schema;
+    const notBegun = queue.filter((entry) => isTable(entry) && !entry.isUnderWay && entry.subject.schema === schema);
+    return notBegun[0] === queue[0] ? notBegun.slice(0, count) : queue.slice(0, 1);
   }
 
   /** Charges a step of the comparison of `entry`, which began at `at`, to the lane that was chosen last. */
-  spent({ key }: Entry, at: number, ms: number): void {
-    this.#spentMs[this.#lane] += ms;
+  spent(entry: Entry, at: number, ms: number): void {
+    this.#spentMs[this.#lane] += this.#lane === 'pass' && this.#entries.size > MANY_TABLES ? ms / PASS_WEIGHT : ms;
+    this.progressed(entry, at, ms);
+  }
+
+  /** Takes such a step without charging a lane. */
+  progressed({ key }: Entry, at: number, ms: number): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     if (!entry.isUnderWay) Object.assign(entry, { beganAt: at, costMs: 0, isUnderWay: true });
@@ -177,8 +189,9 @@ export class Schedule {
   ended({ key }: Entry, covered: Covered): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
-    Object.assign(entry, { covered, isUnderWay: false });
-    this.#due.delete(entry);
+    if (entry.mustRepeat) this.#due.add(entry);
+    else this.#due.delete(entry);
+    Object.assign(entry, { covered, isUnderWay: false, mustRepeat: false });
     this.#advance();
   }
 
@@ -201,6 +214,19 @@ export class Schedule {
     }
   }
 }
+
+const tracked = ({ schema, name }: Subject): Tracked => ({
+  subject: { schema, name },
+  key: subjectKey({ schema, name }),
+  bytes: 0,
+  changedAt: NEVER,
+  mustRepeat: false,
+  beganAt: NEVER,
+  costMs: 0,
+  isUnderWay: false,
+  dueAt: 0,
+  covered: null,
+});
 
 const isTable = ({ subject }: Entry): boolean => subject.schema !== '';
 

@@ -75,6 +75,7 @@ export async function runMonitor(): Promise<void> {
     config: live.part((now) => now.check as CheckConfig),
     collector,
     save: (epoch, json, timeoutMs) => own.keepCheck(epoch, json, timeoutMs),
+    recentDdl: (after, timeoutMs) => own.recentDdl(after, timeoutMs),
     cpuMs: () => {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1000;

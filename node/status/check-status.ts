@@ -60,11 +60,12 @@ export function checkStatusOf(reply: NodeStatus | undefined): CheckStatus | null
   if (!reply?.check) return null;
   const { off, stalled, pass, last, findings, masters } = checkStateOf(reply.check.json);
   const { master, logVersion = 0 } = reply.view;
+  const rowsInTable = pass?.position ? (pass.rowsInTable ?? 0) : 0;
   return {
     off: off || null,
     stalled: stalled || null,
     survivesFailover: logVersion >= 3,
-    pass: pass && { beganAt: iso(pass.beganAt), tables: pass.tables, total: pass.total, rows: pass.rows },
+    pass: pass && { beganAt: iso(pass.beganAt), tables: pass.tables, total: pass.total, rows: pass.rows + rowsInTable },
     lastPass: last && { ...last, beganAt: iso(last.beganAt), endedAt: iso(last.endedAt) },
     differences: differencesIn(findings).map(({ aspect, groups, what, at, ...rest }) => ({
       table: subjectText(rest),
@@ -128,7 +129,9 @@ export function alarmOf(
   const former = wrong.filter((node) => formerMasters.includes(node));
   const caution = former.length === 0 ? '' : ` A former master (${nodeList(former)}) may have the only right copy.`;
   const majority =
-    wrong.length > own.length ? ' The majority can be wrong, if MySQL has replicated a statement wrongly.' : '';
+    wrong.length > own.length
+      ? ' The majority can be wrong, if MySQL has replicated a statement wrongly. A restore would repeat that, so take a new backup too.'
+      : '';
   const how = wrong.length === 1 ? what.replace(`node ${wrong[0]}: `, '') : what;
   return {
     what: `${nodeList(wrong)} ${wrong.length === 1 ? 'differs' : 'differ'} from ${nodeList(own)} in ${table} (${how})`,

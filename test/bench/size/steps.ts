@@ -11,13 +11,11 @@ import { countOf, range } from '../../support/reference/shape.ts';
 import { longestGap, median, Writers } from '../../support/workloads/writers.ts';
 import { totalOf, watchCpu } from '../proc-usage.ts';
 import { processesOf } from '../rigs/ours.ts';
+import { check, ddl } from './check-steps.ts';
 import { type PortKind, type Subject, secondsOf } from './subject.ts';
 import type { Figures } from './targets.ts';
 
 const IDLE = { settleMs: 30_000, measureMs: 30_000 } as const;
-/** The check gets this many times its default share, and as many switchovers in ten minutes. */
-const CHECK_SPEEDUP = 5;
-const CHECK = { percent: 5 * CHECK_SPEEDUP, termMs: 600_000 / CHECK_SPEEDUP, termsMax: 36 } as const;
 const WRITER_PAUSE_MS = 20;
 
 async function idle(subject: Subject): Promise<Figures> {
@@ -149,33 +147,4 @@ async function backup(subject: Subject): Promise<Figures> {
   return { backup: seconds, restore };
 }
 
-/** The big table comes first, and counts only at its end. The first term behind it gives the rate for all other tables. */
-async function check(subject: Subject): Promise<Figures> {
-  const { cluster, size } = subject;
-  if (size === 'empty') return {};
-  await subject.closePools();
-  await subject.run('config', 'set', 'check.enabled=true', `check.max_cpu_percent=${CHECK.percent}`);
-  const began = Date.now();
-  const beginnings = new Set<string>();
-  const figures = (endsAt: number): Figures => ({
-    passRestarts: beginnings.size - 1,
-    passHours: ((endsAt - began) * CHECK_SPEEDUP) / 3_600_000,
-  });
-  let before = { tables: 0, at: began };
-  for (const _ of range(CHECK.termsMax)) {
-    await pause(CHECK.termMs);
-    const { pass, lastPass } = await cluster.untilCheck('a pass', (each) => (each.pass ?? each.lastPass) !== null);
-    const { beganAt, tables } = (lastPass ?? pass)!;
-    const at = Date.now();
-    beginnings.add(beganAt);
-    console.log(`  The pass has compared ${tables} tables.`);
-    if (lastPass !== null) return figures(Date.parse(lastPass.endedAt));
-    const tablesPerMs = (tables - before.tables) / (at - before.at);
-    if (before.tables > 0 && tablesPerMs > 0) return figures(at + (pass!.total - tables) / tablesPerMs);
-    before = { tables, at };
-    await subject.run('switchover', '--yes');
-  }
-  return figures(Number.POSITIVE_INFINITY);
-}
-
-export const STEPS = { idle, commands, crash, planned, start, reclone, verify, backup, check } as const;
+export const STEPS = { idle, commands, crash, planned, start, reclone, verify, backup, check, ddl } as const;

@@ -35,6 +35,10 @@ const TARGETS = {
   restore: { label: 'restore, s', limit: LINEAR },
   passRestarts: { label: 'passes of the check that began anew after a switchover', limit: 0 },
   passHours: { label: 'a pass of the check at its rate, h', limit: 6 },
+  ddlAlarm: { label: 'longest time from DDL that replicates wrongly to its alarm, s', limit: 60 },
+  migration: { label: 'time of a migration of 1,000 tables, as a ratio to that without the check' },
+  tablesBesideMigration: { label: 'tables that the pass compared during it and the next two minutes' },
+  falseAlarms: { label: 'false alarms', limit: 0 },
 } satisfies Record<string, Target>;
 
 export type Figures = Partial<Record<keyof typeof TARGETS, number>>;

@@ -241,6 +241,7 @@ test("only a node's own components may make its internal calls, and only an admi
       hold: await outcome(client.hold({ what: 'appends', ms: 1 }, 15_000)),
       endHold: await outcome(client.endHold(1, 15_000)),
       keepCheck: await outcome(client.keepCheck(1, '', 15_000)),
+      recentDdl: await outcome(client.recentDdl(0, 15_000)),
       repair: await outcome(client.repair(2, 15_000)),
       noteVerify: await outcome(client.noteVerify('', {}, 15_000)),
       logs: await outcome(client.logs({ lines: 1, process: '', cursor: '' }, 15_000)),
@@ -250,7 +251,7 @@ test("only a node's own components may make its internal calls, and only an admi
     };
   };
   const refused = 'PEER_REFUSED';
-  const own = ['renew', 'fence', 'stand', 'report', 'compareTail', 'keepSource', 'keepCheck'];
+  const own = ['renew', 'fence', 'stand', 'report', 'compareTail', 'keepSource', 'keepCheck', 'recentDdl'];
   const admin = [
     ...[
       'switchover',

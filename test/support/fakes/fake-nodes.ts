@@ -17,6 +17,8 @@ export const CHUNK_MS = 50;
 export class FakeNodes {
   /** The chunks of each table of schema s, by node. */
   readonly data = new Map<number, Map<string, string[]>>();
+  /** The definitions that are not the usual one, by `node table`. */
+  readonly definitions = new Map<string, string>();
   /** The tables that are being written all the time. */
   readonly busy = new Set<string>();
   /** Every chunk that the master has read, as `table chunk`. */
@@ -112,6 +114,8 @@ export class FakeNodes {
         await work(tables.size * this.costs.listedMs);
         return subjects();
       },
+      tablesAmong: async (asked) => asked.filter(({ name }) => tables.has(name)),
+      present: async ({ name }) => ({ gtids: '', unchangedMs: 0, bytes: (tables.get(name)?.length ?? 0) * 2_500_000 }),
       changesAmong: async (asked) => {
         await work(asked.length * this.costs.surveyedMs);
         return asked
@@ -125,7 +129,7 @@ export class FakeNodes {
       objects: async () => new Map(),
       definition: async ({ name }) => {
         if (!described.some((each) => each.name === name)) await work(this.costs.describeMs);
-        return { parts: new Map(), fulltext: [] };
+        return { parts: new Map([['options', this.definitions.get(`${node} ${name}`) ?? '']]), fulltext: [] };
       },
       table: async ({ name }) => (tables.has(name) ? tableOf('s', name, [id], [{ name: 'id', part: null }]) : null),
       bound: async ({ name }, after) => {

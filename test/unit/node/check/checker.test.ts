@@ -20,6 +20,8 @@ class Scene {
   readonly clock = new HandClock();
   readonly nodes: FakeNodes;
   readonly events: string[] = [];
+  /** The table of each DDL statement in the log. */
+  readonly ddl: string[] = [];
   #epoch = 0;
 
   constructor(tables: Readonly<Record<string, number>>) {
@@ -48,6 +50,10 @@ class Scene {
           expect(judgeCheck({ check: { version: 0, json: '' } }, { version: 0, json })).toHaveProperty('change');
           if (epoch === this.#epoch) nodes.json = json;
         },
+        recentDdl: async (after) => ({
+          tables: this.ddl.slice(after).map((name) => ({ schema: 's', name })),
+          upTo: this.ddl.length,
+        }),
         cpuMs: () => 0,
         clock,
         log: { ...silentLogger, event: (_, what) => void this.events.push(what) },
@@ -72,6 +78,72 @@ class Scene {
 
 const many = (prefix: string, count: number, chunks: number): Record<string, number> =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${i}`, chunks]));
+
+describe('after DDL, the background check', () => {
+  async function withManyTables(): Promise<Scene> {
+    const scene = new Scene(many('t', 10_000, 0));
+    scene.nodes.costs = { listedMs: 0.05, surveyedMs: 3, describeMs: 100, tinyTableMs: 15 };
+    await scene.clock.pass(5_000);
+    return scene;
+  }
+
+  function createDiffering(scene: Scene, name: string): void {
+    for (const [node, tables] of scene.nodes.data) tables.set(name, ['same', node === 1 ? 'same' : 'other']);
+    scene.ddl.push(name);
+  }
+
+  it('names a new table that differs within a minute, beside 10,000 others', async () => {
+    const scene = await withManyTables();
+    createDiffering(scene, 'z');
+    await scene.until(({ findings }) => findings.length > 0, MINUTE);
+    expect(scene.events).toEqual(['nodes 2 and 3 differ from node 1 in s.z (node 2: its rows differ)']);
+  });
+
+  it('keeps its share and its pass in a migration of 1,000 tables, and lets a later statement go first', async () => {
+    const scene = await withManyTables();
+    const migrated = Array.from({ length: 1_000 }, (_, i) => `t${9_000 + i}`);
+    scene.ddl.push(...migrated, 'dropped');
+    await scene.clock.pass(10 * MINUTE);
+    expect(scene.nodes.busyMs / (10 * MINUTE)).toBeLessThan(0.05);
+    expect(scene.state.pass?.tables).toBeGreaterThan(200);
+    expect(scene.events).toEqual([]);
+    createDiffering(scene, 'z');
+    await scene.until(({ findings }) => findings.length > 0, MINUTE);
+    await scene.until(({ ddlUpTo }) => ddlUpTo === scene.ddl.length, 20 * MINUTE);
+    expect(new Set(migrated.map((name) => `${name} 0`)).difference(new Set(scene.nodes.read))).toEqual(new Set());
+  });
+
+  it('compares the definition of a table that the pass is in, and later the rows that it had passed', async () => {
+    const scene = new Scene({ a: 3 * MB_100, z: 100_000 });
+    await scene.until(() => scene.nodes.read.includes('a 10'));
+    scene.nodes.definitions.set('2 a', 'other');
+    scene.nodes.set(2, 'a', 0, 'other');
+    scene.ddl.push('a');
+    await scene.until(({ findings }) => findings.length === 1, MINUTE);
+    await scene.until(({ findings }) => findings.length === 2);
+    expect(scene.state.findings.map(({ aspect }) => aspect).sort()).toEqual(['definition', 'rows']);
+  });
+
+  it('does not let a huge table keep an earlier one waiting', async () => {
+    const scene = new Scene({ ...many('a', 1_000, 10), huge: 100_000 });
+    createDiffering(scene, 'z');
+    scene.ddl.push('huge');
+    await scene.until(({ findings }) => findings.length > 0, MINUTE);
+    await scene.until(({ ddlUpTo }) => ddlUpTo === 2, MINUTE);
+    expect(scene.state.findings).toMatchObject([{ name: 'z' }]);
+  });
+
+  it('leaves to the next master only what it has not compared', async () => {
+    const scene = await withManyTables();
+    scene.ddl.push('t9999');
+    await scene.until(({ ddlUpTo }) => ddlUpTo === 1, MINUTE);
+    createDiffering(scene, 'z');
+    scene.elect(2);
+    await scene.until(({ ddlUpTo }) => ddlUpTo === 2, MINUTE);
+    expect(scene.state).toMatchObject({ last: null, findings: [{ name: 'z' }] });
+    expect(scene.nodes.read.filter((each) => each === 't9999 0')).toHaveLength(1);
+  });
+});
 
 describe('the background check', () => {
   it('reads for at most 5 % of the time, and pauses between passes', async () => {
@@ -113,7 +185,7 @@ describe('the background check', () => {
   it('ends a pass over 10,000 written tables and a large one within six hours, with a new master every ten minutes', async () => {
     const tables = { ...many('t', 10_000, 0), t5large: 20 * MB_100 };
     const scene = new Scene(tables);
-    scene.nodes.costs = { listedMs: 0.05, surveyedMs: 3, describeMs: 100, tinyTableMs: 4 };
+    scene.nodes.costs = { listedMs: 0.05, surveyedMs: 3, describeMs: 100, tinyTableMs: 20 };
     for (const name of Object.keys(tables)) scene.nodes.busy.add(name);
     let terms = 0;
     for (; scene.state.last === null && terms < 36; terms += 1) {

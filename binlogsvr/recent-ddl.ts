@@ -1,0 +1,37 @@
+// Remembers which tables the log has created or altered, so that the background check can compare them first.
+
+import { type Subject, subjectKey } from '../base/check/check-state.ts';
+import { tablesDefinedIn } from '../mysql/binlog/defined-tables.ts';
+import type { RecentDdlReply } from '../proto/binlogsvr-types.ts';
+import type { Applied } from './state/state-types.ts';
+
+/** Older tables are forgotten, and the check's pass compares them in their turn. */
+const TABLES_MAX = 5_000;
+
+/** Every node keeps this in memory, because a new master continues the last one's check. */
+export class RecentDdl {
+  /** The newest table is last. */
+  readonly #tables = new Map<string, Readonly<{ table: Subject; instance: number }>>();
+  /** The tables of the newest transaction. The rows of a CREATE TABLE … SELECT may fill many instances. */
+  #uncommitted: readonly Subject[] = [];
+
+  applied({ instance, value, accepted }: Applied): void {
+    if (!accepted || value.kind !== 'append') return;
+    for (const item of value.items) {
+      if (item.kind !== 'part') continue;
+      if (item.first) this.#uncommitted = tablesDefinedIn(item.events);
+      if (item.last) for (const table of this.#uncommitted) this.#remember(table, instance);
+    }
+  }
+
+  after(instance: number): RecentDdlReply {
+    const later = [...this.#tables.values().filter((each) => each.instance > instance)];
+    return { tables: later.map(({ table }) => table), upTo: later.at(-1)?.instance ?? instance };
+  }
+
+  #remember(table: Subject, instance: number): void {
+    this.#tables.delete(subjectKey(table));
+    this.#tables.set(subjectKey(table), { table, instance });
+    if (this.#tables.size > TABLES_MAX) this.#tables.delete(this.#tables.keys().next().value as string);
+  }
+}
