@@ -35,6 +35,7 @@ const PACKAGES: Readonly<Record<string, readonly string[] | null>> = {
   'node:zlib': ['crc32', 'constants', 'deflateSync', 'inflateSync', 'zstdCompressSync', 'zstdDecompressSync'],
   'node:crypto': ['createHash', 'createHmac', 'hash', 'timingSafeEqual'],
   '@node-rs/crc32': null,
+  'iconv-lite': null,
   'ipaddr.js': null,
   zod: null,
 };

@@ -25,21 +25,23 @@ const STORED_OBJECT = /^(?:CREATE DEFINER|(?:CREATE|CREATE OR REPLACE|ALTER) ALG
 /** MySQL writes this between a routine's parameters and its body, which begins with no blank. */
 const CHARACTERISTICS = /^(?: RETURNS [^\n]*)?\n(?: {4}[^\n]*\n){0,6}/;
 
+type FlaggedQuery = QueryWithStatus & Readonly<{ flags: number }>;
+
 /** Returns a query event that a replica reads as the master meant it. That is nearly always `event` itself. */
 export function asComposed(event: Buffer): Buffer {
   const sql = sqlIn(event) ?? '';
   const query = CAN_BE_MISREAD.test(sql) ? readable(event) : null;
   if (query === null) return event;
-  if (isComposedTable(sql, event, query)) return withBackslashEscapes(labelledAsUtf8(event, query));
+  if (isComposedTable(sql, query)) return withBackslashEscapes(labelledAsUtf8(event, query));
   if (hasComposedNames(sql, query)) return labelledAsUtf8(event, query);
   const corrected = STORED_OBJECT.test(sql) ? storedObject(query).toString('latin1') : sql;
   return corrected === sql ? event : withDdl(event, corrected);
 }
 
 /** An event that cannot be read is left for the applier to judge. */
-function readable(event: Buffer): QueryWithStatus | null {
+function readable(event: Buffer): FlaggedQuery | null {
   try {
-    return readQueryWithStatus(event.subarray(0, -EVENT_CRC_BYTES));
+    return { ...readQueryWithStatus(event.subarray(0, -EVENT_CRC_BYTES)), flags: parseEventHeader(event).flags };
   } catch (error) {
     if (error instanceof PhxError) return null;
     throw error;
@@ -50,13 +52,13 @@ function readable(event: Buffer): QueryWithStatus | null {
  * MySQL composes a CREATE TABLE that has a SELECT, is LIKE a temporary table, or gets a generated primary key. People
  * also paste the output of SHOW CREATE TABLE, which looks the same, but always names the engine and the character set.
  */
-function isComposedTable(sql: string, event: Buffer, { sqlMode }: QueryWithStatus): boolean {
+function isComposedTable(sql: string, { sqlMode, flags }: FlaggedQuery): boolean {
   if (!sql.startsWith('CREATE TABLE ') || !sql.includes(' (\n  ')) return false;
   if (sql.includes('\n) START TRANSACTION')) return true;
   const options = sql.slice(sql.lastIndexOf('\n)'));
   const hasEngine = options.includes(' ENGINE=');
   if (hasEngine && options.includes(' DEFAULT CHARSET=')) return false;
-  const hasUsedTemporary = (parseEventHeader(event).flags & THREAD_SPECIFIC) !== 0;
+  const hasUsedTemporary = (flags & THREAD_SPECIFIC) !== 0;
   return GENERATED_KEY.test(sql) || (hasUsedTemporary && (hasEngine || (sqlMode & ANSI) !== 0n));
 }
 
