@@ -285,7 +285,8 @@ export class Checker {
       await this.#readers.inSnapshot(opened, pinned, (each) => this.#read(each, isForDdl));
     }
     this.#failures = 0;
-    this.#change({ stalled: '', ...(this.#ddl.isEmpty ? { ddlUpTo: this.#ddl.heardUpTo } : {}) });
+    this.#ddl.roundEnded(opened.leftOut.size === 0);
+    this.#change({ stalled: '', ddlUpTo: this.#ddl.comparedUpTo });
     // A round for DDL may come before the first list, when the pass only seems to have nothing left.
     if (!isForDdl && this.#schedule.atPass === null) this.#endPass(withData(collected).map(({ id }) => id));
   }
@@ -357,6 +358,7 @@ export class Checker {
     const until = clock.now() + Math.min(ROUND_MS_MAX, this.#options.config.snapshotMsMax);
     const costMs = this.#meter();
     log.debug('the check has a snapshot', { heldMs: Math.round(snapshot.masterHeldMs) });
+    if (snapshot.leftOut.size > 0) this.#ddl.missedNode();
     const hasTime = (limitMs: number): boolean => costMs() < limitMs && clock.now() < until;
     const next = (): readonly Entry[] =>
       isForDdl ? this.#ddl.next() : this.#schedule.next(clock.now(), TABLES_AT_ONCE);

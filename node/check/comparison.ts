@@ -364,7 +364,7 @@ function rowMismatch(
   if (table.key.length === 0) {
     const count = (node: number): string => values.get(node)?.split(':')[0] ?? '';
     const what = (right: number, wrong: number): string =>
-      `its ${count(wrong)} rows are not the ${count(right)} of the others (no primary key)`;
+      `its rows differ; it has ${count(wrong)}, and the others have ${count(right)}`;
     return { aspect: 'rows', values, what };
   }
   const rowsOf = (node: number) => (readers.find((reader) => reader.node === node) as NodeReader).rows(table, range);

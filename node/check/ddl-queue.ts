@@ -17,6 +17,9 @@ const NAMES_MAX = 250;
 export class DdlQueue {
   /** The instance of the log up to which the statements are known. */
   heardUpTo: number;
+  /** The instance up to which their tables were compared on all nodes. */
+  comparedUpTo: number;
+  #hasMissedNode = false;
   /** The names as the statements spelled them, each with its place in the order of all names. The newest is last. */
   readonly #named = new Map<string, Readonly<{ table: Subject; place: number }>>();
   readonly #waiting = new Map<string, { readonly entry: Entry; readonly place: number; chunks: number }>();
@@ -25,6 +28,7 @@ export class DdlQueue {
 
   constructor(after: number) {
     this.heardUpTo = after;
+    this.comparedUpTo = after;
   }
 
   get isEmpty(): boolean {
@@ -80,6 +84,21 @@ export class DdlQueue {
     if (waiting === undefined) return false;
     waiting.chunks += 1;
     return waiting.chunks >= CHUNKS_MAX;
+  }
+
+  /** Takes a snapshot that lacks a node. That node will apply the same DDL, and may go wrong in the same way. */
+  missedNode(): void {
+    this.#hasMissedNode ||= !this.isEmpty;
+  }
+
+  /** Call this after each round. When all nodes are back, the tables that one has missed are compared again. */
+  roundEnded(hadAllNodes: boolean): void {
+    if (!this.isEmpty) return;
+    if (!this.#hasMissedNode) this.comparedUpTo = this.heardUpTo;
+    else if (hadAllNodes) {
+      this.heardUpTo = this.comparedUpTo;
+      this.#hasMissedNode = false;
+    }
   }
 
   remove({ key }: Entry): void {

@@ -8,6 +8,7 @@ import { type NodeAddress, rpcAddress, type Security } from '../../base/topology
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+import { failureOf } from '../status/reply.ts';
 import { membersIn } from '../status/status.ts';
 import type { Collected, StatusCollector, StatusSource } from '../status/status-collector.ts';
 import { NodeReader } from './node-reader.ts';
@@ -99,7 +100,7 @@ export class Readers implements AsyncDisposable {
     await Promise.all(
       withData({ nodes, replies }).map(async (node) => {
         const reply = replies.get(node.id) ?? { error: 'not asked' };
-        const fault = 'error' in reply ? `does not answer (${reply.error})` : this.#faultOf(reply.status);
+        const fault = 'error' in reply ? `does not answer (${failureOf(reply).words})` : this.#faultOf(reply.status);
         if (fault !== '') return faults.set(node.id, fault);
         return this.#connect(node, !statuses.get(node.id)?.check).then(
           () => faults.set(node.id, ''),

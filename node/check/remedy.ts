@@ -6,7 +6,7 @@ import type { Difference } from './progress.ts';
  * Removing the data directory is not enough: the node might replay the log, and with it the cause of the difference.
  */
 export const remedy = ({ node, master }: Pick<Difference, 'node' | 'master'>): string =>
-  `run phxsql repair ${node} --from ${master}, which sets its data aside and clones node ${master}; then run phxsql maintenance off ${node}`;
+  `run phxsql repair ${node} --from ${master}, which sets its data aside and clones node ${master}; if it is in maintenance then, run phxsql maintenance off ${node}`;
 
 const MAJORITY_CAN_BE_WRONG =
   'A former master may have the only right copy, so first look at the rows with phxsql sql --direct --node N. If that node is right, end its maintenance and repair the others from it';

@@ -105,6 +105,9 @@ export function checkText({ off, pass, lastPass, survivesFailover }: CheckStatus
 
 type Advice = Readonly<{ what: string; next: string }>;
 
+const WRONGLY_REPLICATED =
+  'If MySQL has replicated a statement wrongly, the master of that time is right even against a majority, and you need a new backup after the repair.';
+
 /** The alarm about one difference. It offers a repair from each side, because only the operator knows which is right. */
 export function alarmOf(
   difference: Pick<DifferenceStatus, 'table' | 'aspect' | 'groups' | 'what' | 'master'>,
@@ -127,15 +130,14 @@ export function alarmOf(
       `\`phxsql repair --from ${group.includes(master) ? master : group[0]}${where}\` keeps the data of ${nodeList(group)}`,
   );
   const former = wrong.filter((node) => formerMasters.includes(node));
-  const caution = former.length === 0 ? '' : ` A former master (${nodeList(former)}) may have the only right copy.`;
-  const majority =
-    wrong.length > own.length
-      ? ' The majority can be wrong, if MySQL has replicated a statement wrongly. A restore would repeat that, so take a new backup too.'
-      : '';
+  const caution =
+    former.length === 0
+      ? ''
+      : ` A former master (${nodeList(former)}) may have the only right copy of what was written in its time.`;
   const how = wrong.length === 1 ? what.replace(`node ${wrong[0]}: `, '') : what;
   return {
     what: `${nodeList(wrong)} ${wrong.length === 1 ? 'differs' : 'differ'} from ${nodeList(own)} in ${table} (${how})`,
-    next: `Decide which data is right: ${choices.join(', and ')}.${majority}${caution}`,
+    next: `Look at both sides with \`phxsql sql --direct --node N${where}\`, and decide which data is right: ${choices.join(', and ')}. ${WRONGLY_REPLICATED}${caution}`,
   };
 }
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
+import { countOf } from '../../../base/text/wording.ts';
 import { newProgress, ProgressFile } from '../../../node/check/progress.ts';
 import { Readers } from '../../../node/check/readers.ts';
 import { remedies, remedy } from '../../../node/check/remedy.ts';
@@ -102,7 +103,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
 
 export function resultText(result: VerifyResult, tookMs: number): string {
   const { tables, rows, chunks, nodes, snapshots, differences, leftOut, skipped } = result;
-  const amount = `${tables} tables, ${rows} rows in ${chunks} chunks at ${snapshots} snapshots, in ${(tookMs / 1000).toFixed(1)} s`;
+  const amount = `${countOf(tables, 'table')}, ${rows} rows in ${countOf(chunks, 'chunk')} at ${countOf(snapshots, 'snapshot')}, in ${(tookMs / 1000).toFixed(1)} s`;
   const wait = `commits waited ${Math.round(result.heldMsMax)} ms at most`;
   const lines = [`compared nodes ${nodes.join(', ')}: ${amount}; ${wait}`];
   for (const [node, why] of leftOut)

@@ -135,7 +135,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     // LIMITS.md and the warning about such tables say that 9.7 has the fix.
     if (atLeast(parseMysqlVersion(testMysqlInstall().version)!, [9, 7, 0])) expect(changed).toEqual({ a: '' });
     if (changed?.['a'] === '') expect((await cluster.nextPass()).differences).toEqual([]);
-    else expect(await alarms('h.t')).toEqual(['its 2 rows are not the 2 of the others (no primary key)']);
+    else expect(await alarms('h.t')).toEqual(['its rows differ; it has 2, and the others have 2']);
     await sql('DROP DATABASE h');
     await alarms();
   });

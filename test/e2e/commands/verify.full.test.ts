@@ -158,7 +158,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
     const { code, found, said } = await verify();
     expect(code).toBe(1);
     const what = found.differences.map((each) => [each.node, each.table, each.what]);
-    expect(what).toContainEqual([master, 'v.keyless', 'its 4 rows are not the 3 of the others (no primary key)']);
+    expect(what).toContainEqual([master, 'v.keyless', 'its rows differ; it has 4, and the others have 3']);
     expect(what).toContainEqual([master, 'v.secret', 'only it has such a table']);
     expect(said).not.toContain('out of service');
     expect((await cluster.node(master)).reason).not.toContain('in maintenance');

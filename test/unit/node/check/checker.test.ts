@@ -133,6 +133,18 @@ describe('after DDL, the background check', () => {
     expect(scene.state.findings).toMatchObject([{ name: 'z' }]);
   });
 
+  it('compares the table again when a node returns that was down', async () => {
+    const scene = await withManyTables();
+    scene.nodes.absent.add(3);
+    createDiffering(scene, 'z');
+    scene.nodes.set(2, 'z', 1, 'same');
+    await scene.until(() => scene.nodes.read.includes('z 1'), MINUTE);
+    await scene.clock.pass(MINUTE);
+    scene.nodes.absent.clear();
+    await scene.until(({ findings }) => findings.length > 0, MINUTE);
+    expect(scene.events).toEqual(['node 3 differs from nodes 1 and 2 in s.z (its rows differ)']);
+  });
+
   it('leaves to the next master only what it has not compared', async () => {
     const scene = await withManyTables();
     scene.ddl.push('t9999');
