@@ -28,6 +28,7 @@ import { checkNodeCount, type PreparedCluster, prepareCluster } from '../../loca
 import { stopCluster } from '../../local/cluster-stop.ts';
 import { watchFirstStart } from '../../local/first-start.ts';
 import { Manager } from '../../local/manager.ts';
+import { watchRefusals } from '../../local/node-refusals.ts';
 import { lastLine } from '../../local/node-start.ts';
 import { say } from '../../output.ts';
 import { StatusChanges } from '../../status-changes.ts';
@@ -87,6 +88,7 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
     },
   );
   const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
+  const refusalOfAll = watchRefusals(dir, cluster, (line) => view.say(line));
   manager.start();
   rotateLogs(join(dir, 'log'), systemClock, log);
   let announced = false;
@@ -94,6 +96,11 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
     while (!stopping) {
       const status = await collector.collect();
       if (stopping) return;
+      const refusal = announced ? null : refusalOfAll();
+      if (refusal !== null) {
+        await manager.stop(() => {});
+        throw refusal;
+      }
       if (!announced && isReady(status)) {
         announced = true;
         view.say(howToConnect(dir, cluster, 'Ctrl-C'));
@@ -116,6 +123,7 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
   const output = openLog(logFile);
   const env = { ...process.env, [MARK]: dir };
   const hopeless = watchFirstStart(dir, cluster);
+  const refusalOfAll = watchRefusals(dir, cluster, say);
   const manager = spawn(process.execPath, programArgs('internal', 'manager', '--dir', dir), {
     stdio: ['ignore', output, output],
     detached: true,
@@ -140,6 +148,11 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
           hint: `Correct [mysqld] in your --settings file or in ${join(dir, 'node-*', 'node.toml')}, and start again.`,
         },
       );
+    }
+    const refusal = refusalOfAll();
+    if (refusal !== null) {
+      await stopCluster(dir, cluster, systemClock, () => {});
+      throw refusal;
     }
     if (ended !== null)
       throw new PhxError('UNAVAILABLE', `The cluster's manager exited (${ended}): ${lastLine(logFile)}`, {
