@@ -1,5 +1,6 @@
 // The interfaces through which the agent reaches mysqld's connections, processes and files.
 
+import type { Space } from '../base/disk-budget.ts';
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { UnloggedMark } from '../proto/binlogsvr-types.ts';
 import type { DamageNotes } from './damage/damage-notes.ts';
@@ -86,6 +87,8 @@ export interface UnloggedNotes {
   errantSetAside(): Promise<readonly Readonly<{ folder: string; gtids: string }>[]>;
 }
 
+export type Disk = Space & Readonly<{ path: string }>;
+
 /** `serverUuid` replaces the server's present one. */
 export type StartOptions = Readonly<{ logsReplicated: boolean; serverUuid?: string }>;
 
@@ -162,7 +165,7 @@ export interface MysqldServer {
 
   /**
    * Creates a data directory if there is none, and calls `creating` before it does. One on which somebody else has
-   * started a mysqld gets the mark of unlogged writes.
+   * started a mysqld gets the mark of unlogged writes. One on a full disk loses its old binlogs.
    */
   ensureDatadir(creating: () => void): Promise<void>;
   /**
@@ -204,6 +207,8 @@ export interface MysqldServer {
   /** Whether an operator has asked for this data to be replaced (`phxsql node restart --new-data`). */
   unwanted(): Promise<boolean>;
 
+  /** Measures the disk of the data, and then that of the store if it is another. The simulator has no such disks. */
+  disks?(): Promise<readonly Disk[]>;
   /** Writes one fresh block to the disk of the data directory and syncs it. */
   probeDisk(): Promise<void>;
   /** Returns a counter that grows with every write to that disk, or null if there is none. */

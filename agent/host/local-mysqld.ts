@@ -8,7 +8,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldServerId } from '../../base/server-ids.ts';
-import { requireFreeDisk } from '../../base/system/disk-space.ts';
+import { diskSpace, disksUnder, requireFreeDisk } from '../../base/system/disk-space.ts';
 import {
   exists,
   isMissing,
@@ -28,10 +28,12 @@ import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
 import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
 import { type NodePaths, nodePaths } from '../../mysqld/host/node-paths.ts';
+import { deleteOldBinlogsIfFull } from '../../mysqld/host/old-binlogs.ts';
 import { prepareSocketPath } from '../../mysqld/host/socket-path.ts';
 import { mysqldCommand, mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../../mysqld/mysqld-host.ts';
 import type {
+  Disk,
   LastCommitNote,
   LocalBinlog,
   MysqldProcesses,
@@ -187,6 +189,7 @@ export class LocalMysqld implements MysqldServer {
 
   async ensureDatadir(creating: () => void): Promise<void> {
     const { datadir, runDir, logDir } = this.#paths;
+    await deleteOldBinlogsIfFull(this.#paths);
     await makePrivateDirectory(runDir);
     await makePrivateDirectory(logDir);
     await unseal(this.#paths, () => this.unlogged.write('somebody started another mysqld on its data directory'));
@@ -211,6 +214,11 @@ export class LocalMysqld implements MysqldServer {
       settings: userMysqldSettings,
       log,
     });
+  }
+
+  async disks(): Promise<readonly Disk[]> {
+    const [, ...others] = await disksUnder(this.#options.dataDir);
+    return Promise.all([this.#paths.datadir, ...others].map(async (path) => ({ path, ...(await diskSpace(path)) })));
   }
 
   async configure(wanted: StartOptions = { logsReplicated: false }): Promise<void> {

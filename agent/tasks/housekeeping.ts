@@ -7,6 +7,7 @@ import { ActivityWatch } from './activity.ts';
 import { ApplierWatch } from './applier-watch.ts';
 import { ConnectionWatch } from './connections.ts';
 import { CertificateReload, PasswordRotation } from './credentials.ts';
+import { DiskKeeper } from './disk-keeper.ts';
 import { EventKeeper } from './event-keeper.ts';
 import { ExecutedNote } from './executed-note.ts';
 import { ObjectCheck } from './object-check.ts';
@@ -42,6 +43,7 @@ export class Housekeeping {
       { name: 'applier', task: this.applier },
       { name: 'events', task: new EventKeeper(context) },
       { name: 'privileges', task: new PrivilegeGuard(context, this.unlogged), slowestMs: 2_000 },
+      { name: 'disk_space', task: new DiskKeeper(context), hasOwnConnection: true },
       { name: 'password_rotation', task: new PasswordRotation(context) },
       { name: 'table_survey', task: this.#tables, slowestMs: 3_600_000, hasOwnConnection: true },
       { name: 'stage_consumer', task: new StageConsumer(context) },

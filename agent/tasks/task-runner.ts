@@ -83,7 +83,7 @@ export class TaskRunner {
       const work = this.#running.has(duty) || this.#paces.get(duty)?.isResting(now) ? null : duty.task.due();
       if (work === null) continue;
       void this.#run(duty, work);
-      return;
+      if (!duty.hasOwnConnection) return;
     }
   }
 

@@ -22,16 +22,6 @@ const GiB = 1024 ** 3;
 export const DEFAULT_PURGE: PurgePolicy = { keepMs: 72 * HOUR_MS, keepBytes: 4 * GiB, capBytes: 16 * GiB };
 
 /**
- * The share of the available space (the log plus the free space) that the log may use. A store closes when its disk is
- * full, and only an open store can purge.
- */
-const OF_DISK = 0.85;
-
-/** Lowers the cap if the disk is too small for it. */
-export const capOnDisk = (capBytes: number, usedBytes: number, freeBytes: number): number =>
-  Math.min(capBytes, Math.floor((usedBytes + freeBytes) * OF_DISK));
-
-/**
  * What a member needs of the log. Its MySQL has durably executed everything up to `executed`, which is null if the
  * member has not reported to this node. `votes` is false for a learner.
  */

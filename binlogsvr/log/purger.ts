@@ -1,6 +1,7 @@
 // Purges the old part of this node's log.
 
 import { type InstanceId, instanceId, type MonoMs, NO_INSTANCE, type NodeId } from '../../base/brands.ts';
+import { logBytesMax } from '../../base/disk-budget.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -13,10 +14,12 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import { oldestXa } from '../state/unresolved-xa.ts';
 import { firstRetained, type LogStore, type Sample } from '../store/store-port.ts';
 import type { UpkeepPace } from '../upkeep-pace.ts';
-import { capOnDisk, decidePurge, type Hold, type Need, type PurgeDecision, type PurgePolicy } from './purge-policy.ts';
+import { decidePurge, type Hold, type Need, type PurgeDecision, type PurgePolicy } from './purge-policy.ts';
 
 /** The pause between two slices of space reclamation. It leaves the disk to the writers. */
 const SLICE_MS = 200;
+/** The log can grow by this much between two decisions. */
+const TIGHT_BYTES = 1024 ** 3;
 /** The most holds that can be active at once. Further ones are refused. */
 export const HOLDS_MAX = 16;
 /** A hold that is not renewed expires after this time. */
@@ -135,7 +138,9 @@ export class Purger {
         for (const peer of peersUp()) send(peer, { kind: 'needs', executed, incarnation, serial: this.#serial });
     }
     if (this.#busy !== null) return;
-    if (now - this.#decidedAt >= pace.purgeMs) {
+    // A small disk can fill between two decisions at the usual pace.
+    const isTight = this.#capBytes < this.#p.policy.capBytes && this.#capBytes - this.#bytes < TIGHT_BYTES;
+    if (now - this.#decidedAt >= (isTight ? pace.needsMs : pace.purgeMs)) {
       this.#decidedAt = now;
       this.#work(() => this.#decide(now));
     } else if (this.#reclaim && now - this.#slicedAt >= SLICE_MS) {
@@ -195,7 +200,7 @@ export class Purger {
     const { clock, store, policy, pace, savedIndex, freeBytes, log } = this.#p;
     const from = firstRetained(store.base);
     this.#bytes = await store.bytesFrom(from);
-    this.#capBytes = capOnDisk(policy.capBytes, this.#bytes, await freeBytes());
+    this.#capBytes = Math.min(policy.capBytes, logBytesMax(this.#bytes, await freeBytes()));
     for (const [key, hold] of this.#holds) if (hold.until <= now) this.#holds.delete(key);
     const last = savedIndex() - pace.purgeMargin;
     if (last < from) return;

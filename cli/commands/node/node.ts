@@ -2,9 +2,11 @@
 
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { PhxError } from '../../../base/errors.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
+import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { deleteOldBinlogsIfFull } from '../../../mysqld/host/old-binlogs.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
@@ -35,6 +37,10 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   process.on(APPLY_SIGNAL, () => void node?.apply().catch(stopRequest.reject));
 
   refuseAsRoot(config);
+  // Even the lock needs some space.
+  await deleteOldBinlogsIfFull(nodePaths(config.dataDir)).catch((error: unknown) =>
+    log.warn('cannot check whether old binlogs fill the disk', { reason: reasonOf(error) }),
+  );
   mkdirSync(join(config.dataDir, 'run'), { recursive: true, mode: 0o700 });
   // Commands recognise the supervisor by this lock, so it is held until the process exits.
   await using _lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);

@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
@@ -33,18 +33,6 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
   let data: SmallDisk | undefined;
   let store: SmallDisk | undefined;
 
-  /** Moves the contents of `path` onto a small disk that is mounted there. */
-  const toSmallDisk = (path: string, mebibytes: number): SmallDisk => {
-    const aside = `${path}.aside`;
-    cpSync(path, aside, { recursive: true });
-    rmSync(path, { recursive: true });
-    mkdirSync(path);
-    const disk = SmallDisk.mount(path, mebibytes);
-    cpSync(aside, path, { recursive: true });
-    rmSync(aside, { recursive: true });
-    return disk;
-  };
-
   beforeAll(async () => {
     cluster = await TestCluster.start();
     await cluster.converged();
@@ -57,8 +45,8 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
       stalling = await stallingAt('mysql');
       stallingStore = await stallingAt('store');
     }
-    data = toSmallDisk(join(cluster.nodeDir(SMALL_DATA), 'mysql'), DATA_MIB);
-    store = toSmallDisk(join(cluster.nodeDir(SMALL_STORE), 'store'), STORE_MIB);
+    data = SmallDisk.under(join(cluster.nodeDir(SMALL_DATA), 'mysql'), DATA_MIB);
+    store = SmallDisk.under(join(cluster.nodeDir(SMALL_STORE), 'store'), STORE_MIB);
     await cluster.resume();
     const { nodes } = await cluster.converged();
     const ports = nodes.map((node) => node.rw);

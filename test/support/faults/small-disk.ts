@@ -1,7 +1,17 @@
 // Provides a disk that tests can fill up.
 
 import { spawnSync } from 'node:child_process';
-import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runToEnd } from '../cluster.ts';
@@ -42,6 +52,16 @@ export class SmallDisk implements Disposable {
     });
     if (status !== 0) throw new Error(`mount a small disk at ${path}: ${stderr}`);
     return new SmallDisk(path);
+  }
+
+  /** Moves the contents of `path` onto one that is mounted there. */
+  static under(path: string, mebibytes: number): SmallDisk {
+    const aside = `${path}.aside`;
+    renameSync(path, aside);
+    const disk = SmallDisk.mount(path, mebibytes);
+    cpSync(aside, path, { recursive: true, verbatimSymlinks: true, preserveTimestamps: true });
+    rmSync(aside, { recursive: true });
+    return disk;
   }
 
   get freeBytes(): number {
