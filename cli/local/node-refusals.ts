@@ -21,9 +21,9 @@ export function watchRefusals(dir: string, { nodes }: Cluster, say: (line: strin
       const [last, before] = [...tailOf(log.file, log.from).matchAll(ERROR)].reverse();
       if (last === undefined) return [];
       const [, reason = '', hint = `Its log is ${log.file}.`] = last;
-      if (reason !== log.said) say(`Node ${log.id} has ended, and is started again: ${reason} ${hint}`);
-      log.said = reason;
-      return reason === before?.[1] ? [{ reason, hint }] : [];
+      if (kindOf(reason) !== log.said) say(`Node ${log.id} has ended, and is started again: ${reason}\nhint: ${hint}`);
+      log.said = kindOf(reason);
+      return log.said === kindOf(before?.[1] ?? '') ? [{ reason, hint }] : [];
     });
     const [first] = repeated;
     if (first === undefined || repeated.length < logs.length) return null;
@@ -32,6 +32,9 @@ export function watchRefusals(dir: string, { nodes }: Cluster, say: (line: strin
     });
   };
 }
+
+/** A reason may quote a time or a pid, which differs at each attempt. */
+const kindOf = (reason: string): string => reason.replaceAll(/\d+/g, '0');
 
 const sizeOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
 

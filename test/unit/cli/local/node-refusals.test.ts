@@ -7,10 +7,11 @@ import { watchRefusals } from '../../../../cli/local/node-refusals.ts';
 
 test('a start names each new refusal once, and gives up when all nodes have repeated theirs', () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-refusals-'));
+  let pid = 0;
   const refuse = (node: number): void => {
     const logs = join(dir.path, `node-${node}`, 'log');
     mkdirSync(logs, { recursive: true });
-    appendFileSync(join(logs, 'supervisor.log'), '{"msg":"trying"}\nphxsql: The data is old.\nhint: Use 8.4.\n');
+    appendFileSync(join(logs, 'supervisor.log'), `{"msg":"trying"}\nphxsql: mysqld ${++pid} ended.\nhint: Use 8.4.\n`);
   };
   refuse(1);
   const said: string[] = [];
@@ -21,6 +22,9 @@ test('a start names each new refusal once, and gives up when all nodes have repe
     expect(look()).toBeNull();
     refuse(node);
   }
-  expect(look()).toMatchObject({ message: expect.stringContaining('stopped: The data is old.'), hint: 'Use 8.4.' });
-  expect(said).toEqual([2, 1].map((node) => `Node ${node} has ended, and is started again: The data is old. Use 8.4.`));
+  expect(look()).toMatchObject({ message: expect.stringContaining('stopped: mysqld 5 ended.'), hint: 'Use 8.4.' });
+  expect(said).toEqual([
+    'Node 2 has ended, and is started again: mysqld 2 ended.\nhint: Use 8.4.',
+    'Node 1 has ended, and is started again: mysqld 4 ended.\nhint: Use 8.4.',
+  ]);
 });
