@@ -444,6 +444,12 @@ export class TestCluster implements AsyncDisposable {
     this.#expected.push({ tables, aspect });
   }
 
+  /** A test of an automatic re-clone needs this, because a node that the check finds different first keeps its data. */
+  async turnCheckOff(): Promise<void> {
+    await this.cli(['config', 'set', 'check.enabled=false']);
+    await this.untilCheck('the check is off', ({ off }) => off !== null);
+  }
+
   /** Waits until a pass of the background check has ended that began after this call, and returns the check's status. */
   nextPass(): Promise<CheckStatus> {
     const since = Date.now();

@@ -226,6 +226,7 @@ describe('XA transactions that are prepared when the master changes', () => {
   );
 
   test('a replica on which a user runs XA COMMIT sets its data aside and is re-cloned', async () => {
+    await cluster.turnCheckOff();
     await useXa(20);
     const { xid, id } = await prepare();
     const [replica] = await cluster.replicas();
