@@ -60,6 +60,9 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     const [master, replica, other] = await healed();
     await cluster.cut(linksOf(replica));
     const cutAt = Date.now();
+    await until('/ready fails', async () => (await codeOf(replica, '/ready')) === 503);
+    // A transaction that waited behind the lock would be a lag that the node knows of, and would close its port.
+    await until('its own log is applied', async () => (await metric(replica, 'replication_lag_transactions')) === 0);
     // This reader will keep the applier from catching up after the partition.
     const lock = mysql(replica, 11111, 'LOCK TABLES timed.writes READ; SELECT CONNECTION_ID(); DO SLEEP(600)');
     await cluster.shell(null, `(${lock} > lock.id 2>&1 &)`);
@@ -69,7 +72,6 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     );
     onTestFinished(async () => void (await cluster.shell(null, mysql(replica, 11111, `KILL ${holder}`))));
 
-    await until('/ready fails', async () => (await codeOf(replica, '/ready')) === 503);
     expect(await codeOf(replica, '/replica?lag=500ms')).toBe(503);
     expect(await codeOf(replica, '/read-only?lag=500ms')).toBe(503);
     for (const path of ['/replica?lag=60m', '/ready?majority=optional', '/health', '/live'])
