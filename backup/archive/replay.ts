@@ -16,13 +16,10 @@ import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { RepairSearch } from '../../mysqld/applier/repair-search.ts';
 import { OfflineServer } from '../../mysqld/host/offline-server.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
 import {
   EVENTS_SQL,
   type EventState,
-  eventStatements,
-  RESET_SESSION,
-  readEvent,
+  setEventState,
   statesToPause,
   statesToRestore,
 } from '../../mysqld/objects/event-states.ts';
@@ -111,21 +108,15 @@ export async function replayInto(
  * point, those that would run are disabled too. Returns their names.
  */
 async function disableEvents(server: Pick<OfflineServer, 'query'>, plan: ReplayPlan): Promise<readonly string[]> {
-  const run = async (statements: readonly string[]): Promise<readonly Row[]> => {
-    let rows: readonly Row[] = [];
-    for (const statement of statements) rows = await server.query(statement);
-    return rows;
-  };
   const disable = async (events: readonly EventState[]): Promise<void> => {
     for (const event of events.filter(({ state }) => state === 'DISABLE')) {
-      const shown = await readEvent(event, run);
-      await run([...eventStatements(event, shown), ...RESET_SESSION]);
+      await setEventState(event, (sql) => server.query(sql));
     }
   };
   await disable(statesToRestore(await server.query(EVENTS_SQL), plan.disabledEvents));
   const running = plan.stop.kind === 'end' ? [] : statesToPause(await server.query(`${EVENTS_SQL} ORDER BY 1, 2`));
   if (running.length === 0) return [];
-  await run(rememberStatements(running.map(({ row }) => row)));
+  for (const sql of rememberStatements(running.map(({ row }) => row))) await server.query(sql);
   await disable(running);
   return running.map(({ row }) => eventName(row));
 }

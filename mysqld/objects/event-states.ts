@@ -85,7 +85,7 @@ export const showEvent = ({ name }: EventState): readonly string[] => [
  * MySQL converts the whole text from the event's character set, although the definer and the name are in UTF-8. So those
  * are taken from an unconverted answer. That is read twice, so that the body cannot be one of another definer.
  */
-export async function readEvent(
+async function readEvent(
   event: EventState,
   run: (statements: readonly string[]) => Promise<readonly Row[]>,
 ): Promise<Row | undefined> {
@@ -132,6 +132,16 @@ export function eventStatements(
     ...(timestamp === undefined ? [] : [`SET SESSION timestamp = ${timestamp}`]),
     `ALTER ${found['definer']} EVENT ${name} ${state} DO ${found['body']}`,
   ];
+}
+
+/** Sets the state of one event on a connection that takes one statement at a time. Every error is thrown. */
+export async function setEventState(event: EventState, query: (sql: string) => Promise<readonly Row[]>): Promise<void> {
+  const run = async (statements: readonly string[]): Promise<readonly Row[]> => {
+    let rows: readonly Row[] = [];
+    for (const sql of statements) rows = await query(sql);
+    return rows;
+  };
+  await run([...eventStatements(event, await readEvent(event, run)), ...RESET_SESSION]);
 }
 
 /** Runs statements on one connection, and returns the rows of each. */

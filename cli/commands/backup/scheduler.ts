@@ -1,7 +1,7 @@
 /** Runs `phxsql scheduler resume`. */
 
 import { PhxError } from '../../../base/errors.ts';
-import { eventStatements, pausedState, RESET_SESSION, readEvent } from '../../../mysqld/objects/event-states.ts';
+import { pausedState, setEventState } from '../../../mysqld/objects/event-states.ts';
 import { eventName, FORGET_PAUSED, pausedEvents } from '../../../mysqld/objects/paused-events.ts';
 import { report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
@@ -22,14 +22,7 @@ export async function resumeEvents(flags: ResumeFlags): Promise<void> {
     });
   }
   const resumed = paused.filter((row) => !except.includes(eventName(row)));
-  const run = async (statements: readonly string[]): ReturnType<typeof query> => {
-    let rows: Awaited<ReturnType<typeof query>> = [];
-    for (const sql of statements) rows = await query(sql);
-    return rows;
-  };
-  for (const event of resumed.map(pausedState)) {
-    await run([...eventStatements(event, await readEvent(event, run)), ...RESET_SESSION]);
-  }
+  for (const event of resumed.map(pausedState)) await setEventState(event, query);
   if (isListed) await query(FORGET_PAUSED);
   const names = resumed.map(eventName);
   const lines = [
