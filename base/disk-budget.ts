@@ -2,8 +2,8 @@
  * Decides how much of a disk the node's binlogs and its log may take. It does no I/O. The agent asks about the disk of
  * the data, and binlogsvr about that of the store, which may be the same.
  *
- * Binlogs give way first, because the log has all their transactions. All limits have a bound in bytes, because a large
- * disk that is shared may stay nearly full for years.
+ * Binlogs give way first, because the log has all their transactions. No limit is a mere share of the disk, because a
+ * large shared disk may stay nearly full for years.
  */
 const MIB = 1024 ** 2;
 const GIB = 1024 ** 3;

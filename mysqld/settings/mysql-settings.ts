@@ -119,7 +119,7 @@ export const DEFAULTS: readonly Setting[] = [
   // Without it the server logs the rows of cascades, sometimes so that replicas get other rows. Oracle means to remove it.
   { name: NATIVE_FOREIGN_KEYS, value: 'ON', loose: true, since: NATIVE_FOREIGN_KEYS_SINCE },
   { name: 'binlog_row_image', value: 'FULL' },
-  // Older transactions are read from binlogsvr. On a short disk the agent purges sooner (base/disk-budget.ts).
+  // Older transactions are read from binlogsvr. The agent purges sooner if space runs out (base/disk-budget.ts).
   { name: 'binlog_expire_logs_seconds', value: '3600' },
   // Commits arrive in groups, and the coordinator spins while no worker is free.
   { name: 'replica_parallel_workers', value: '16' },

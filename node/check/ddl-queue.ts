@@ -7,7 +7,7 @@ import type { Entry } from './schedule.ts';
 const SHARE = 1 / 2;
 /** The queue may use its share of this much time in advance, so that a few statements in a row need not wait. */
 const ADVANCE_MS = 60_000;
-/** A batch is small, because the next statement waits for the rest that follows it. */
+/** A batch is small, because the check pauses after it in proportion, and new DDL waits for that pause. */
 const BATCH_TABLES = 12;
 /** A table leaves the queue after its definition and this many chunks of its rows. */
 const CHUNKS_MAX = 6;
@@ -68,7 +68,7 @@ export class DdlQueue {
     this.#restsUntil = Math.max(this.#restsUntil, now) + stretchedMs / SHARE;
   }
 
-  /** Returns the newest table, so that it need not wait for a migration, and others of its schema that are as far. */
+  /** The newest table comes first. Tables of its schema follow if the same number of their chunks has been read. */
   next(): readonly Entry[] {
     const [first, ...others] = [...this.#waiting.values()].sort((a, b) => b.place - a.place);
     if (first === undefined) return [];

@@ -487,13 +487,13 @@ function notesOf(
   return notes.filter(({ text }) => text !== '');
 }
 
-/** At most one node is `master`. A node that is elected but does not accept writes is `recovering`. */
 /** An agent whose applier has stopped may only say which master it follows. */
 function whyNoReads({ applierError, reason }: NonNullable<View['agent']>): string {
   if (!applierError || !reason.startsWith('follows ')) return reason || 'not serving reads yet';
   return `its replication has stopped with error ${applierError.errno}`;
 }
 
+/** At most one node is `master`. A node that is elected but does not accept writes is `recovering`. */
 function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<NodeState, 'state' | 'reason'> {
   const agent = view.agent;
   if (master !== null && 'id' in master && master.id === view.node)
