@@ -7,7 +7,7 @@ import type { FromAgent, ToAgent } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import { closeOutput, outputTo } from '../files.ts';
-import type { Scheduling } from './batch-scheduling.ts';
+import type { Scheduling } from './cpu/batch-scheduling.ts';
 import type { Launcher } from './launcher.ts';
 import { identify, type ProcessId, signalProcess } from './processes.ts';
 

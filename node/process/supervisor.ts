@@ -19,8 +19,8 @@ import { isMeasureAnswer, isMeasureQuestion, type MeasureAnswer } from '../metri
 import { ProcessMeasures } from '../metrics/of-process.ts';
 import { type ClusterSample, SAMPLE_MS } from '../monitor/cluster-sample.ts';
 import type { NodeNews, ToMonitor } from '../monitor/news.ts';
-import { INHERITED_SCHEDULING, type Scheduling } from './batch-scheduling.ts';
 import { Child } from './child.ts';
+import { INHERITED_SCHEDULING, type Scheduling } from './cpu/batch-scheduling.ts';
 import type { Command } from './launcher.ts';
 import { Launcher } from './launcher.ts';
 import { COMPONENT_PATIENCE, PROXY_PATIENCE } from './liveness.ts';

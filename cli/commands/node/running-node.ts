@@ -8,10 +8,11 @@ import { keepStartedFile } from '../../../node/config/started-file.ts';
 import { programArgs } from '../../../node/entry.ts';
 import { sampleOfViews } from '../../../node/monitor/cluster-sample.ts';
 import { APPLY_SIGNAL, type ApplyOutcome, writeApplyState } from '../../../node/process/apply-request.ts';
-import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/batch-scheduling.ts';
-import { Priorities } from '../../../node/process/cpu-priority.ts';
+import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/cpu/batch-scheduling.ts';
+import { Priorities } from '../../../node/process/cpu/cpu-priority.ts';
+import { watchPriorities } from '../../../node/process/cpu/priority-watch.ts';
+import { SpareCore } from '../../../node/process/cpu/spare-core.ts';
 import type { Command } from '../../../node/process/launcher.ts';
-import { watchPriorities } from '../../../node/process/priority-watch.ts';
 import { proxyCommands } from '../../../node/process/proxy-workers.ts';
 import {
   AGENT_RUNTIME,
@@ -20,7 +21,6 @@ import {
   PROXY_RUNTIME,
   type Runtime,
 } from '../../../node/process/runtime.ts';
-import { SpareCore } from '../../../node/process/spare-core.ts';
 import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { ClusterWatch, type ViewListener } from '../../../proxy/routing/cluster-watch.ts';

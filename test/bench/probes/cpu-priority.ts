@@ -12,7 +12,7 @@ import { availableParallelism, getPriority } from 'node:os';
 import { parseArgs } from 'node:util';
 import { renice } from '../../../base/system/nice.ts';
 import { dyingWithUs } from '../../../base/system/run-command.ts';
-import { LOWERED_LEVELS, PROXY_LEVELS } from '../../../node/process/cpu-priority.ts';
+import { LOWERED_LEVELS, PROXY_LEVELS } from '../../../node/process/cpu/cpu-priority.ts';
 import { limitCpu } from '../../support/faults/cgroups.ts';
 import { whenInterrupted } from '../interrupt.ts';
 import { commitNow, loadAverage } from '../machine.ts';

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
-import { batchScheduling } from '../../../../node/process/batch-scheduling.ts';
+import { batchScheduling } from '../../../../node/process/cpu/batch-scheduling.ts';
 import { Launcher } from '../../../../node/process/launcher.ts';
 import { policyOf, SCHED_BATCH } from '../../../support/scheduling.ts';
 import { Arena } from './fake/events.ts';

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { getPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { containerHasCpuGroup } from '../../../../node/process/cpu-priority.ts';
+import { containerHasCpuGroup } from '../../../../node/process/cpu/cpu-priority.ts';
 import { findProgram } from '../../../../node/process/launcher.ts';
 import { mayRaisePriority } from '../../../support/scheduling.ts';
 
@@ -24,7 +24,7 @@ function nicesAfter(prefix: readonly string[], setting: string, hasOwnGroup: boo
     import { spawn } from 'node:child_process';
     import { readdirSync } from 'node:fs';
     import { getPriority } from 'node:os';
-    import { Priorities } from ${source('node/process/cpu-priority.ts')};
+    import { Priorities } from ${source('node/process/cpu/cpu-priority.ts')};
     const start = () => spawn('sh', ['-c', 'read line']).pid;
     const pids = { supervisor: process.pid, mysqld: start(), binlogsvr: start(), agent: null, monitor: start(), proxy: [start()] };
     const priorities = new Priorities('${setting}', ${hasOwnGroup});

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Crowding } from '../../../../node/process/crowding.ts';
+import { Crowding } from '../../../../node/process/cpu/crowding.ts';
 
 /** The milliseconds of each second that binlogsvr runs, that it waits, and that mysqld runs. */
 const LOADS = {

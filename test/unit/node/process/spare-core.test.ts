@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
-import { coresOf, cpuLimit } from '../../../../node/process/cpu-limit.ts';
-import { coresForMysqld, SpareCore } from '../../../../node/process/spare-core.ts';
+import { coresOf, cpuLimit } from '../../../../node/process/cpu/cpu-limit.ts';
+import { coresForMysqld, SpareCore } from '../../../../node/process/cpu/spare-core.ts';
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 

@@ -1,8 +1,8 @@
 // Starts processes under Linux's SCHED_BATCH policy.
 
 import { spawnSync } from 'node:child_process';
-import type { Logger } from '../../base/ports.ts';
-import { type Command, findProgram } from './launcher.ts';
+import type { Logger } from '../../../base/ports.ts';
+import { type Command, findProgram } from '../launcher.ts';
 
 /** Returns the command that runs `command` under a scheduling policy. The pid stays the command's own. */
 export type Scheduling = (command: Command) => Command;

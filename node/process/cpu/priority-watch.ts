@@ -1,8 +1,8 @@
 // Turns the node's processor priorities on while queries crowd its own processes.
 
-import type { NodePids } from '../../base/messages/ipc.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
-import { processorMsOf, schedulingOf } from '../../base/system/process-work.ts';
+import type { NodePids } from '../../../base/messages/ipc.ts';
+import type { Clock, Logger } from '../../../base/ports.ts';
+import { processorMsOf, schedulingOf } from '../../../base/system/process-work.ts';
 import type { Priorities } from './cpu-priority.ts';
 import { Crowding } from './crowding.ts';
 import type { SpareCore } from './spare-core.ts';

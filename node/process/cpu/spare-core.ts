@@ -1,8 +1,8 @@
 // Keeps one core free of mysqld while the node has a CPU limit.
 
-import { reasonOf } from '../../base/errors.ts';
-import type { Logger } from '../../base/ports.ts';
-import { runCommand } from '../../base/system/run-command.ts';
+import { reasonOf } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/ports.ts';
+import { runCommand } from '../../../base/system/run-command.ts';
 import { coresOf, cpuLimit } from './cpu-limit.ts';
 
 /** taskset fails if a thread ends while it runs, and also where it is missing or forbidden. */
