@@ -9,9 +9,3 @@ export type Watched = Readonly<{
   say?: ((line: string) => void) | undefined;
   onProgress?: ((progress: Progress) => void) | undefined;
 }>;
-
-/** `512 B`, `3.2 MiB`, `1.5 GiB` */
-export function sizeText(bytes: number): string {
-  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  return power === 0 ? `${bytes} B` : `${(bytes / 1024 ** power).toFixed(1)} ${'KMGT'[power - 1]}iB`;
-}

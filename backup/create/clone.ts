@@ -8,6 +8,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { freeDiskBytes } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { sizeText } from '../../base/text/wording.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import type { Donor } from '../../mysqld/clone/clone-donor.ts';
 import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
@@ -19,7 +20,7 @@ import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { encryptedText, findEncrypted, KEYRING_ADVICE } from '../../mysqld/objects/encrypted-tables.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Manifest } from '../manifest.ts';
-import { sizeText, type Watched } from '../progress.ts';
+import type { Watched } from '../progress.ts';
 import { REPLAY_COLUMNS, type ReplaySettings, replaySettingsIn } from '../replay-settings.ts';
 import { connectBoth } from './room.ts';
 

@@ -1,15 +1,16 @@
 /** Builds a data directory in which only some tables can be read, from only those pieces of a backup that they need. */
+
 import { constants, cp, rm } from 'node:fs/promises';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
-import { countOf, sentence } from '../../base/text/wording.ts';
+import { countOf, sentence, sizeText } from '../../base/text/wording.ts';
 import { initialiseArgs } from '../../mysqld/host/datadir.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { quotedTable, type TableName } from '../archive/table-names.ts';
 import { bytesIn, downloadFiles } from '../download.ts';
-import { sizeText, type Watched } from '../progress.ts';
+import type { Watched } from '../progress.ts';
 import { replayArgs, stopwordTables } from '../replay-settings.ts';
 import { type DataCopy, startScratchServer } from '../scratch-server.ts';
 import { findNeeded, isSystemFile, type Needed } from './needed-files.ts';

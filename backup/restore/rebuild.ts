@@ -2,6 +2,7 @@
 
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
+import { sizeText } from '../../base/text/wording.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { initialiseArgs } from '../../mysqld/host/datadir.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
@@ -9,7 +10,7 @@ import { installComponents, NO_SERVER_SETTINGS } from '../../mysqld/objects/serv
 import { findUnreadable, isOfTheVersion } from '../../mysqld/objects/unreadable-objects.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { downloadBackup } from '../download.ts';
-import { sizeText, type Watched } from '../progress.ts';
+import type { Watched } from '../progress.ts';
 import { replayArgs } from '../replay-settings.ts';
 import { reachOfOldMysql, requireMysqlFor } from './needed-mysql.ts';
 import { type RestorePlan, withOtherBackupHint } from './plan.ts';

@@ -36,3 +36,9 @@ export const addressText = ({ host, port }: Readonly<{ host: string; port: numbe
 /** Quotes a word where that is needed, so that a printed command can be pasted into a shell. */
 export const shellWord = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+
+/** `512 B`, `3.2 MiB`, `1.5 GiB` */
+export function sizeText(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return power === 0 ? `${bytes} B` : `${(bytes / 1024 ** power).toFixed(1)} ${'KMGT'[power - 1]}iB`;
+}

@@ -2,9 +2,8 @@
 
 import { createBackup } from '../../../backup/create/create.ts';
 import { chooseBackupNode } from '../../../backup/create/donor.ts';
-import { sizeText } from '../../../backup/progress.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { durationText } from '../../../base/text/wording.ts';
+import { durationText, sizeText } from '../../../base/text/wording.ts';
 import { askDonorCandidates, backupSourceOf } from '../../../node/backup-source.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';

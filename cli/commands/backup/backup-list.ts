@@ -1,9 +1,9 @@
 /** Runs `phxsql backup list` and `phxsql backup prune`. */
+
 import { type BackupEntry, listBackups } from '../../../backup/catalog.ts';
-import { sizeText } from '../../../backup/progress.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { clockWarnings } from '../../../backup/wrong-clock.ts';
-import { countOf, timeText } from '../../../base/text/wording.ts';
+import { countOf, sizeText, timeText } from '../../../base/text/wording.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';

@@ -1,7 +1,8 @@
 /** Shows the progress of a backup or a restore, and lets Ctrl-C end it in an orderly way. */
-import { type Progress, sizeText, type Watched } from '../../../backup/progress.ts';
+
+import type { Progress, Watched } from '../../../backup/progress.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { durationText, sentence } from '../../../base/text/wording.ts';
+import { durationText, sentence, sizeText } from '../../../base/text/wording.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { say } from '../../output.ts';
 
