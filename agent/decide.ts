@@ -66,6 +66,9 @@ export type Observation = Readonly<{
   lastSwitchoverId: number;
   /** The event scheduler was stopped for a drain. */
   eventsAreStopped?: boolean;
+  /** This master has set read_only, because disks are nearly full. `writesWhenFull` turns that off. */
+  refusesWrites?: boolean;
+  writesWhenFull?: boolean;
   /** Why the lease keeper is not renewing the lease, and since when; null while it is. */
   unhealthy: Readonly<{ reason: string; sinceMs: number; isSlow?: boolean }> | null;
   /** Set when the log has accepted none of the lease keeper's renewals for a whole lease. */
@@ -154,6 +157,9 @@ export type Action =
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
   /** A drain has begun, or has ended without a change of master. */
   | Readonly<{ do: 'stopEvents' | 'resumeEvents' }>
+  /** The disks of these nodes are nearly full, or all have room again. */
+  | Readonly<{ do: 'refuseWrites'; fullNodes: readonly number[] }>
+  | Readonly<{ do: 'acceptWrites' }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
   | Readonly<{ do: 'switchOver'; id: number; epoch: number; to: number }>
   /** Have the dump server repair the transaction at which the applier has stopped, and attach the applier again. */
@@ -528,7 +534,14 @@ function decideMaster(o: Observation): Action {
     const { reason, sinceMs } = o.unanswered;
     return wait(`master; no renewal accepted for ${seconds(sinceMs)}: ${reason}`);
   }
-  return wait('master');
+  return decideRefusal(o, mysqld, view) ?? wait('master');
+}
+
+/** The master of a standby cluster always has read_only. */
+function decideRefusal(o: Observation, { probe, standby }: Running, { fullDisks = [] }: View): Action | null {
+  if (probe === null || standby) return null;
+  if (fullDisks.length === 0 || o.writesWhenFull) return o.refusesWrites ? { do: 'acceptWrites' } : null;
+  return probe.readOnly ? null : { do: 'refuseWrites', fullNodes: fullDisks };
 }
 
 function decideFailed(o: Observation): Action {

@@ -62,6 +62,8 @@ export class Observer {
       masterEpoch: mastership.epoch,
       lastSwitchoverId: mastership.lastSwitchover.id,
       eventsAreStopped: mastership.eventsAreStopped,
+      refusesWrites: mastership.refusesWrites,
+      writesWhenFull: options.writesWhenFull?.() ?? false,
       unhealthy: mastership.lease.unhealthy,
       unanswered: mastership.lease.unanswered,
       suspended: suspend.update(),

@@ -11,6 +11,7 @@ import { resumeEvents, stopEvents } from './roles/event-pause.ts';
 import { GivenUp, promote, resume } from './roles/promotion.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { switchOver } from './roles/switchover.ts';
+import { acceptWrites, refuseWrites } from './roles/write-refusal.ts';
 import { isPaused } from './shared/context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from './shared/errors.ts';
 import { heed, RPC_MS_MAX } from './shared/log-calls.ts';
@@ -86,6 +87,13 @@ export async function perform(
     case 'resumeEvents':
       await resumeEvents(context);
       mastership.eventsAreStopped = false;
+      return;
+    case 'refuseWrites':
+      mastership.refusesWrites = true;
+      return await refuseWrites(context, action.fullNodes);
+    case 'acceptWrites':
+      await acceptWrites(context);
+      mastership.refusesWrites = false;
       return;
     case 'switchOver': {
       mastership.lastSwitchover = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.

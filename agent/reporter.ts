@@ -53,6 +53,7 @@ export class Reporter {
       applierError: data.applierStop.error,
       repairs: data.repair.request,
       skipped: context.server.skipped.gtids,
+      refusesWrites: mastership.refusesWrites,
       stopping: state.stopping,
       slow: (slowdown?.factor ?? 1) > 1 || mastership.lease.unhealthy?.isSlow === true,
       readersWait: tasks.batchedApply.readersWait,

@@ -3,6 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Server } from '@grpc/grpc-js';
+import { STORE_START_BYTES } from '../base/disk-budget.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
@@ -20,11 +21,9 @@ import { Peers } from './peers/peers.ts';
 import type { ReplicatedLog } from './replicated-log.ts';
 import type { StoreName } from './state/store-name.ts';
 import type { PeerAddress } from './state/values.ts';
+import { releaseBallast } from './store/ballast.ts';
 import { SegmentLogStore } from './store/log-store.ts';
 import type { OpenReport } from './store/store-port.ts';
-
-/** With less free space the next segment file may not fit, so the store stays closed rather than fail again at once. */
-const STORE_FREE_BYTES_MIN = 32 * 1024 * 1024;
 
 export type BinlogsvrOptions = Readonly<{
   cluster: string;
@@ -181,7 +180,8 @@ async function openStore(
     ...(onMigration === undefined ? {} : { onMigration }),
   };
   await mkdir(storeOptions.dir, { recursive: true, mode: 0o700 });
-  await requireFreeDisk(storeOptions.dir, STORE_FREE_BYTES_MIN, 'the store');
+  if ((await freeDiskBytes(storeOptions.dir)) < STORE_START_BYTES) await releaseBallast(storeOptions.dir);
+  await requireFreeDisk(storeOptions.dir, STORE_START_BYTES, 'the store');
   let reason: string;
   try {
     const opened = await SegmentLogStore.open(storeOptions);

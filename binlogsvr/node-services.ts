@@ -25,10 +25,12 @@ import { CheckKeeper } from './check-keeper.ts';
 import { DamageKeeper } from './damage-keeper.ts';
 import { type Clients, Drainer } from './drain/drainer.ts';
 import type { Waiting } from './dump/feed.ts';
+import type { RelayFacts } from './dump/relay-backlog.ts';
 import { RepairedTables } from './dump/repaired-tables.ts';
 import { Candidacy } from './election/candidacy.ts';
 import { Candidates, candidacy, flowStatus } from './election/candidates.ts';
 import { isApplierHeldUp } from './election/excused-lag.ts';
+import { FullDisks } from './election/full-disks.ts';
 import { HeadStart } from './election/head-start.ts';
 import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection } from './election/mysql-series.ts';
@@ -92,6 +94,7 @@ export class NodeServices {
   readonly #succession: Succession;
   readonly #switchover: Switchover;
   readonly #damage: DamageKeeper;
+  readonly #fullDisks: FullDisks;
   readonly #candidates: Candidates;
   readonly #preparedXa: PreparedXaWatch;
   readonly #reportListeners = new Set<(report: AgentReport) => void>();
@@ -175,9 +178,22 @@ export class NodeServices {
         refusal: candidacy(this.view()),
         readersWait: this.waiting === 'readers',
         heldUp: isApplierHeldUp(this.agentReport),
+        ...(this.agentReport?.room && this.agentReport.room !== 'ample' ? { room: this.agentReport.room } : {}),
       }),
     });
-    replicatedLog.events.onProgress((from, message) => this.#candidates.heard(from, message));
+    this.#fullDisks = new FullDisks({
+      self,
+      clock,
+      log,
+      state,
+      peers: () => replicatedLog.membership.connected.map(({ node }) => node),
+      isTrusted: (node) => suspicionOf(suspects(), node) === '',
+      switchover: (to, timeoutMs) => this.switchover(to, timeoutMs),
+    });
+    replicatedLog.events.onProgress((from, message) => {
+      this.#candidates.heard(from, message);
+      this.#fullDisks.heard(from, message.room);
+    });
     const { repairsItself = () => false } = process;
     this.check = new CheckKeeper({ replicatedLog, clock, repairsItself, changed: () => this.feed.touch() });
     this.#damage = new DamageKeeper({
@@ -254,6 +270,7 @@ export class NodeServices {
       }),
       trust,
       spreadMark: this.check.spreadMark,
+      fullDisks: this.#fullDisks.blocking,
       repair: this.check.order,
       drain: this.drainer.announced,
       drainNotice: this.drainer.notice,
@@ -379,6 +396,13 @@ export class NodeServices {
       : 'nobody';
   }
 
+  get relayFacts(): RelayFacts {
+    return {
+      executedIndex: this.#progress.executedIndex,
+      isShortOfSpace: (this.agentReport?.room || 'ample') !== 'ample',
+    };
+  }
+
   leaseReply(proxiesOf = 0): LeaseReply {
     this.drainer.askedForLease(proxiesOf, this.#takeoverMs);
     return {
@@ -442,6 +466,7 @@ export class NodeServices {
     this.#preparedXa.poll();
     this.check.reported(report);
     this.#damage.reported(report);
+    this.#fullDisks.reported(report);
     this.#candidates.reported(hasNews);
   }
 

@@ -10,7 +10,7 @@ const CHANGING: ReadonlySet<string> = new Set([
   ...['config apply', 'config set', 'config unset', 'log level', 'ca rotate', 'secret rotate'],
   ...['account admin set', 'account admin restore', 'account wildcards enable', 'account replica set'],
   ...['account cdc add', 'account cdc remove', 'account cdc hold', 'account cdc release'],
-  ...['import', 'scheduler resume', 'backup prune'],
+  ...['import', 'scheduler resume', 'backup prune', 'disk free', 'disk drop', 'disk truncate'],
 ]);
 
 const SWITCHING: ReadonlySet<string> = new Set([

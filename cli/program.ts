@@ -4,6 +4,7 @@ import { addBackupCommands } from './commands/backup/program-backup.ts';
 import type { StartOptions } from './commands/cluster/cluster-start.ts';
 import { addChaosCommand } from './commands/cluster/program-chaos.ts';
 import { addConfigCommands } from './commands/cluster/program-config.ts';
+import { addDiskCommands } from './commands/cluster/program-disk.ts';
 import { addImportCommand } from './commands/cluster/program-import.ts';
 import { addInitCommand } from './commands/cluster/program-init.ts';
 import { addMemberCommands } from './commands/member/program-member.ts';
@@ -107,6 +108,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addSecretCommands(program);
   addVerifyCommand(program);
   addRepairCommand(program);
+  addDiskCommands(program);
   addBackupCommands(program);
   addShardsCommands(program);
   addCompletionCommand(program);

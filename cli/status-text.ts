@@ -3,6 +3,7 @@ import { addressText, durationText, timeText } from '../base/text/wording.ts';
 import { backupText } from '../node/status/backup-status.ts';
 import { checkText } from '../node/status/check-status.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
+import { diskTable, tablesText } from '../node/status/disk-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
@@ -14,6 +15,9 @@ import { type Colour, colourOf, isVerbose, type Paint, plain, worded } from './o
  */
 
 export type StatusLine = Readonly<{ text: string; colour: Colour | null }>;
+
+/** `phxsql disk show` lists all uses of a disk. */
+const USES_SHOWN = 4;
 
 const SEVERITY_COLOURS: Readonly<Record<Verdict['severity'], Colour>> = {
   ok: 'green',
@@ -33,10 +37,12 @@ export const painted = ({ text, colour }: StatusLine, paint: Paint): string =>
 export function statusLines(status: ClusterStatus, where = ''): readonly StatusLine[] {
   const line = (text: string, colour: Colour | null = null): StatusLine => ({ text: oneLine(text), colour });
   const verdict = verdictOf(status, where);
-  // Without a master, the verdict is the first problem.
-  const problems = problemsOf(status, where).slice(status.master === null ? 1 : 0);
+  // While writes do not work, the verdict is the first problem.
+  const isCritical = verdict.severity === 'critical';
+  const problems = problemsOf(status, where).slice(isCritical ? 1 : 0);
   const summary = [
-    ...(status.master === null ? [verdict.next] : []),
+    ...(isCritical ? [verdict.next] : []),
+    ...(status.largestTables === undefined ? [] : [tablesText(status.largestTables)]),
     ...standbyText(status.standby),
     ...mastershipText(status),
     ...failoverText(status),
@@ -45,12 +51,14 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
     ...(isVerbose() ? [protocolText(status)] : []),
   ];
   const [titles = '', ...rows] = columns(nodeTable(status));
+  const disks = columns(diskTable(status.nodes, USES_SHOWN));
   const readers = columns(readerTable(status));
   const remarks = [...problems.map(problemLine), ...ddlText(status), ...(isVerbose() ? rawReasons(status) : [])];
   return [
     line(verdict.text, SEVERITY_COLOURS[verdict.severity]),
     ...[...summary, '', titles].map((text) => line(text)),
     ...rows.map((text, i) => line(text, colourOf(status.nodes[i]?.state ?? 'slave'))),
+    ...(disks.length > 0 ? ['', ...disks] : []).map((text) => line(text)),
     ...(readers.length > 0 ? ['', ...readers] : []).map((text) => line(text)),
     ...(remarks.length > 0 ? ['', ...remarks] : []).map((text) => line(text)),
   ];

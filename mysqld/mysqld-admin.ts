@@ -14,6 +14,8 @@ export type Probe = Readonly<{
   /** Members of batches that mysqld has committed and does not list yet; absent: none. */
   batchHoles?: string;
   superReadOnly: boolean;
+  /** read_only is on; absent: no. */
+  readOnly?: boolean;
   offlineMode: boolean;
   semiSync: SemiSync;
   /** Describes the pinned settings that have wrong values; '' if there are none. */
@@ -104,7 +106,7 @@ export interface MysqldAdmin {
    */
   runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
   /** Returns a further connection of that kind, for a long query or a lock. It logs in at its first statement. */
-  ownConnection?(): OwnConnection;
+  ownConnection(): OwnConnection;
   /** Whether somebody new can log in, within `deadlineMs`. */
   canLogIn(deadlineMs: number): Promise<boolean>;
   /** Lists the sessions whose commits wait, for the journal. */

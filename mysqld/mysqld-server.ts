@@ -207,8 +207,8 @@ export interface MysqldServer {
   /** Whether an operator has asked for this data to be replaced (`phxsql node restart --new-data`). */
   unwanted(): Promise<boolean>;
 
-  /** Measures the disk of the data, and then that of the store if it is another. The simulator has no such disks. */
-  disks?(): Promise<readonly Disk[]>;
+  /** Measures the disk of the data, and then that of the store, which may be the same. */
+  disks(): Promise<readonly Disk[]>;
   /** Writes one fresh block to the disk of the data directory and syncs it. */
   probeDisk(): Promise<void>;
   /** Returns a counter that grows with every write to that disk, or null if there is none. */

@@ -12,7 +12,9 @@ import type {
   BinlogsvrClient,
   BusySessionsReply,
   CommandNote,
+  DiskReport,
   Drained,
+  DropTableRequest,
   HoldLogRequest,
   HoldReply,
   HoldRequest,
@@ -205,6 +207,14 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async logLevel(level: string, process: string, timeoutMs: number): Promise<void> {
     await this.#call(this.#admin, 'logLevel', { level, process }, timeoutMs);
+  }
+
+  disks(free: boolean, timeoutMs: number): Promise<DiskReport> {
+    return this.#call(this.#admin, 'disks', { free }, timeoutMs);
+  }
+
+  async dropTable(request: DropTableRequest, timeoutMs: number): Promise<void> {
+    await this.#call(this.#admin, 'dropTable', request, timeoutMs);
   }
 
   async processList(timeoutMs: number): Promise<readonly MysqlSession[]> {

@@ -3,6 +3,7 @@
 import type { Damage } from '../base/check/damage.ts';
 import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
+import type { DiskUse, Room } from '../base/disk-budget.ts';
 import type { SessionState } from '../base/messages/drain.ts';
 import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import type { NodePorts } from '../base/topology.ts';
@@ -124,8 +125,10 @@ export type AgentReport = Message<
   | 'slow'
   | 'silent'
   | 'damageKept'
+  | 'refusesWrites'
   | 'dataBytes',
   {
+    room?: Room | '';
     role: AgentRole;
     turns?: readonly MasterChange[];
     activity?: readonly ActivityNote[];
@@ -183,6 +186,7 @@ export type View = Message<
   | 'differing'
   | 'allProxiesDrain'
   | 'spreadMark'
+  | 'fullDisks'
   | 'replaceDamaged',
   {
     membership?: MembershipView | null;
@@ -225,6 +229,20 @@ export type HoldLogRequest = Message<Wire.HoldLogRequest>;
 /** The state of flow control on the master's node. */
 export type FlowStatus = Message<Wire.Flow>;
 
+export type DiskStatus = Readonly<{
+  /** The first of the node's folders that lies on this disk. */
+  path: string;
+  freeBytes: number;
+  sizeBytes: number;
+  /** The node has only its tmpdir there. */
+  isTemporary: boolean;
+  /** What uses the disk, with the largest first. `other` is all that does not belong to the node. */
+  uses: readonly Readonly<{ use: DiskUse; bytes: number }>[];
+}>;
+export type TableSize = Readonly<{ name: string; bytes: number }>;
+export type DiskReport = Readonly<{ disks: readonly DiskStatus[]; largestTables: readonly TableSize[] }>;
+export type DropTableRequest = Message<Wire.DropTableRequest>;
+
 export type NodeStatus = Message<
   Wire.NodeStatus,
   'configVersion' | 'badValues' | 'wallMs' | 'configChecksum' | 'preparedXaMore' | 'backupJson' | 'wantedVoters',
@@ -234,6 +252,7 @@ export type NodeStatus = Message<
     turns?: readonly MasterChange[];
     peers: readonly PeerStatus[];
     purge: PurgeStatus | null;
+    space?: DiskReport | null;
     flow?: FlowStatus | null;
     settings?: ClusterSettings | null;
     certificates?: readonly CertificateStatus[];
@@ -319,6 +338,8 @@ export interface NodeToolClient {
   proxySessions(timeoutMs: number): Promise<ProxySessions>;
   /** Lists the clients' sessions on the node's mysqld. It throws as `proxySessions` does. */
   processList(timeoutMs: number): Promise<readonly MysqlSession[]>;
+  disks(free: boolean, timeoutMs: number): Promise<DiskReport>;
+  dropTable(request: DropTableRequest, timeoutMs: number): Promise<void>;
   /** Returns a page of the node's log files as JSON (node/log-reader.ts). */
   logs(request: LogsRequest, timeoutMs: number): Promise<string>;
 }

@@ -143,6 +143,14 @@ export interface AgentReport {
    * It is present while the data may hold writes that are not in the log.
    */
   'unlogged': (UnloggedMark | null);
+  /**
+   * ample|short|tight|full (base/disk-budget.ts)
+   */
+  'room': (string);
+  /**
+   * True while this master has set read_only, because disks are nearly full.
+   */
+  'refusesWrites': (boolean);
 }
 
 export interface Answer {
@@ -317,6 +325,28 @@ export interface DisconnectRequest {
   'user': (string);
 }
 
+export interface DiskReport {
+  'disks': (DiskStatus)[];
+  'largestTables': (TableSize)[];
+}
+
+export interface DiskStatus {
+  'path': (string);
+  'freeBytes': (number);
+  'sizeBytes': (number);
+  'isTemporary': (boolean);
+  'uses': (DiskUse)[];
+}
+
+export interface DiskUse {
+  'use': (string);
+  'bytes': (number);
+}
+
+export interface DisksRequest {
+  'free': (boolean);
+}
+
 export interface Drain {
   'id': (number);
   'to': (number);
@@ -343,6 +373,15 @@ export interface Drained {
 }
 
 export interface DrainedReply {
+}
+
+export interface DropTableReply {
+}
+
+export interface DropTableRequest {
+  'schema': (string);
+  'table': (string);
+  'truncate': (boolean);
 }
 
 export interface EndHoldReply {
@@ -742,6 +781,10 @@ export interface NodeStatus {
    * The node's address in its own configuration. Older builds omit this.
    */
   'address': (OwnAddress | null);
+  /**
+   * Older builds omit this.
+   */
+  'space': (DiskReport | null);
 }
 
 export interface NoteVerifyReply {
@@ -1137,6 +1180,11 @@ export interface TableRepair {
   '_skipsMaintenance'?: "skipsMaintenance";
 }
 
+export interface TableSize {
+  'name': (string);
+  'bytes': (number);
+}
+
 export interface TailTransaction {
   'gtid': (string);
   'crc': (number);
@@ -1334,6 +1382,10 @@ export interface View {
    * successor, and answer as in a drain. Older builds ignore it.
    */
   'drainNotice': (Drain | null);
+  /**
+   * Only the master has this. It should refuse writes, because the disks of these nodes are nearly full.
+   */
+  'fullDisks': (number)[];
 }
 
 export interface Xa {

@@ -219,6 +219,7 @@ export interface Progress {
   'refusal': (string);
   'readersWait': (boolean);
   'heldUp': (boolean);
+  'room': (string);
 }
 
 export interface Promise {

@@ -21,7 +21,7 @@ const ADAPTERS: readonly RegExp[] = [
   // The replication protocol over TCP.
   /^binlogsvr\/dump\/dump-(server|session|sender)\.ts$/,
   // LevelDB and the files beside it, behind LogStore (store-port.ts).
-  /^binlogsvr\/store\/(store-(database|state)|table-check)\.ts$/,
+  /^binlogsvr\/store\/(store-(database|state)|table-check|ballast)\.ts$/,
   /^binlogsvr\/store\/(log-(store|index|reader)|segment-(files|writer)|directory|replay|migration\/(migration|legacy-store))\.ts$/,
 ];
 

@@ -18,12 +18,12 @@ export class EventSession implements Disposable {
   }
 
   static async open(admin: MysqldAdmin): Promise<EventSession> {
-    const own = admin.ownConnection?.();
+    const own = admin.ownConnection();
     try {
-      await own?.run(['SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 1'], STATEMENT_MS_MAX);
-      if (own !== undefined) return new EventSession((statements) => own.run(statements, STATEMENT_MS_MAX), own);
+      await own.run(['SET SESSION lock_wait_timeout = 1, innodb_lock_wait_timeout = 1'], STATEMENT_MS_MAX);
+      return new EventSession((statements) => own.run(statements, STATEMENT_MS_MAX), own);
     } catch (error) {
-      own?.destroy();
+      own.destroy();
       if (!(error instanceof PhxError) || error.code !== 'MYSQL_DOWN') throw error;
     }
     return new EventSession((statements) => admin.runInBackground(statements, STATEMENT_MS_MAX), null);

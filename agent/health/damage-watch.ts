@@ -55,8 +55,8 @@ export class DamageWatch {
   async #lookedUp(notes: readonly DamageNote[]): Promise<readonly DamageNote[]> {
     const { admin, clock, log } = this.#context;
     const isDue = notes.some(({ name }) => name === '' || clock.now() >= this.#lookUpDue);
-    const connection = isDue ? admin.ownConnection?.() : undefined;
-    if (connection === undefined) return notes;
+    if (!isDue) return notes;
+    const connection = admin.ownConnection();
     const query: Query = async (sql) => (await connection.run([sql], LOOK_UP_MS_MAX))[0] ?? [];
     const until = clock.now() + LOOK_UP_MS_MAX;
     const results: (DamageNote | null)[] = [];

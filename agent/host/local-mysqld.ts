@@ -2,13 +2,14 @@
 
 import { createHash, randomUUID } from 'node:crypto';
 import { readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { MYSQLD_START_BYTES } from '../../base/disk-budget.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldServerId } from '../../base/server-ids.ts';
-import { diskSpace, disksUnder, requireFreeDisk } from '../../base/system/disk-space.ts';
+import { diskSpace, requireFreeDisk } from '../../base/system/disk-space.ts';
 import {
   exists,
   isMissing,
@@ -25,7 +26,7 @@ import { freeAdminAddress } from '../../mysqld/host/admin-port.ts';
 import { readBinlogFile, readBinlogIndex } from '../../mysqld/host/binlog-files.ts';
 import { BinlogGuard } from '../../mysqld/host/binlog-guard.ts';
 import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
-import { deleteOldBinlogsIfFull } from '../../mysqld/host/dispensable-files.ts';
+import { deleteMysqldFilesIfFull } from '../../mysqld/host/dispensable-files.ts';
 import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
 import { type NodePaths, nodePaths } from '../../mysqld/host/node-paths.ts';
@@ -62,8 +63,6 @@ import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark
 import { SqlMysqldAdmin } from './sql-admin.ts';
 import { localStandby } from './standby/local-standby.ts';
 
-/** At its start mysqld creates a temporary tablespace (12 MiB) and a binlog file. With less space it soon dies. */
-const START_BYTES_MIN = 64 * 1024 * 1024;
 /** An empty data directory opens in a second or two, but a large buffer pool takes longer. */
 const TRIAL_MS_MAX = 120_000;
 
@@ -189,7 +188,7 @@ export class LocalMysqld implements MysqldServer {
 
   async ensureDatadir(creating: () => void): Promise<void> {
     const { datadir, runDir, logDir } = this.#paths;
-    await deleteOldBinlogsIfFull(this.#paths);
+    await deleteMysqldFilesIfFull(this.#paths);
     await makePrivateDirectory(runDir);
     await makePrivateDirectory(logDir);
     await unseal(this.#paths, () => this.unlogged.write('somebody started another mysqld on its data directory'));
@@ -217,8 +216,10 @@ export class LocalMysqld implements MysqldServer {
   }
 
   async disks(): Promise<readonly Disk[]> {
-    const [, ...others] = await disksUnder(this.#options.dataDir);
-    return Promise.all([this.#paths.datadir, ...others].map(async (path) => ({ path, ...(await diskSpace(path)) })));
+    const paths = [this.#paths.datadir, join(this.#options.dataDir, 'store')];
+    return Promise.all(
+      paths.map(async (path) => ({ path, ...(await diskSpace(path).catch(() => diskSpace(dirname(path)))) })),
+    );
   }
 
   async configure(wanted: StartOptions = { logsReplicated: false }): Promise<void> {
@@ -232,7 +233,7 @@ export class LocalMysqld implements MysqldServer {
     deleteDiscarded(paths).catch((error: unknown) => {
       log.warn('cannot delete the discarded binlog files', { reason: reasonOf(error) });
     });
-    await requireFreeDisk(paths.datadir, START_BYTES_MIN, 'mysqld to start');
+    await requireFreeDisk(paths.datadir, MYSQLD_START_BYTES, 'mysqld to start');
     const bindAddress = listen === 'localhost' ? '127.0.0.1' : listen;
     const admin = await freeAdminAddress({ host: self.host, port: self.mysql }, bindAddress).catch((error: unknown) => {
       log.warn('mysqld starts without its administrative port, so clients can keep clones and verify out', {

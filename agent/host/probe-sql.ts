@@ -21,7 +21,7 @@ const STATUS_NAMES = Object.values(STATUS).map((name) => `'${name}'`);
 
 /** session_status shows these global counters too, and does not add up all sessions as global_status does. */
 const ALWAYS = `'executed', @@GLOBAL.gtid_executed, 'superReadOnly', @@GLOBAL.super_read_only,
-  'offline', @@GLOBAL.offline_mode, 'logsReplicated', @@GLOBAL.log_replica_updates,
+  'readOnly', @@GLOBAL.read_only, 'offline', @@GLOBAL.offline_mode, 'logsReplicated', @@GLOBAL.log_replica_updates,
   'flushes', @@GLOBAL.innodb_flush_log_at_trx_commit, 'syncBinlog', @@GLOBAL.sync_binlog,
   'status', (SELECT JSON_OBJECTAGG(VARIABLE_NAME, VARIABLE_VALUE) FROM performance_schema.session_status
     WHERE VARIABLE_NAME IN (${STATUS_NAMES.join(', ')}))`;
@@ -47,6 +47,7 @@ export function probeSql(pinned: string, additions = ''): string {
 export type ProbeAnswer = Readonly<{
   executed: string;
   superReadOnly: number;
+  readOnly: number;
   offline: number;
   logsReplicated: number;
   flushes: number;
@@ -82,6 +83,7 @@ export function probeIn(
     answeredAt,
     gtidExecuted: plainSet(answer.executed),
     superReadOnly,
+    readOnly: Number(answer.readOnly) === 1,
     offlineMode: Number(answer.offline) === 1,
     semiSync,
     pinned: faults.filter((text) => text !== '').join(', '),

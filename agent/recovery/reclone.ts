@@ -72,6 +72,8 @@ export class Recloner {
   #replayPollDue = 0;
   #hasReplayed = false;
   #cloneIsFaster: string | null = null;
+  /** The size of the master's data when a donor was last chosen, or 0. */
+  #copyBytes = 0;
   #lastClone = { cloneId: 0, donor: 0 };
   #waitsFor: '' | 'operator' | 'donor' = '';
 
@@ -319,7 +321,7 @@ export class Recloner {
     // While only the master can be the donor, the cluster has no replica and needs this one, whatever it costs.
     if (donor?.master === false) this.#refuseEndlessCopies(clock.now(), { cause, reason });
     const facts = await this.#host.measure();
-    const disposal = dispose(kind, isMarked ? 'keep' : divergedData, facts);
+    const disposal = dispose(kind, isMarked ? 'keep' : divergedData, facts, this.#copyBytes);
     if (disposal.do === 'refuse') throw refused(reason, disposal.reason);
     const aside = disposal.do === 'set-aside' ? `set-aside-${stamp(clock.wall())}` : null;
     if (cause.kind === 'errant' && aside !== null) await server.unlogged.noteErrant(cause.gtids);
@@ -500,6 +502,7 @@ export class Recloner {
       return { donor: null, refusal: `no majority answers (${reasonOf(error)})`, soleWith: 0 };
     }
     const polled = await this.#host.poll();
+    this.#copyBytes = polled.find(({ node }) => node === view.master)?.answer?.agent?.dataBytes ?? 0;
     return chooseDonor({
       polled,
       mysqlVersion: this.#host.mysqlVersion,

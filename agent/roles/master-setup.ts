@@ -22,8 +22,7 @@ export type Preparation = Readonly<{ hasAllAccounts: boolean }>;
  */
 export function prepare({ admin, log }: AgentContext): Preparation {
   const preparation = { hasAllAccounts: false };
-  const connection = admin.ownConnection?.();
-  if (connection === undefined) return preparation;
+  const connection = admin.ownConnection();
   missingAccounts({ admin: { work: (statements, ms) => connection.run(statements, ms) } })
     .then((missing) => {
       preparation.hasAllAccounts = missing.length === 0;

@@ -14,6 +14,8 @@ export class Mastership {
   /** The last switchover order, and the reason if it was undone. */
   lastSwitchover = { id: 0, undone: '' };
   eventsAreStopped = false;
+  /** This agent has set read_only, because disks are nearly full. */
+  refusesWrites = false;
   readonly #context: AgentContext;
   #epoch = 0;
   #trustedUntil: number;
@@ -64,6 +66,7 @@ export class Mastership {
     this.disk.stop();
     this.#epoch = 0;
     this.eventsAreStopped = false;
+    this.refusesWrites = false;
   }
 
   /** True if the log has ended the epoch that this node holds. */

@@ -65,6 +65,8 @@ export type AgentOptions = Readonly<{
   logReplicaUpdates?: boolean;
   /** Returns the accounts that may hold privileges which bypass the log. */
   privilegedAccounts?: () => readonly string[];
+  /** Returns true if the operator has turned off the refusal of writes on full disks. */
+  writesWhenFull?: () => boolean;
   /** If absent, a node that needs new data reports that and waits. */
   reclone?: RecloneOptions;
   /** Returns how long this process has waited for a processor. If absent, no limit allows for an overloaded host. */

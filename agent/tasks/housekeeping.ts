@@ -7,7 +7,7 @@ import { ActivityWatch } from './activity.ts';
 import { ApplierWatch } from './applier-watch.ts';
 import { ConnectionWatch } from './connections.ts';
 import { CertificateReload, PasswordRotation } from './credentials.ts';
-import { DiskKeeper } from './disk-keeper.ts';
+import { BinlogPurger, RoomWatch } from './disk-keeper.ts';
 import { EventKeeper } from './event-keeper.ts';
 import { ExecutedNote } from './executed-note.ts';
 import { ObjectCheck } from './object-check.ts';
@@ -18,7 +18,7 @@ import { TableSurvey } from './table-survey.ts';
 import type { Duty } from './task.ts';
 import { UnloggedWatch } from './unlogged.ts';
 
-type Findings = Required<Pick<AgentReport, 'activity' | 'ddl' | 'dataBytes' | 'unreadable' | 'checksObjects'>>;
+type Findings = Required<Pick<AgentReport, 'room' | 'activity' | 'ddl' | 'dataBytes' | 'unreadable' | 'checksObjects'>>;
 
 /** Lists the tasks of a master or a replica, and collects what the tasks have found. */
 export class Housekeeping {
@@ -29,6 +29,7 @@ export class Housekeeping {
   readonly #masterDdl: MasterDdlWatch;
   readonly #activity: ActivityWatch;
   readonly #objects: ObjectCheck;
+  readonly #room: RoomWatch;
   readonly #duties: readonly Duty[];
 
   constructor(context: TaskContext) {
@@ -39,11 +40,13 @@ export class Housekeeping {
     this.#masterDdl = new MasterDdlWatch(context);
     this.#activity = new ActivityWatch(context);
     this.#objects = new ObjectCheck(context);
+    this.#room = new RoomWatch(context);
     this.#duties = [
+      { name: 'disk_space', task: this.#room, hasOwnConnection: true },
       { name: 'applier', task: this.applier },
       { name: 'events', task: new EventKeeper(context) },
       { name: 'privileges', task: new PrivilegeGuard(context, this.unlogged), slowestMs: 2_000 },
-      { name: 'disk_space', task: new DiskKeeper(context), hasOwnConnection: true },
+      { name: 'binlog_purge', task: new BinlogPurger(context, this.#room), hasOwnConnection: true },
       { name: 'password_rotation', task: new PasswordRotation(context) },
       { name: 'table_survey', task: this.#tables, slowestMs: 3_600_000, hasOwnConnection: true },
       { name: 'stage_consumer', task: new StageConsumer(context) },
@@ -74,6 +77,7 @@ export class Housekeeping {
   /** The fields of the agent's report that the tasks fill in. */
   get findings(): Findings {
     return {
+      room: this.#room.room,
       activity: this.#activity.notes,
       ddl: this.applier.ddl ?? this.#masterDdl.ddl,
       dataBytes: this.#tables.dataBytes,

@@ -53,8 +53,7 @@ export class ObjectCheck {
 
   async #step(): Promise<void> {
     const { admin, clock, server } = this.#context;
-    const connection = admin.ownConnection?.();
-    if (connection === undefined) return;
+    const connection = admin.ownConnection();
     const query: Query = async (sql) => (await connection.run([sql], STATEMENT_MS_MAX))[0] ?? [];
     let hasMore = false;
     try {

@@ -9,14 +9,15 @@ const EVERY_MS = 30_000;
 /** Each query reads the whole data dictionary, which takes about half a second with 10,000 tables. */
 const STATEMENT_MS_MAX = 120_000;
 
-const DATA_BYTES_SQL = 'SELECT SUM(FILE_SIZE) AS bytes FROM information_schema.INNODB_TABLESPACES';
+const DATA_BYTES_SQL = `SELECT SUM(LEAST(FILE_SIZE, ALLOCATED_SIZE)) AS bytes
+  FROM information_schema.INNODB_TABLESPACES WHERE NAME <> 'innodb_temporary'`;
 
 export class TableSurvey implements Task {
   /** The size of the data that a clone would copy, as last measured while this node was master; 0 if it never was. */
   dataBytes = 0;
   readonly #context: TaskContext;
   readonly #interval: Interval;
-  readonly #connection: OwnConnection | undefined;
+  readonly #connection: OwnConnection;
   /** What mysqld had executed at the last survey. Nothing can have changed while that is the same. */
   #surveyedAt: string | undefined;
   #slowTables = '';
@@ -24,7 +25,7 @@ export class TableSurvey implements Task {
   constructor(context: TaskContext) {
     this.#context = context;
     this.#interval = new Interval(context.clock, EVERY_MS);
-    this.#connection = context.admin.ownConnection?.();
+    this.#connection = context.admin.ownConnection();
   }
 
   /** All nodes have the same tables, so only the master warns about them. */
@@ -35,7 +36,7 @@ export class TableSurvey implements Task {
   due(): Work | null {
     const connection = this.#connection;
     const executed = this.#context.watch.probe?.gtidExecuted;
-    if (connection === undefined || openEpoch(this.#context) === 0 || executed === this.#surveyedAt) return null;
+    if (openEpoch(this.#context) === 0 || executed === this.#surveyedAt) return null;
     return this.#interval.due(async () => {
       await this.#survey(connection).finally(() => connection.destroy());
       this.#surveyedAt = executed;

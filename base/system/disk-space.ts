@@ -1,5 +1,5 @@
 /** Measures and checks free disk space. */
-import { stat, statfs } from 'node:fs/promises';
+import { readdir, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PhxError } from '../errors.ts';
 
@@ -44,3 +44,20 @@ export async function requireFreeDisk(path: string, neededBytes: number, purpose
 
 /** Where a temporary data directory goes by default. /tmp is often held in memory. */
 export const scratchFolder = (): string => process.env['TMPDIR'] || '/var/tmp';
+
+/** Returns the space that a file or a folder takes. A file that is deleted meanwhile counts as empty. */
+export async function bytesUnder(path: string): Promise<number> {
+  const ofFile = async (file: string): Promise<number> => ((await stat(file).catch(() => null))?.blocks ?? 0) * 512;
+  const entries = await readdir(path, { withFileTypes: true }).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
+    throw error;
+  });
+  let bytes = entries === null ? await ofFile(path) : 0;
+  for (const entry of entries ?? []) bytes += await (entry.isDirectory() ? bytesUnder : ofFile)(join(path, entry.name));
+  return bytes;
+}
+
+export async function isOnSameDisk(...paths: readonly [string, string]): Promise<boolean> {
+  const [one, other] = await Promise.all(paths.map((path) => stat(path).catch(() => null)));
+  return one?.dev === other?.dev;
+}

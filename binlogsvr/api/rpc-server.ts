@@ -19,6 +19,8 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   CommandNote,
+  DiskReport,
+  DropTableRequest,
   HoldLogRequest,
   HoldReply,
   HoldRequest,
@@ -109,12 +111,21 @@ const COMPARE_BATCHES_MAX = 8;
 type ViewStream = ServerWritableStream<Readonly<{ proxiesOf: number; takesProgress: boolean }>, ViewUpdate>;
 type Unary<Request> = ServerUnaryCall<Request, unknown>;
 
+export type DiskTools = Readonly<{
+  last: () => DiskReport;
+  measure: () => Promise<DiskReport>;
+  free: () => Promise<void>;
+  dropTable: (request: DropTableRequest) => Promise<void>;
+}>;
+
 /** The operator tools that the enclosing process provides. */
 export type NodeTools = Readonly<{
   /** The methods correspond to those of NodeToolClient. */
   events: (since: number, max: number) => Promise<readonly string[]>;
   logs: (request: LogsRequest) => Promise<string>;
   logLevel: (level: string, process: string) => void;
+  /** It returns null while the node is starting. */
+  disk?: () => DiskTools | null;
   /** A witness has no mysqld, and so lacks this. */
   processList?: () => Promise<readonly MysqlSession[]>;
   proxySessions?: (timeoutMs: number) => Promise<ProxySessions>;
@@ -234,7 +245,15 @@ export function registerRpc(
     subscribe: streaming('members', (call: ViewStream) => serveViews(call, services)),
   });
   server.addService(serverDefinition('Admin'), {
-    status: unary('members', () => services.status()),
+    status: unary('members', () => ({ ...services.status(), space: tools?.disk?.()?.last() ?? null })),
+    disks: unary('administrators', async ({ free }: { free: boolean }) => {
+      if (free) await diskToolsOf(tools).free();
+      return diskToolsOf(tools).measure();
+    }),
+    dropTable: unary('administrators', async (request: DropTableRequest) => {
+      await diskToolsOf(tools).dropTable(request);
+      return {};
+    }),
     events: unary('members', async ({ since, max }: { since: number; max: number }) => ({
       lines: await toolsOf(tools).events(since, max),
     })),
@@ -373,4 +392,10 @@ function timeLeft(deadline: Date | number): number {
   const at = typeof deadline === 'number' ? deadline : deadline.getTime();
   const left = Number.isFinite(at) ? at - Date.now() : CALL_MS_MAX;
   return Math.min(CALL_MS_MAX, Math.max(0, left * DEADLINE_SHARE));
+}
+
+function diskToolsOf(tools: NodeTools | null): DiskTools {
+  const disk = tools?.disk?.();
+  if (!disk) throw new PhxError('BUSY', 'this node is still starting');
+  return disk;
 }

@@ -50,6 +50,7 @@ export type ViewFacts = Readonly<{
   allProxiesDrain?: boolean;
   replaceDamaged?: string;
   spreadMark?: number;
+  fullDisks?: readonly number[];
   nowMs: number;
 }>;
 
@@ -92,6 +93,7 @@ export function buildView(facts: ViewFacts): View {
     trust: facts.trust ?? null,
     replaceDamaged: facts.replaceDamaged ?? '',
     spreadMark: facts.spreadMark ?? 0,
+    fullDisks: facts.fullDisks ?? [],
     repair: facts.repair ?? null,
     pause: facts.pause ?? null,
     drain: facts.drain ?? null,
@@ -121,6 +123,7 @@ export function differsUrgently(a: View, b: View): boolean {
     differ(a.staleness ?? null, b.staleness ?? null, 'ms') ||
     a.needsClone !== b.needsClone ||
     a.trust?.suspects.length !== b.trust?.suspects.length ||
+    a.fullDisks?.length !== b.fullDisks?.length ||
     a.repair?.id !== b.repair?.id ||
     a.pause?.since !== b.pause?.since ||
     differ(a.drain ?? null, b.drain ?? null) ||

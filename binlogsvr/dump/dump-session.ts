@@ -39,6 +39,7 @@ import type { DumpStart } from './dump-stream.ts';
 import type { DumpedLog } from './dumped-log.ts';
 import { DumpFeed, type OnChange, type Waiting } from './feed.ts';
 import type { AskApplier } from './full-text-tables.ts';
+import type { RelayFacts } from './relay-backlog.ts';
 import type { RepairedTables } from './repaired-tables.ts';
 
 export type DumpServerOptions = Readonly<{
@@ -86,6 +87,7 @@ export type OwnApplier = Readonly<{
   /** Queries it for the tables that have a FULLTEXT index. */
   askApplier: AskApplier;
   repaired: RepairedTables;
+  relay?: () => RelayFacts;
 }>;
 
 /** The passwords in `others` are accepted too, for example while the cluster secret is being rotated. */
@@ -438,7 +440,7 @@ export class DumpSession {
         serverId: ownId,
         // mysqlbinlog asks for NONE.
         crc: checksum.toUpperCase() === 'CRC32',
-        ...(own && applier !== undefined ? { repaired: applier.repaired } : {}),
+        ...(own && applier !== undefined ? { repaired: applier.repaired, relay: applier.relay } : {}),
         ...(own && applier !== undefined && this.#user === BATCH_USER ? { batches: applier } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',
         // Tools that imitate a replica set only @slave_uuid.

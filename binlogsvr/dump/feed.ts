@@ -13,6 +13,7 @@ import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
 import { Batcher } from './batcher.ts';
 import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';
 import { type AskApplier, FullTextTables } from './full-text-tables.ts';
+import { RelayBacklog, type RelayFacts } from './relay-backlog.ts';
 import type { RepairedTables } from './repaired-tables.ts';
 import { SkippedTransactions } from './skipped-transactions.ts';
 
@@ -73,6 +74,7 @@ export type FeedOptions = DumpStreamOptions &
     }>;
     /** Present if the client is the node's own mysqld. */
     repaired?: RepairedTables;
+    relay?: (() => RelayFacts) | undefined;
     /** True if the client is a MySQL replica outside the cluster, where no agent closes holes in gtid_executed. */
     outsideReplica?: boolean;
     /**
@@ -106,6 +108,7 @@ export class DumpFeed {
   readonly #skipped = new SkippedTransactions();
   readonly #input: ApplierInput;
   readonly #fullText: FullTextTables | null;
+  readonly #backlog: RelayBacklog | null;
   #underLoad = false;
 
   private constructor(
@@ -117,6 +120,7 @@ export class DumpFeed {
     this.#source = source;
     this.#stream = stream;
     this.#options = options;
+    this.#backlog = options.relay === undefined ? null : new RelayBacklog(options.relay);
     const repairs = options.repaired?.tables ?? [];
     this.#input = new ApplierInput(repairs, () => options.repaired?.forget(repairs));
     const ask = options.batches?.askApplier;
@@ -160,6 +164,8 @@ export class DumpFeed {
   /** Yields the events to send now, in pieces. An empty piece lies between two transactions, where a heartbeat fits. */
   async *events(): AsyncGenerator<Buffer[]> {
     const { batches, consumer = false, clock } = this.#options;
+    // Heartbeats go on during that pause, but only if nothing is held back.
+    if (this.#isRelayLogFull && !this.#batcher.holds) return;
     const waiting = batches?.waiting();
     const joins = waiting !== undefined && waiting !== 'readers' && this.#allMembersKnowBatches;
     // Without the answer, the start of a backlog would be sent without batches. An election does not wait for it.
@@ -175,15 +181,18 @@ export class DumpFeed {
       }
       const parts = piece.some(holdsSeveralEvents) ? piece.map(eventsOf) : [piece];
       const ready = parts.flatMap((part) => this.#edited(part, joins));
+      this.#backlog?.sent(ready);
       if (ready.length > 0) yield ready;
       if (piece.length > 0) arrived += parts.length;
+      else if (this.#isRelayLogFull) break;
       else yield piece;
     }
     // A consumer pauses after every read that found something, so a lone commit still reaches it at once.
     this.#underLoad = consumer
       ? arrived > 0
       : joins && this.#gauge.update(arrived, clock.now()) && waiting === 'nobody';
-    const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
+    const rest = this.#underLoad && !this.#isRelayLogFull ? this.#batcher.endBatch() : this.#batcher.flush();
+    this.#backlog?.sent(rest);
     if (rest.length > 0) yield rest;
   }
 
@@ -198,6 +207,10 @@ export class DumpFeed {
     return ready;
   }
 
+  get #isRelayLogFull(): boolean {
+    return this.#backlog?.isFullAt(this.#stream.state.lastTransactionIndex) ?? false;
+  }
+
   get #getsMastersBytes(): boolean {
     return this.#options.consumer === true && this.#options.followsByGtid !== true;
   }
@@ -210,8 +223,9 @@ export class DumpFeed {
 
   /** Waits until events() should be called again. */
   wait(signal: AbortSignal): Promise<void> {
-    if (!this.#underLoad) return this.#stream.wait(signal);
     const { clock, consumer } = this.#options;
+    if (this.#isRelayLogFull) return delay(clock, BATCH_EVERY_MS, signal);
+    if (!this.#underLoad) return this.#stream.wait(signal);
     return consumer ? delay(clock, FEED_EVERY_MS, signal) : this.#waitForBatches(signal);
   }
 

@@ -88,7 +88,7 @@ export class LogRetention {
       ...port,
       policy: port.upkeep.purge ?? DEFAULT_PURGE,
       pace,
-      freeBytes: port.upkeep.freeBytes ?? (async () => Number.POSITIVE_INFINITY),
+      freeBytes: port.upkeep.freeBytes,
       send: (to, needs) => {
         const holds = this.holds.report();
         transport.send(to, holds.length === 0 ? needs : { ...needs, holds });

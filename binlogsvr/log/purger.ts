@@ -37,8 +37,8 @@ export type PurgerPort = Readonly<{
   state: () => ReplicatedState;
   /** The applied index of the newest state that was handed to the store. */
   savedIndex: () => InstanceId;
-  /** Returns the free space on the store's disk. */
-  freeBytes: () => Promise<number>;
+  /** Returns the free space on the store's disk. Without this, it is unlimited. */
+  freeBytes?: (() => Promise<number>) | undefined;
   peersUp: () => readonly NodeId[];
   send: (to: NodeId, needs: Needs) => void;
   formatDescriptionOf: (file: NonNullable<ReplicatedState['file']>) => Promise<Uint8Array>;
@@ -61,6 +61,8 @@ export class Purger {
   #decision: PurgeDecision = { upTo: NO_INSTANCE, heldBy: '', leftBehind: [] };
   #bytes = 0;
   #capBytes: number;
+  /** A small disk can fill between two decisions at the usual pace. A disk counts as small until it is measured. */
+  #isTight: boolean;
   #toldAt: number = Number.NEGATIVE_INFINITY;
   #serial = 0;
   #decidedAt: number;
@@ -73,6 +75,7 @@ export class Purger {
     this.#p = port;
     this.#own = new DurableIndex(port.pace);
     this.#capBytes = port.policy.capBytes;
+    this.#isTight = port.freeBytes !== undefined;
     this.#decidedAt = port.clock.now();
   }
 
@@ -138,9 +141,7 @@ export class Purger {
         for (const peer of peersUp()) send(peer, { kind: 'needs', executed, incarnation, serial: this.#serial });
     }
     if (this.#busy !== null) return;
-    // A small disk can fill between two decisions at the usual pace.
-    const isTight = this.#capBytes < this.#p.policy.capBytes && this.#capBytes - this.#bytes < TIGHT_BYTES;
-    if (now - this.#decidedAt >= (isTight ? pace.needsMs : pace.purgeMs)) {
+    if (now - this.#decidedAt >= (this.#isTight ? pace.needsMs : pace.purgeMs)) {
       this.#decidedAt = now;
       this.#work(() => this.#decide(now));
     } else if (this.#reclaim && now - this.#slicedAt >= SLICE_MS) {
@@ -149,6 +150,18 @@ export class Purger {
         this.#reclaim = await this.#p.store.reclaim();
       });
     }
+  }
+
+  /** Purges all that no member and no hold needs, and waits until its space is free. */
+  async purgeNow(): Promise<void> {
+    const { clock, policy, store } = this.#p;
+    while (this.#busy !== null) await this.#busy;
+    this.#work(async () => {
+      await this.#decide(clock.now(), { ...policy, keepBytes: 0 });
+      while (this.#reclaim && (await store.reclaim()));
+      await this.#decide(clock.now()); // The status describes the configured policy.
+    });
+    await this.#busy;
   }
 
   status(): PurgeStatus {
@@ -196,11 +209,12 @@ export class Purger {
     return needs;
   }
 
-  async #decide(now: MonoMs): Promise<void> {
-    const { clock, store, policy, pace, savedIndex, freeBytes, log } = this.#p;
+  async #decide(now: MonoMs, policy = this.#p.policy): Promise<void> {
+    const { clock, store, pace, savedIndex, freeBytes, log } = this.#p;
     const from = firstRetained(store.base);
     this.#bytes = await store.bytesFrom(from);
-    this.#capBytes = Math.min(policy.capBytes, logBytesMax(this.#bytes, await freeBytes()));
+    this.#capBytes = Math.min(policy.capBytes, logBytesMax(this.#bytes, (await freeBytes?.()) ?? Infinity));
+    this.#isTight = this.#capBytes < policy.capBytes && this.#capBytes - this.#bytes < TIGHT_BYTES;
     for (const [key, hold] of this.#holds) if (hold.until <= now) this.#holds.delete(key);
     const last = savedIndex() - pace.purgeMargin;
     if (last < from) return;

@@ -94,8 +94,8 @@ export function toWire(message: PeerMessage): WireMessage {
       return { successorSays: { epoch, executed, lagMs, refusal } };
     }
     case 'progress': {
-      const { executed, refusal, readersWait = false, heldUp = false } = message;
-      return { progress: { executed, refusal, readersWait, heldUp } };
+      const { executed, refusal, readersWait = false, heldUp = false, room = '' } = message;
+      return { progress: { executed, refusal, readersWait, heldUp, room } };
     }
     case 'recall':
       return { recall: { instance: message.instance } };
@@ -218,13 +218,14 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
       return { kind, epoch, executed: instanceIn(body.executed), lagMs, refusal };
     }
     case 'progress': {
-      const { refusal, readersWait, heldUp } = body;
+      const { refusal, readersWait, heldUp, room } = body;
       return {
         kind,
         executed: instanceIn(body.executed),
         refusal,
         ...(readersWait ? { readersWait } : {}),
         ...(heldUp ? { heldUp } : {}),
+        ...(room === 'short' || room === 'tight' || room === 'full' ? { room } : {}),
       };
     }
     case 'recall':

@@ -1,6 +1,7 @@
 // The messages that peers exchange, and the interfaces between the replicated log and its transport.
 
 import type { InstanceId, NodeId } from '../../base/brands.ts';
+import type { Room } from '../../base/disk-budget.ts';
 import type { Removal } from '../members/removal.ts';
 import { bytesOf } from '../paxos/effects.ts';
 import type { Holding, Message } from '../paxos/types.ts';
@@ -71,6 +72,8 @@ export type Progress = Readonly<{
   readersWait?: boolean;
   /** True if the sender's applier is running a long DDL or has stopped at an error (excused-lag.ts). */
   heldUp?: boolean;
+  /** It is absent if the sender has ample disk space (full-disks.ts). */
+  room?: Room;
 }>;
 
 /**

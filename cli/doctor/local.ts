@@ -1,6 +1,7 @@
 import { access, constants } from 'node:fs/promises';
 import type { Connection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { isLow, reserveBytes } from '../../base/disk-budget.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { diskSpace } from '../../base/system/disk-space.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
@@ -21,8 +22,6 @@ const GIB = 1024 ** 3;
 const DEFAULT_POOL_BYTES = 128 * MIB;
 /** A host that is sold with 4 GiB reports a little less. */
 const LARGE_HOST_BYTES = 3 * GIB;
-/** mysqld is not started with less than 64 MiB free, and the operator should know well before that. */
-const FREE_BYTES_MIN = GIB;
 const FREE_PART_MIN = 0.1;
 const SQL_MS = 5_000;
 const NAMED_MAX = 20;
@@ -42,11 +41,13 @@ export async function judgeDisk(node: number, path: string): Promise<Finding> {
 export function judgeSpace(node: number, path: string, freeBytes: number, sizeBytes: number): Finding {
   const part = freeBytes / sizeBytes;
   const what = `${(freeBytes / GIB).toFixed(1)} GiB (${Math.round(part * 100)} %) free under ${path}`;
-  if (freeBytes < FREE_BYTES_MIN) {
-    const remedy = 'Free some space, or the node will go out of service. [log] cap_gib limits the size of the log.';
+  const space = { freeBytes, sizeBytes };
+  if (freeBytes < reserveBytes(space)) {
+    const remedy = 'Free some space, or the node will go out of service. `phxsql disk show` says what uses it.';
     return fault('disk', node, what, remedy);
   }
-  if (part < FREE_PART_MIN) return warning('disk', node, what, 'Free some space, or move the node to a larger disk.');
+  if (part < FREE_PART_MIN || isLow(space))
+    return warning('disk', node, what, 'Free some space, or move the node to a larger disk.');
   return ok('disk', node, what);
 }
 

@@ -97,6 +97,29 @@ tests:
             exp_annotations:
               summary: "commits on a have waited for 6s"
               description: "A commit waits until a majority has it on disk. Check phxsql_store_write_duration_seconds on all nodes, and the network."
+  - name: a small disk is low, and then writes are refused
+    interval: 15s
+    input_series:
+      - {series: 'phxsql_disk_free_bytes{cluster="c", instance="a", path="/d"}', values: "15x40"}
+      - {series: 'phxsql_disk_size_bytes{cluster="c", instance="a", path="/d"}', values: "100x40"}
+      - {series: 'phxsql_disk_low{cluster="c", instance="a", path="/d"}', values: "1x40"}
+      - {series: 'phxsql_writes_refused{cluster="c", instance="a"}', values: "0x28 1x12"}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: PhxsqlWritesRefused}
+      - eval_time: 6m
+        alertname: PhxsqlDiskFull
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, path: /d, severity: warning}
+            exp_annotations:
+              summary: "15% of the disk of /d on a is free"
+              description: "Add space or drop data, before the cluster refuses writes. Run phxsql disk show to see what uses the disk."
+      - eval_time: 9m
+        alertname: PhxsqlWritesRefused
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, severity: critical}
+            exp_annotations:
+              summary: "cluster c refuses writes, because disks are nearly full"
+              description: "Reads still work. Run phxsql status, which names the full disks and the largest tables."
   - name: a node, its disk, its certificate
     interval: 15s
     input_series:
@@ -122,7 +145,7 @@ tests:
           - exp_labels: {cluster: c, instance: b, path: /d, severity: warning}
             exp_annotations:
               summary: "5% of the disk of /d on b is free"
-              description: "Free some space. Below 64 MiB mysqld is not started, and below 32 MiB the log store stays closed. [log] keep_gib and cap_gib limit the size of the log."
+              description: "Add space or drop data, before the cluster refuses writes. Run phxsql disk show to see what uses the disk."
       - eval_time: 6m
         alertname: PhxsqlCertificateExpires
         exp_alerts:

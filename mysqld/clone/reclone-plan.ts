@@ -1,3 +1,4 @@
+import { RESERVE_BYTES_MAX } from '../../base/disk-budget.ts';
 import type { Donor, DonorTerms } from './clone-donor.ts';
 
 /**
@@ -74,6 +75,8 @@ export type DataFacts = Readonly<{
   /** Bytes of the data directory; 0 if there is none. */
   bytes: number;
   freeBytes: number;
+  /** The size of the log, if that is on the same disk. It gives way to the copy. */
+  logBytes?: number;
   /** Why no clone could replace the data. It is '' or absent if one could. */
   obstacle?: string;
   /** What was set aside earlier. The next such folder replaces those that are disposable. */
@@ -86,17 +89,24 @@ export const COPY_BYTES_MORE = 512 * 1024 * 1024;
 export type Disposal = Readonly<{ do: 'set-aside' | 'erase' }> | Readonly<{ do: 'refuse'; reason: string }>;
 
 /**
- * Decides what happens to the old data. The copy is assumed to be as large as the old data. Data that is only behind
- * holds nothing that the log lacks, so it is kept only if there is room to spare. With 'keep', no setting lets it be erased.
+ * Decides what happens to the old data. `copyBytes` is the size of the master's data, or 0 if that is not known.
+ * Data that is only behind holds nothing that the log lacks, so it is kept only if there is room to spare.
+ * With 'keep', no setting lets it be erased.
  */
 export function dispose(
   kind: RecloneKind,
   divergedData: ReclonePolicy['divergedData'] | 'keep',
-  { bytes, freeBytes, asides, obstacle }: DataFacts,
+  { bytes, freeBytes, asides, obstacle, logBytes = 0 }: DataFacts,
+  copyBytes = 0,
 ): Disposal {
   if (obstacle) return { do: 'refuse', reason: obstacle };
+  const most = freeBytes + bytes + logBytes;
+  if (copyBytes > 0 && most < copyBytes + RESERVE_BYTES_MAX) {
+    const sizes = `it needs ${sizeOf(copyBytes + RESERVE_BYTES_MAX)}, and at most ${sizeOf(most)} can be freed`;
+    return { do: 'refuse', reason: `a copy of the data would not fit on its disk: ${sizes}; add space` };
+  }
   if (bytes === 0 || divergedData === 'erase' || kind === 'empty') return { do: 'erase' };
-  const needed = bytes + COPY_BYTES_MORE;
+  const needed = Math.max(bytes, copyBytes) + COPY_BYTES_MORE;
   if (kind === 'behind') return { do: asides.length === 0 && freeBytes >= needed ? 'set-aside' : 'erase' };
   const room = asides.reduce((sum, each) => sum + (each.isDisposable ? each.bytes : 0), freeBytes);
   if (room >= needed) return { do: 'set-aside' };

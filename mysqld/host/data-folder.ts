@@ -1,8 +1,9 @@
 // Measures, erases or sets aside a MySQL data directory.
 
-import { readdir, rename, rm, stat } from 'node:fs/promises';
+import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { bytesUnder } from '../../base/system/disk-space.ts';
 import { exists, isMissing, syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
 
 /** This file in a folder that was set aside says why. */
@@ -24,7 +25,7 @@ export class DataFolder {
   }
 
   bytes(): Promise<number> {
-    return bytesOf(this.#path);
+    return bytesUnder(this.#path);
   }
 
   async asidePaths(): Promise<readonly string[]> {
@@ -44,7 +45,7 @@ export class DataFolder {
     return await Promise.all(
       (await this.asidePaths()).map(async (path) => ({
         path,
-        bytes: await bytesOf(path),
+        bytes: await bytesUnder(path),
         isDisposable: await exists(join(path, DISPOSABLE_FILE)),
       })),
     );
@@ -78,23 +79,4 @@ export class DataFolder {
     await rm(this.#path, { recursive: true, force: true });
     await syncDirectory(dirname(this.#path));
   }
-}
-
-/** The disk space of all files under `path`. Files that vanish meanwhile are not counted. */
-async function bytesOf(path: string): Promise<number> {
-  let bytes = 0;
-  const entries = await readdir(path, { withFileTypes: true }).catch((error: unknown) => {
-    if (isMissing(error)) return [];
-    throw error;
-  });
-  for (const entry of entries) {
-    const child = join(path, entry.name);
-    if (entry.isDirectory()) bytes += await bytesOf(child);
-    else
-      bytes += await stat(child).then(
-        ({ blocks }) => blocks * 512,
-        () => 0,
-      );
-  }
-  return bytes;
 }

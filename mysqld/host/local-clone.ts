@@ -1,10 +1,11 @@
 // Implements the file operations, SQL and calls to other nodes that a re-clone needs.
 
+import { join } from 'node:path';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { freeDiskBytes } from '../../base/system/disk-space.ts';
+import { bytesUnder, freeDiskBytes, isOnSameDisk } from '../../base/system/disk-space.ts';
 import { readIfThere, removeDurably, writeDurably } from '../../base/system/durable-file.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
@@ -89,7 +90,15 @@ export class LocalCloneHost implements CloneHost {
 
   async measure(): Promise<DataFacts> {
     const [bytes, asides] = await Promise.all([this.#folder.bytes(), this.#folder.asides()]);
-    return { bytes, asides, obstacle: this.#options.obstacle(), freeBytes: await freeDiskBytes(this.#paths.datadir) };
+    const store = join(this.#options.dataDir, 'store');
+    const logBytes = (await isOnSameDisk(store, this.#paths.datadir)) ? await bytesUnder(store) : 0;
+    return {
+      bytes,
+      asides,
+      logBytes,
+      obstacle: this.#options.obstacle(),
+      freeBytes: await freeDiskBytes(this.#paths.datadir),
+    };
   }
 
   setAside(folder: string, reason: string, isDisposable: boolean): Promise<void> {

@@ -121,6 +121,8 @@ export const DEFAULTS: readonly Setting[] = [
   { name: 'binlog_row_image', value: 'FULL' },
   // Older transactions are read from binlogsvr. The agent purges sooner if space runs out (base/disk-budget.ts).
   { name: 'binlog_expire_logs_seconds', value: '3600' },
+  // MySQL keeps up to two relay log files that it has applied, and would make each as large as a binlog file.
+  { name: 'max_relay_log_size', value: '32M' },
   // Commits arrive in groups, and the coordinator spins while no worker is free.
   { name: 'replica_parallel_workers', value: '16' },
   // The I/O thread reconnects after this many seconds without data or heartbeats.

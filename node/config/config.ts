@@ -173,6 +173,7 @@ function configOf(raw: DerivedConfig, { file, self, nodes, lease }: Identity, fi
     split: splitConfig(raw, at, files),
     check: checkConfigOf(raw.check),
     privilegedAccounts: raw.server.privileged_accounts,
+    refuseWritesWhenFull: raw.server.refuse_writes_when_full,
     recovery: {
       mode: raw.recovery.reprovision,
       divergedData: raw.recovery.diverged_data,

@@ -63,6 +63,13 @@ export const serverSchema = z.strictObject({
       'The accounts and roles that may hold privileges which bypass the log, such as ["dba@%"]. A name without a host stands for all hosts. The master revokes such a privilege from any other account that gets it.',
     )
     .register(RELOADABLE),
+  refuse_writes_when_full: z
+    .boolean()
+    .default(true)
+    .describe(
+      'The master refuses writes while its disk, or those that a majority needs, are nearly full. With false it takes writes until nodes fail.',
+    )
+    .register(RELOADABLE),
   partial_revokes: z
     .boolean()
     .default(false)

@@ -80,6 +80,7 @@ export async function runAgent(): Promise<void> {
     healthyReplicas: () => routing().replicas,
     lastReadersMs: () => (othersServe(routing(), self.id) ? CLIENTS_MS.total : 0),
     privilegedAccounts: () => live.now.privilegedAccounts,
+    writesWhenFull: () => live.now.refuseWritesWhenFull === false,
     batchApply: config.replication.batchApply,
     logReplicaUpdates: config.replication.logReplicaUpdates,
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),

@@ -10,7 +10,7 @@ import { mysqldServerId, syncServerId } from '../../base/server-ids.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
 import type { Security } from '../../base/topology.ts';
-import type { NodeTools } from '../../binlogsvr/api/rpc-server.ts';
+import type { DiskTools, NodeTools } from '../../binlogsvr/api/rpc-server.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
 import { type DumpServer, startDumpServer } from '../../binlogsvr/dump/dump-server.ts';
 import type { DumpAccount } from '../../binlogsvr/dump/dump-session.ts';
@@ -30,6 +30,7 @@ import type { NodeConfig } from '../config/config.ts';
 import { configChecksum } from '../config/config-checksum.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../config/replica-password.ts';
+import { startDiskTools } from '../disk/disk-tools.ts';
 import { version } from '../entry.ts';
 import { JournalFile, readJournal } from '../journal/journal-file.ts';
 import { askForLevel } from '../log-level.ts';
@@ -84,6 +85,7 @@ export async function runBinlogsvr(): Promise<void> {
 
   // The RPC port opens with the log, so it may be asked for a hold before sync and the dump server exist.
   let holds: VerifyHolds | null = null;
+  let disk: DiskTools | null = null;
   const source = new DumpSource(live, log);
   const binlogsvr = await openLog(own, {
     ...operatorTools(own),
@@ -91,12 +93,14 @@ export async function runBinlogsvr(): Promise<void> {
       if (holds === null) throw new PhxError('BUSY', 'hold: this node is still starting');
       return holds.hold(request);
     },
+    disk: () => disk,
     endHold: (id) => holds?.end(id) ?? false,
     holdForSnapshot: (request) => source.hold(request),
     ...(witness ? {} : { processList: () => readProcessList(askAsAgent(config)) }),
     proxySessions: sessionLister(config.proxy.workers, source),
   });
   const { replicatedLog, services } = binlogsvr;
+  disk = startDiskTools(config, services, log);
   listenToSupervisor(own, services);
   sendSettingsToSupervisor(replicatedLog);
   if (!witness) void shareForeignKeyMode(config, replicatedLog, clock, log);
@@ -297,6 +301,7 @@ function openDumpPort(own: Process, services: NodeServices, source: DumpSource, 
       waiting: () => services.waiting,
       onChange: (listener) => replicatedLog.events.onChange(listener),
       askApplier: askAsAgent(config),
+      relay: () => services.relayFacts,
       repaired: services.repairedTables,
     },
     consumers: replicatedLog.retention.consumers,

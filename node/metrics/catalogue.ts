@@ -43,10 +43,17 @@ export const METRICS = {
   phxsql_task_failures_total: counter('Runs of the task that failed, or were killed at their time limit', 'task'),
   phxsql_task_seconds_total: counter('Time that the runs of the task took, including their waits for mysqld', 'task'),
   phxsql_disk_free_bytes: gauge(
-    'Space available on the disk of data_dir, and of the log store if that has its own',
+    'Space available on the disk of data_dir, and of the log store and of tmpdir if those have their own',
     'path',
   ),
-  phxsql_disk_size_bytes: gauge('Size of the disk of data_dir, and of the log store if that has its own', 'path'),
+  phxsql_disk_size_bytes: gauge('Size of that disk', 'path'),
+  phxsql_disk_used_bytes: gauge(
+    'Space on that disk by what uses it, such as data, log, binlogs or other',
+    'path',
+    'use',
+  ),
+  phxsql_disk_low: gauge('1 while that disk has so little free space that the status warns', 'path'),
+  phxsql_writes_refused: gauge('1 while this node is the master and refuses writes, because disks are nearly full'),
   phxsql_certificate_expiry_timestamp_seconds: gauge('When a certificate of this node expires', 'use'),
 
   // who is master

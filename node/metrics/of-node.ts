@@ -1,3 +1,4 @@
+import { isLow } from '../../base/disk-budget.ts';
 import type { HealthFacts } from '../monitor/health.ts';
 import { primary, replica } from '../monitor/health.ts';
 import { residentBytes } from '../process/processes.ts';
@@ -23,6 +24,8 @@ export function nodeSamples(facts: NodeFacts): readonly Sample[] {
   const processes = (news?.processes ?? []).filter(({ name }) => name !== 'mysqld');
   const mysqld = news?.processes.find(({ name }) => name === 'mysqld');
   const mysql = typeof status === 'string' ? '' : (status.view.agent?.mysqlVersion ?? '');
+  // `disks` are known even while a full disk keeps binlogsvr from running.
+  const measured = typeof status === 'string' ? [] : (status.space?.disks ?? []);
   return [
     { name: 'phxsql_build_info', labels: { version, mysql, cluster, node: String(self) }, value: 1 },
     ...processes.flatMap(({ name, pid, starts }): Sample[] => [
@@ -35,7 +38,14 @@ export function nodeSamples(facts: NodeFacts): readonly Sample[] {
     { name: 'phxsql_has_master', value: flag((view?.master ?? null) !== null) },
     ...standbySamples(typeof status === 'string' ? null : status.view.agent),
     ...applierSamples(typeof status === 'string' ? null : status.view.agent),
-    ...disks.flatMap(diskSamples),
+    {
+      name: 'phxsql_writes_refused',
+      value: flag(typeof status !== 'string' && status.view.agent?.refusesWrites === true),
+    },
+    ...[...disks, ...measured.filter(({ path }) => !disks.some((disk) => disk.path === path))].flatMap(diskSamples),
+    ...measured.flatMap(({ path, uses }) =>
+      uses.map(({ use, bytes }): Sample => ({ name: 'phxsql_disk_used_bytes', labels: { path, use }, value: bytes })),
+    ),
     ...Object.entries(certificatesExpireAt).map(
       ([use, at]): Sample => ({
         name: 'phxsql_certificate_expiry_timestamp_seconds',
@@ -60,5 +70,6 @@ function diskSamples({ path, freeBytes, sizeBytes }: NodeFacts['disks'][number])
   return [
     { name: 'phxsql_disk_free_bytes', labels, value: freeBytes },
     { name: 'phxsql_disk_size_bytes', labels, value: sizeBytes },
+    { name: 'phxsql_disk_low', labels, value: flag(isLow({ freeBytes, sizeBytes })) },
   ];
 }

@@ -1,4 +1,5 @@
 // What the status page shows, in the words that `phxsql status` uses. The page only lays it out.
+
 import { dirname } from 'node:path';
 import { sentence, shellWord } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -8,6 +9,7 @@ import type { MergedEntry } from '../journal/merge.ts';
 import { backupText } from '../status/backup-status.ts';
 import { checkText } from '../status/check-status.ts';
 import { readerTable } from '../status/consumer-status.ts';
+import { freeText, usesText } from '../status/disk-status.ts';
 import { plainWords } from '../status/plain-words.ts';
 import { type ClusterStatus, type NodeState, nodeFailureOf } from '../status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../status/verdict.ts';
@@ -27,6 +29,8 @@ export type PageData = Readonly<{
   /** What the master's mysqld is doing. */
   activity: readonly ActivityNote[];
   nodeViews: Readonly<Record<string, NodeView>>;
+  /** For each node, the free space and the largest uses of each of its disks. */
+  disks: Readonly<Record<string, readonly string[]>>;
   /** For each node, how many transactions of the log its MySQL has yet to execute. */
   gaps: Readonly<Record<string, number>>;
   /** The consumers and the named holds as a table, titles first. */
@@ -50,6 +54,12 @@ export function pageDataOf(status: ClusterStatus, commandFlags: string): PageDat
     backup: status.backup === undefined ? '' : backupText(status.backup),
     activity: (status.activity ?? []).map(({ text, remedy }) => ({ text: sentence(text), remedy })),
     nodeViews: Object.fromEntries(status.nodes.map((node) => [node.id, nodeViewOf(node, status, problems)])),
+    disks: Object.fromEntries(
+      status.nodes.map(({ id, disks = [] }) => [
+        id,
+        disks.map((disk) => `${freeText(disk)} free (${usesText(disk, 3)})`),
+      ]),
+    ),
     gaps: gapsOf(status),
     readers: readerTable(status),
   };

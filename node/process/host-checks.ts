@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync } fro
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { delay } from '../../base/async.ts';
+import { STORE_START_BYTES } from '../../base/disk-budget.ts';
 import { PhxError } from '../../base/errors.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -13,10 +14,9 @@ import { describeProcess } from './processes.ts';
 /** Checks the host before anything starts: its ports, disk, mounts and name. */
 
 /**
- * A new node needs room for system tables, redo log, undo log and the log store. An existing one needs room to grow.
+ * A new node needs room for system tables, redo log, undo log and the log store.
  */
 export const NEW_NODE_BYTES = 700 * 1024 * 1024;
-export const OLD_NODE_BYTES = 200 * 1024 * 1024;
 
 export type WantedPort = Readonly<{ node: number; what: string; host: string; port: number }>;
 
@@ -73,9 +73,13 @@ async function lookAt({ node, what, host, port }: WantedPort): Promise<TakenPort
   return { text: `${at} is taken${by}`, passing: !isListenedOn(port) };
 }
 
-/** Throws DISK_TOO_SMALL. */
+/** Existing nodes must be able to start on a nearly full disk, so that tables can be dropped. Throws DISK_TOO_SMALL. */
 export function checkDisk(dir: string, newNodes: number, oldNodes: number): Promise<void> {
-  return requireFreeDisk(dir, newNodes * NEW_NODE_BYTES + oldNodes * OLD_NODE_BYTES, `${newNodes + oldNodes} nodes`);
+  return requireFreeDisk(
+    dir,
+    newNodes * NEW_NODE_BYTES + Math.min(1, oldNodes) * STORE_START_BYTES,
+    `${newNodes + oldNodes} nodes`,
+  );
 }
 
 /**

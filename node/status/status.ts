@@ -6,6 +6,7 @@ import type { NodeAddress } from '../../base/topology.ts';
 import type {
   ActivityNote,
   CertificateStatus,
+  DiskStatus,
   MemberKind,
   MemberStatus,
   NodeStatus,
@@ -21,6 +22,7 @@ import { type BackupStatus, backupStatusOf } from './backup-status.ts';
 import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type DamageStatus, damageStatusOf } from './damage-status.ts';
+import { type SpaceStatus, spaceStatusOf } from './disk-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import { brokenLinkWarnings, leftBehindWarnings, shownLagOf } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
@@ -81,7 +83,8 @@ export type ClusterStatus = Readonly<{
   [WARNINGS]: readonly Warning[];
   nodes: readonly NodeState[];
 }> &
-  Readers;
+  Readers &
+  SpaceStatus;
 
 /** How soon another node could take over, and what flow control does to keep that time short. */
 export type FlowState = Readonly<{
@@ -157,6 +160,8 @@ export type NodeState = Readonly<{
   cutOff?: true;
   /** How much of the log it keeps on disk, and for whom. */
   log: PurgeStatus | null;
+  /** Its disks, as of a few seconds ago. It is absent if the node did not report them. */
+  disks?: readonly DiskStatus[];
   pids: NodePids;
 }>;
 
@@ -255,6 +260,7 @@ export function mergeStatus(
       return text === '' ? state : { ...state, notes: [...state.notes, { about: 'address', text }] };
     }),
     ...readersOf(replies),
+    ...spaceStatusOf(replies, master !== null && 'id' in master ? master.id : null),
   };
 }
 
@@ -433,7 +439,7 @@ function nodeState(
       pids: livePids,
     };
   }
-  const { view, executedIndex, lagMs, pidsJson, badValues = '', purge } = reply.status;
+  const { view, executedIndex, lagMs, pidsJson, badValues = '', purge, space } = reply.status;
   const { state, reason } = stateOf(view, newest ?? view, master);
   const suspect = ownSuspicion(view);
   const mark = view.agent?.unlogged;
@@ -460,6 +466,7 @@ function nodeState(
     ...(knownLagOf(view) === null && lagMs > 0 && view.agent?.servingReads ? { lagAtLeastMs: Math.round(lagMs) } : {}),
     ...(isCutOff(view) ? { cutOff: true } : {}),
     log: purge,
+    ...(space ? { disks: space.disks } : {}),
     pids: parsePids(pidsJson) ?? livePids,
   };
 }

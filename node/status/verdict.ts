@@ -6,6 +6,7 @@ import { ADDRESS_ADVICE } from './address-status.ts';
 import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { damageAdvice } from './damage-status.ts';
+import { lowDiskAdvice, refusalAdvice } from './disk-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
 import { pauseText } from './pause-status.ts';
 import { plainWords } from './plain-words.ts';
@@ -54,7 +55,8 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
     const rest = replicas === 0 ? '' : `, with ${countOf(replicas, 'replica')}`;
     return { severity: 'ok', text: `The cluster is healthy: node ${status.master} is the master${rest}.`, next: '' };
   }
-  if (status.master === null) return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
+  if (status.master === null || status.writesRefused)
+    return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
   const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
   const damage = problems.find(({ check }) => check === 'damage' || check === 'unlogged');
@@ -99,6 +101,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
     ...status.nodes.flatMap((node) => [...lagProblems(node, status), ...logProblems(node)]),
+    ...status.nodes.flatMap((node) => diskProblems(node, where)),
     ...sizeWarnings(status).map((each): Problem => ({ level: 'warning', check: 'size', node: 0, ...each })),
     ...pauseProblems(status, where),
     ...failoverProblems(status, where),
@@ -113,6 +116,8 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
 }
 
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
+  const refusal = refusalAdvice(status, where);
+  if (refusal !== null) return [{ level: 'error', check: 'disk', node: 0, ...refusal }];
   if (status.writesStopped === null) return [];
   if (status.unknown !== undefined) {
     const what = `it is not known whether writes work, because ${status.unknown.what}`;
@@ -247,6 +252,9 @@ function logProblems({ id, log }: NodeState): readonly Problem[] {
     ...(leftBehind.length === 0 ? [] : [problem(purged, 'A node that is so far behind is cloned when it returns.')]),
   ];
 }
+
+const diskProblems = (node: NodeState, where: string): readonly Problem[] =>
+  lowDiskAdvice(node, where).map((each) => ({ level: 'warning', check: 'disk', node: node.id, ...each }));
 
 function pauseProblems({ pause }: ClusterStatus, where: string): readonly Problem[] {
   if (pause === undefined) return [];

@@ -166,6 +166,7 @@ export class ScriptedMysqld extends PlainServer implements MysqldServer {
         return [['root', 'phxsql_clone', 'phxsql_verify', 'phxsql_proxy'].map((user) => ({ user, locked: 'N' })), []];
       return [];
     },
+    ownConnection: () => ({ run: async (statements) => statements.map(() => []), destroy: () => {} }),
     runInBackground: async (statements) => statements.map(() => []),
     ping: async () => {},
     canLogIn: async () => true,

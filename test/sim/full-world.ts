@@ -26,6 +26,7 @@ import { SimWorld, type WorldOptions } from './world.ts';
 /** These times are half of production's. The agent's own intervals for probes and health checks are unchanged. */
 const LEASE: LeaseTimes = { leaseMs: 1500, renewMs: 250, takeoverMs: 1750 };
 const check: Check = checkOf('mysqld');
+const ROOM_MIB = [100, 300, 300, 450, 450, 900];
 const EVENT_SIZE_OFFSET = 9;
 
 /** Half of the seeds that run the full world use quorum reads. */
@@ -97,6 +98,22 @@ export class FullWorld extends SimWorld {
     const { faults, nodes } = this;
     const { takeoverMs } = this.leaseTimes;
     this.#mysqlFaults = new MysqlFaults({ kernel, faults, sides: this.sides, nodes, tally, mayLose, takeoverMs });
+    const ofDisks = new Prng(options.seed ^ 0x64_69_73_6b);
+    if (ofDisks.chance(1, 4)) this.#shareDisks(ofDisks);
+  }
+
+  /** While the faults last, another program takes and frees space. Half of the time, all disks get the same. */
+  #shareDisks(random: Prng): void {
+    const common = random.chance(1, 2) ? random.pick(ROOM_MIB) : null;
+    for (const {
+      mysqld: { disk },
+    } of this.sides.values()) {
+      disk.roomBytes = this.faults.isOver ? Number.POSITIVE_INFINITY : (common ?? random.pick(ROOM_MIB)) * 2 ** 20;
+      if (!this.faults.isOver) continue;
+      this.tally.add('binlog purged for space', disk.purgedFiles);
+      this.tally.add('writes refused for space', disk.refusals);
+    }
+    if (!this.faults.isOver) this.kernel.post(500 + random.below(1_500), () => this.#shareDisks(random));
   }
 
   #checkCut({ id }: SimNode, taken: readonly Readonly<{ gtid: string; crc: number }>[]): void {

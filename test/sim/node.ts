@@ -1,6 +1,7 @@
 // One simulated node: its machine, its disk and its supervised processes.
 
 import type { NodeId } from '../../base/brands.ts';
+import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { levelOf } from '../../base/journal.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -47,7 +48,7 @@ export type NodeContext = Readonly<{
   /** The largest clock drift, in parts per million either way. */
   driftMax: number;
   /** The default is production's settings. */
-  upkeep?: Pick<ReplicatedLogOptions, 'purge' | 'pace' | 'bounds'>;
+  upkeep?: Pick<ReplicatedLogOptions, 'purge' | 'pace' | 'bounds'> & Readonly<{ diskBytes?: number | undefined }>;
 }>;
 
 /** A process that the supervisor restarts whenever it dies, as long as the node has power. */
@@ -227,6 +228,7 @@ export class SimNode {
     const peers = new SimPeers(network, process, this.id, nodes);
     this.#peers = peers;
     watchMessages(this, peers, this.#context, life);
+    const diskBytes = this.#context.upkeep?.diskBytes;
     const opening = NodeServices.open(
       {
         self: this.id,
@@ -241,6 +243,9 @@ export class SimNode {
         addresses: new Map(nodes.map((id) => [id, peerAddressOf(id)])),
         ...(this.joins ? { join: peerAddressOf(this.id) } : {}),
         ...this.#context.upkeep,
+        ...(diskBytes === undefined
+          ? {}
+          : { freeBytes: async () => Math.max(0, diskBytes - (await store.bytesFrom(instanceId(1)))) }),
         onFatal: () => process.kill('its store failed'),
       },
       { pid: this.#life, version: 'sim' },

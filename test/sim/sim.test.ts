@@ -37,6 +37,8 @@ const HAPPENS = [
   'snapshot installed',
   'cloned',
   'instances purged',
+  'binlog purged for space',
+  'writes refused for space',
   'store wiped',
   'older disk restored',
   DEAF_MASTER,

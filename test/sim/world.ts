@@ -142,7 +142,12 @@ export abstract class SimWorld {
       leaseMoves: () => this.#ask(),
       diskProfile: plan.disk,
       driftMax: drawDrift(seed),
-      upkeep: { ...(purge === null ? {} : { purge }), ...(pace === null ? {} : { pace }), bounds },
+      upkeep: {
+        ...(purge === null ? {} : { purge }),
+        ...(pace === null ? {} : { pace }),
+        bounds,
+        diskBytes: this.upkeep.diskBytes,
+      },
     };
     this.spares = new Map(this.members.spares.map((kind, i) => [size + 1 + i, kind]));
     const all = [...ids, ...[...this.spares.keys()].map(nodeId)];

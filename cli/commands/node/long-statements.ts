@@ -30,6 +30,14 @@ export type Consent = Readonly<{ yes?: true; force?: true; drain?: number }>;
 
 export const isAtTerminal = (): boolean => process.stdin.isTTY === true && process.stderr.isTTY === true;
 
+export async function isConfirmed(question: string): Promise<boolean> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  // Ctrl-C and Ctrl-D reject the question.
+  const answer = await terminal.question(`${question} (yes/no) `).catch(() => 'no');
+  terminal.close();
+  return /^y(es)?$/i.test(answer.trim());
+}
+
 const isLarge = ({ rowsChanged = 0 }: BusySession): boolean => rowsChanged >= LARGE_ROWS;
 
 const describe = (session: BusySession): string =>
@@ -67,11 +75,7 @@ export async function confirmLongStatements(
   const long = sessions.filter((each) => each.ageMs >= LONG_MS || isLarge(each));
   say(`The switchover ends these sessions, unless they finish within ${durationText(drain ?? drainMs)}:`);
   for (const session of long) say(`  ${describe(session)}`);
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  // Ctrl-C and Ctrl-D reject the question.
-  const answer = await terminal.question('Switch over anyway? (yes/no) ').catch(() => 'no');
-  terminal.close();
-  if (!/^y(es)?$/i.test(answer.trim())) {
+  if (!(await isConfirmed('Switch over anyway?'))) {
     throw new PhxError('CANCELLED', `The switchover was not done, and node ${master} is still the master.`);
   }
 }

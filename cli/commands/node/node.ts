@@ -5,9 +5,8 @@ import { join } from 'node:path';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
-import { deleteOldBinlogsIfFull } from '../../../mysqld/host/dispensable-files.ts';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
+import { makeRoomToStart } from '../../../node/disk/leftovers.ts';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
@@ -37,9 +36,8 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   process.on(APPLY_SIGNAL, () => void node?.apply().catch(stopRequest.reject));
 
   refuseAsRoot(config);
-  // Even the lock needs some space.
-  await deleteOldBinlogsIfFull(nodePaths(config.dataDir)).catch((error: unknown) =>
-    log.warn('cannot check whether old binlogs fill the disk', { reason: reasonOf(error) }),
+  await makeRoomToStart(config.dataDir).catch((error: unknown) =>
+    log.warn('cannot check whether dispensable files fill the disk', { reason: reasonOf(error) }),
   );
   mkdirSync(join(config.dataDir, 'run'), { recursive: true, mode: 0o700 });
   // Commands recognise the supervisor by this lock, so it is held until the process exits.

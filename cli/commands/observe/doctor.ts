@@ -75,7 +75,8 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   );
   findings.push(...(await judgeHttpAccess(up, flags)), ...judgeMysqlSeries(replies));
   for (const [id, dir] of source.nodeDirs) {
-    for (const disk of await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
+    const isNamed = findings.some(({ check, node }) => check === 'disk' && node === id);
+    for (const disk of isNamed ? [] : await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
     findings.push(...(await judgeSetAside(id, dir)));
     const reply = replies.get(id);
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';

@@ -107,7 +107,7 @@ function drawFacts() {
   update($('backup'), backup ?? '');
 }
 
-function nodeCard(node, { self, gaps, nodeViews }) {
+function nodeCard(node, { self, gaps, nodeViews, disks }) {
   const { role, severity, reason } = nodeViews[node.id];
   const missing = gaps[node.id];
   const behind = missing ? ` (${number(missing)} ${missing === 1 ? 'transaction' : 'transactions'})` : '';
@@ -121,6 +121,7 @@ function nodeCard(node, { self, gaps, nodeViews }) {
         .join(', '),
     ],
     ['Lag', hasMysql && node.state !== 'master' && node.lagMs !== null && `${duration(node.lagMs)}${behind}`],
+    ...(disks[node.id] ?? []).map((text) => ['Disk', text]),
   ];
   const ports = [
     ['read-write', node.rw],

@@ -104,6 +104,7 @@ export class MortalLife {
       openedFor: this.#still((pid) => real.openedFor(pid)),
       markOpened: this.#still((pid, epoch) => real.markOpened(pid, epoch)),
       forgetOpened: this.#step('forgetOpened', true, () => real.forgetOpened()),
+      disks: async () => [],
       probeDisk: this.#still(() => real.probeDisk()),
       ignoredSettings: this.#step('ignoredSettings', false, () => real.ignoredSettings()),
       rootPassword: this.#still(() => real.rootPassword()),
@@ -154,6 +155,13 @@ export class MortalLife {
       channelForWork: this.#still((deadlineMs) => real.channelForWork(deadlineMs)),
       work: this.#still((statements, deadlineMs) => real.work(statements, deadlineMs)),
       runInBackground: this.#still((statements, deadlineMs) => real.runInBackground(statements, deadlineMs)),
+      ownConnection: () => {
+        const own = real.ownConnection();
+        return {
+          run: this.#still((statements, deadlineMs) => own.run(statements, deadlineMs)),
+          destroy: () => own.destroy(),
+        };
+      },
       ping: this.#still(() => real.ping()),
       canLogIn: this.#still((deadlineMs) => real.canLogIn(deadlineMs)),
       waiters: this.#still(() => real.waiters()),

@@ -99,6 +99,15 @@ export const EXAMPLES: readonly Step[] = [
   typing('phxsql sql', 'SELECT 1'),
   aside("echo 'CREATE DATABASE imported; USE imported; CREATE TABLE t (a INT) ENGINE=MyISAM;' | gzip > all.sql.gz"),
   { command: 'phxsql import all.sql.gz' },
+  aside("phxsql sql -e 'CREATE DATABASE shop; CREATE TABLE shop.old_visits (id INT PRIMARY KEY)'"),
+  ...plain(`
+    phxsql disk show
+    phxsql disk free
+    phxsql disk truncate shop.old_visits --yes
+    phxsql disk drop shop.old_visits --yes
+    phxsql config set server.refuse_writes_when_full=false
+    phxsql config unset server.refuse_writes_when_full`),
+  aside("phxsql sql -e 'DROP DATABASE shop'"),
   aside('umask 077 && openssl rand -hex 16 > debezium.password && openssl rand -hex 16 > cache.password'),
   ...plain(`
     phxsql account cdc add debezium --password-file debezium.password --hold-log

@@ -3,15 +3,18 @@ import { BATCH_USER } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
+import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { ADMIN_PROCEDURES } from '../../../mysqld/accounts/admin-procedures.ts';
 import { KILL_PROCEDURES } from '../../../mysqld/accounts/kill-procedures.ts';
-import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../mysqld/mysqld-admin.ts';
+import type { Channel, MysqldAdmin, OwnConnection, Probe, Row, Waiter } from '../../../mysqld/mysqld-admin.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
 import { CONFLICT } from './replication/replica-threads.ts';
 import { SqlError } from './sql-error.ts';
+import { nameOf } from './storage/disk.ts';
+import { BYTE_SCALE } from './storage/space.ts';
 
 const CONNECT_MS_MAX = 2_000;
 const PROBE_MS_MAX = 800;
@@ -100,6 +103,19 @@ export class SimAdmin implements MysqldAdmin {
     const modelled = statements.filter((sql) => /^(SET GLOBAL gtid_purged|(STOP|START) REPLICA IO_THREAD)/.test(sql));
     if (modelled.length > 0) await runOn(this.#aside, modelled, deadlineMs);
     return statements.map(() => []);
+  }
+
+  /** A query about something that the model lacks, such as tables, finds no rows. */
+  ownConnection(): OwnConnection {
+    const lane = new Lane(this.#agent, this.#find, this.#clock);
+    return {
+      run: async (statements, deadlineMs) => {
+        const known = statements.filter((sql) => STATEMENTS.some(([pattern]) => pattern.test(sql)));
+        const results = known.length === 0 ? [] : await runOn(lane, known, deadlineMs);
+        return statements.map((sql) => results[known.indexOf(sql)] ?? []);
+      },
+      destroy: () => lane.destroy(),
+    };
   }
 
   async canLogIn(deadlineMs: number): Promise<boolean> {
@@ -244,6 +260,7 @@ function stateOf(mysqld: ScriptedMysqld): Omit<Probe, 'askedAt' | 'answeredAt'> 
   return {
     gtidExecuted: mysqld.executed.toString(),
     superReadOnly: mysqld.superReadOnly,
+    readOnly: mysqld.readOnly,
     offlineMode: mysqld.offlineMode,
     semiSync: { on: !semiSync.off, clients: mysqld.dumps.size, waiting: semiSync.waiting, acked: semiSync.acked },
     pinned: pinned.join(', '),
@@ -258,7 +275,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   [/^SET GLOBAL offline_mode = (ON|OFF)$/, (mysqld, [, to]) => mysqld.setOfflineMode(to === 'ON')],
   [
     /^SET GLOBAL super_read_only = ON$/,
-    (mysqld, _, session) => mysqld.setSuperReadOnly(lockWaitOf(session.get('lock_wait_timeout'))),
+    (mysqld, _, session) => mysqld.setReadOnly(lockWaitOf(session.get('lock_wait_timeout'))),
   ],
   [
     /^SET GLOBAL super_read_only = OFF$/,
@@ -297,6 +314,41 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
     (mysqld, [, seen = '', holes = '']) => {
       if (!GtidSet.parse(seen).isSubsetOf(mysqld.executed)) return;
       mysqld.disk.engine.listAsExecuted(GtidSet.parse(holes), mysqld.kernel.now);
+    },
+  ],
+  [
+    /^SET GLOBAL read_only = ON$/,
+    (mysqld, _, session) => {
+      mysqld.disk.refusals += 1;
+      return mysqld.setReadOnly(lockWaitOf(session.get('lock_wait_timeout')), false);
+    },
+  ],
+  [/^SELECT DISTINCT PROCESSLIST_ID AS id/, () => []],
+  [
+    /^SHOW BINARY LOGS$/,
+    ({ disk }) =>
+      disk.index.map((line) => ({ Log_name: nameOf(line), File_size: (disk.file(line)?.length ?? 0) * BYTE_SCALE })),
+  ],
+  [
+    /^SHOW BINLOG EVENTS IN '(.*)' LIMIT 2$/,
+    ({ disk }, [, name = '']) => {
+      const scanner = new BinlogFileScanner();
+      scanner.push(disk.file(name)?.bytes.subarray(0, 4096) ?? Buffer.alloc(0));
+      return scanner.previousGtids ? [{ Event_type: 'Previous_gtids', Info: String(scanner.previousGtids) }] : [];
+    },
+  ],
+  [
+    /^PURGE BINARY LOGS TO '(.*)'$/,
+    ({ disk, dumps }, [, name = '']) => {
+      // MySQL keeps a file that a dump thread still reads.
+      const kept = [name, ...[...dumps].map((dump) => dump.file)];
+      for (const line of disk.index.splice(
+        0,
+        disk.index.findIndex((each) => kept.includes(nameOf(each))),
+      )) {
+        disk.files.delete(nameOf(line));
+        disk.purgedFiles += 1;
+      }
     },
   ],
   [/^STOP REPLICA$/, (mysqld) => mysqld.replica.stop()],

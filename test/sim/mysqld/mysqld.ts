@@ -54,7 +54,7 @@ export class ScriptedMysqld {
   readonly replica: ReplicaThreads;
   readonly attached = new Map<number, Attached>();
   /** Dump streams that asked for semi-sync. */
-  readonly dumps = new Set<Readonly<{ uuid: string; pump: () => void; end: () => void }>>();
+  readonly dumps = new Set<Readonly<{ uuid: string; file: string; pump: () => void; end: () => void }>>();
   superReadOnly = true;
   readOnly = true;
   offlineMode = true;
@@ -188,6 +188,8 @@ export class ScriptedMysqld {
   ): Promise<void> {
     while (this.#readOnlyPending !== null && kind.through !== true) await this.#readOnlyPending;
     if (this.superReadOnly && kind.through !== true) throw new SqlError(ER_READ_ONLY, 'super_read_only is on');
+    const isClient = kind.alive !== undefined;
+    if (this.readOnly && isClient) throw new SqlError(ER_READ_ONLY, 'read_only is on');
     if (this.stopping) throw new SqlError(1053, 'Server shutdown in progress');
     this.#active += 1;
     if (kind.acl === true) this.#aclLocks += 1;
@@ -211,14 +213,14 @@ export class ScriptedMysqld {
    * Waits for running writes, including commits that wait for an ack. New writes queue behind it. It fails after
    * `lockWaitMs`, unless that is null (docs/SCHEDULES.md 9.5, 15).
    */
-  async setSuperReadOnly(lockWaitMs: number | null): Promise<void> {
+  async setReadOnly(lockWaitMs: number | null, isSuper = true): Promise<void> {
     if (this.superReadOnly) return;
     const done = Promise.withResolvers<void>();
     this.#readOnlyPending = done.promise;
     try {
       const quiet = this.#active === 0 ? Promise.resolve() : new Promise<void>((resolve) => this.#quiet.push(resolve));
       await this.#within(lockWaitMs, quiet);
-      this.superReadOnly = true;
+      this.superReadOnly ||= isSuper;
       this.readOnly = true;
     } finally {
       this.#readOnlyPending = null;

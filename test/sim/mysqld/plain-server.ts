@@ -102,6 +102,10 @@ export abstract class PlainServer {
     return false;
   }
 
+  async disks(): ReturnType<MysqldServer['disks']> {
+    return [];
+  }
+
   async diskWrites(): Promise<number | null> {
     return null;
   }

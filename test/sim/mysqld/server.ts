@@ -18,6 +18,7 @@ import type { MysqldNode } from './node.ts';
 import { type NoteName, PlainServer } from './plain-server.ts';
 import { type CutTransaction, decodeTransaction } from './storage/binlog-bytes.ts';
 import { type MysqldDisk, nameOf } from './storage/disk.ts';
+import { spaceOf } from './storage/space.ts';
 
 const DATADIR = '/sim/mysql';
 const FLAGS_OFFSET = 4 + 17;
@@ -125,6 +126,10 @@ export class SimMysqldServer extends PlainServer implements MysqldServer {
     return this.#do('remove mark', () => {
       this.#node.disk.openedMark = null;
     });
+  }
+
+  override async disks(): ReturnType<MysqldServer['disks']> {
+    return [{ path: DATADIR, ...spaceOf(this.#node.disk) }];
   }
 
   probeDisk(): Promise<void> {

@@ -162,6 +162,10 @@ export class Faults {
     return this.#healed ? QUIET_RPC : this.#plan.rpc;
   }
 
+  get isOver(): boolean {
+    return this.#healed;
+  }
+
   start(): void {
     for (const [kind, everyMs] of this.#plan.everyMs) {
       if (kind === 'crash at an await') this.#crashAtAwaits(everyMs);

@@ -24,6 +24,8 @@ const EVERY_MS = [400, 1000, 2500] as const;
 export type UpkeepPlan = Readonly<{
   /** If this is null, nothing is purged. */
   purge: PurgePolicy | null;
+  /** The size of the store's disk, if it is so small that the disk budget lowers the cap. */
+  diskBytes: number | undefined;
   pace: UpkeepPace | null;
   bounds: PaxosBounds;
   /** The mean time in ms between two faults of each kind in store-faults.ts. A kind that is absent is off. */
@@ -41,6 +43,7 @@ export function drawUpkeep(seed: number, purges: boolean): UpkeepPlan {
     pace: (purges && purge !== null) || everyMs.size > 0 ? SHORT : null,
     bounds: random.chance(1, 2) ? { ...DEFAULT_BOUNDS, promiseBytes: random.pick(PROMISE_BYTES) } : DEFAULT_BOUNDS,
     everyMs,
+    diskBytes: purges && purge !== null && hasCap(purge) && random.chance(1, 2) ? purge.capBytes : undefined,
   };
 }
 

@@ -1,5 +1,13 @@
 import { expect, test } from 'vitest';
-import { binlogBytesToFree, binlogFilesToPurge, isLow, logBytesMax } from '../../../base/disk-budget.ts';
+import {
+  binlogBytesToFree,
+  binlogFilesToPurge,
+  blockingNodes,
+  isLow,
+  logBytesMax,
+  othersHaveRoom,
+  roomOf,
+} from '../../../base/disk-budget.ts';
 import { Prng } from '../../../base/prng.ts';
 import { DEFAULT_PURGE } from '../../../binlogsvr/log/purge-policy.ts';
 
@@ -30,4 +38,29 @@ test('a log within its default cap is never cut for space while binlogs are kept
     if (binlogBytesToFree(space(free, log + free + other)) > 0) continue;
     expect(logBytesMax(log * MIB, free * MIB)).toBeGreaterThanOrEqual(log * MIB);
   }
+});
+
+test.each([
+  [127, 2_048, 'ample', 'full'],
+  [129, 2_048, 'short', 'tight'],
+  [383, 2_048, 'full', 'full'],
+  [385, 2_048, 'full', 'short'],
+  [257, 1_000_000, 'tight', 'tight'],
+  [10_000, 1_000_000, 'full', 'ample'],
+] as const)('with %i of %i MiB free, a node that was %s is %s', (free, size, before, after) => {
+  expect(roomOf([space(50_000, 60_000), space(free, size)], before)).toBe(after);
+});
+
+test.each([
+  [['full', 'tight', 'tight'], [1], false],
+  [['full', 'short', 'ample'], [1], true],
+  [['full', 'ample', null], [1], false],
+  [['ample', 'full', 'ample'], [], false],
+  [['ample', 'full', null], [2], false],
+  [['ample', 'full', 'full'], [2, 3], false],
+  [['ample', null, null], [], false],
+  [['full'], [1], false],
+] as const)('with the master first in %j, %j stop writes (the others could go on: %s)', (rooms, blocking, goOn) => {
+  const voters = rooms.map((room, i) => ({ node: i + 1, room }));
+  expect([blockingNodes(1, voters), othersHaveRoom(1, voters)]).toEqual([blocking, goOn]);
 });

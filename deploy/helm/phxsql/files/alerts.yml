@@ -139,13 +139,21 @@ groups:
           summary: "MySQL of {{ $labels.instance }} must be cloned from another node"
           description: "With [recovery] reprovision = auto the node clones by itself. Run phxsql status to see what prevents that."
       - alert: PhxsqlDiskFull
-        expr: phxsql_disk_free_bytes / phxsql_disk_size_bytes < 0.1
+        expr: phxsql_disk_free_bytes / phxsql_disk_size_bytes < 0.1 or (phxsql_disk_free_bytes / phxsql_disk_size_bytes and phxsql_disk_low == 1)
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.path }} on {{ $labels.instance }} is free"
-          description: "Free some space. Below 64 MiB mysqld is not started, and below 32 MiB the log store stays closed. [log] keep_gib and cap_gib limit the size of the log."
+          description: "Add space or drop data, before the cluster refuses writes. Run phxsql disk show to see what uses the disk."
+      - alert: PhxsqlWritesRefused
+        expr: phxsql_writes_refused == 1
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "cluster {{ $labels.cluster }} refuses writes, because disks are nearly full"
+          description: "Reads still work. Run phxsql status, which names the full disks and the largest tables."
       - alert: PhxsqlLogHoldNearCap
         expr: max by (cluster, hold) ((phxsql_log_hold_behind_bytes and phxsql_log_hold_cut_off == 0) / ignoring (hold) group_left phxsql_store_cap_bytes) >= 0.5
         for: 1m

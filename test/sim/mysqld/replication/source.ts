@@ -134,7 +134,7 @@ type DumpOptions = Readonly<{
 class DumpThread {
   readonly #mysqld: ScriptedMysqld;
   readonly #o: DumpOptions;
-  #file = '';
+  file = '';
   #offset = MAGIC_BYTES;
   #skipping = false;
   #ended = false;
@@ -194,8 +194,8 @@ class DumpThread {
     if (this.#ended) return;
     const payloads: Buffer[] = [];
     for (;;) {
-      const file = this.#mysqld.disk.files.get(this.#file);
-      if (file === undefined) throw new Error(`binlog file ${this.#file} is gone under a running mysqld`);
+      const file = this.#mysqld.disk.files.get(this.file);
+      if (file === undefined) throw new Error(`binlog file ${this.file} is gone under a running mysqld`);
       const { bytes } = file;
       while (this.#offset < file.sendable) {
         const { size } = parseEventHeader(bytes, this.#offset);
@@ -203,7 +203,7 @@ class DumpThread {
         this.#offset += size;
         this.#event(event, payloads);
       }
-      const next = this.#mysqld.binlog.after(this.#file);
+      const next = this.#mysqld.binlog.after(this.file);
       if (next === null) break;
       this.#enter(next, payloads);
     }
@@ -211,8 +211,8 @@ class DumpThread {
   }
 
   #enter(file: string, payloads: Buffer[] = []): void {
-    const first = this.#file === '';
-    this.#file = file;
+    const first = this.file === '';
+    this.file = file;
     this.#offset = MAGIC_BYTES;
     this.#skipping = false;
     const rotate = encodeRotate({ file, position: MAGIC_BYTES, serverId: 1, crc: true });
@@ -245,7 +245,7 @@ class DumpThread {
     this.#cancelHeartbeat();
     this.#cancelHeartbeat = this.#mysqld.process.clock.after(this.#o.heartbeatMs, () => {
       if (this.#ended) return;
-      const heartbeat = encodeHeartbeat({ file: this.#file, logPos: this.#offset, serverId: 1 });
+      const heartbeat = encodeHeartbeat({ file: this.file, logPos: this.#offset, serverId: 1 });
       this.#send([Buffer.concat([PLAIN, heartbeat])]);
     });
   }

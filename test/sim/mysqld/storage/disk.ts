@@ -84,6 +84,10 @@ export class MysqldDisk {
   holder: number | null = null;
   /** The device stalls until this true time. */
   stalledUntil = 0;
+  /** The space that the data and other programs leave for binlogs (space.ts). */
+  roomBytes = Number.POSITIVE_INFINITY;
+  purgedFiles = 0;
+  refusals = 0;
 
   file(line: string): BinlogFile | undefined {
     return this.files.get(nameOf(line));

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { TaskContext } from '../../../../agent/shared/context.ts';
-import { DiskKeeper } from '../../../../agent/tasks/disk-keeper.ts';
+import { BinlogPurger } from '../../../../agent/tasks/disk-keeper.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
@@ -8,11 +8,7 @@ const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const FILES = ['binlog.000001', 'binlog.000002'];
 
 test.each([
-  [
-    'has all of it',
-    { gtidSet: `${UUID}:1-9` },
-    ['FLUSH NO_WRITE_TO_BINLOG ENGINE LOGS', "PURGE BINARY LOGS TO 'binlog.000002'"],
-  ],
+  ['has all of it', { gtidSet: `${UUID}:1-9` }, ['FLUSH LOCAL ENGINE LOGS', "PURGE BINARY LOGS TO 'binlog.000002'"]],
   ['lacks its last transaction', { gtidSet: `${UUID}:1-8` }, []],
   ['is not known', null, []],
 ])('on a full disk, an old binlog goes only if that is safe: the log %s', async (_, view, wanted) => {
@@ -23,17 +19,18 @@ test.each([
     changes.push(sql);
     return [];
   };
-  const keeper = new DiskKeeper({
-    clock: new HandClock(),
-    log: silentLogger,
-    views: { view },
-    admin: { ownConnection: () => ({ run: async (all: string[]) => all.map(answer), destroy: () => {} }) },
-    server: {
-      disks: async () => [{ path: '/data', freeBytes: 0, sizeBytes: 2 ** 31 }],
-      binlog: { index: async () => ({ lines: FILES }) },
-    },
-  } as unknown as TaskContext);
+  const keeper = new BinlogPurger(
+    {
+      clock: new HandClock(),
+      log: silentLogger,
+      views: { view },
+      admin: { ownConnection: () => ({ run: async (all: string[]) => all.map(answer), destroy: () => {} }) },
+      server: {
+        binlog: { index: async () => ({ lines: FILES }) },
+      },
+    } as unknown as TaskContext,
+    { data: { freeBytes: 0, sizeBytes: 2 ** 31 } },
+  );
   await keeper.due()?.();
   expect(changes).toEqual(wanted);
-  expect(keeper.warnings).toEqual([expect.stringContaining('less than 32 MiB are free under /data')]);
 });

@@ -61,6 +61,7 @@ export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'progress', executed: instance, refusal: 'no' },
   { kind: 'progress', executed: instance, refusal: '' },
   { kind: 'progress', executed: instance, refusal: '', readersWait: true, heldUp: true },
+  { kind: 'progress', executed: instance, refusal: '', room: 'full' },
   { kind: 'recall', instance },
   { kind: 'recalled', instance, holding: { kind: 'chosen', value } },
   { kind: 'recalled', instance, holding: { kind: 'accepted', ballot: B2, value } },

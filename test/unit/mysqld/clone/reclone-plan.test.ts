@@ -240,3 +240,10 @@ describe('the journal', () => {
     );
   });
 });
+
+test('erases nothing for a copy that would not fit, and counts the log as room', () => {
+  const facts = { bytes: 2 ** 30, freeBytes: 2 ** 30, asides: [] };
+  const refusal = { do: 'refuse', reason: expect.stringContaining('would not fit') };
+  expect(dispose('behind', 'erase', facts, 2 ** 31)).toEqual(refusal);
+  expect(dispose('behind', 'set-aside', { ...facts, logBytes: 2 ** 30 }, 2 ** 31)).toEqual({ do: 'erase' });
+});

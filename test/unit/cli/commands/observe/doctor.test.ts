@@ -40,8 +40,10 @@ describe('the disk', () => {
     ['ok', 10, 100],
     ['warning', 9.9, 100],
     ['warning', 1, 100],
-    ['error', 0.99, 100],
-    ['error', 0.99, 2], // a small one: half of it is free
+    ['error', 0.24, 100],
+    ['ok', 0.8, 2], // The log leaves this much of a small disk.
+    ['warning', 0.3, 2],
+    ['error', 0.1, 2],
   ])('%s: %d of %d GiB are free', (level, free, size) => {
     const finding = judgeSpace(2, '/d', free * GIB, size * GIB);
     expect(finding).toMatchObject({ level, check: 'disk', node: 2 });

@@ -1,0 +1,90 @@
+/** `phxsql disk`: shows what uses the nodes' disks, and frees space on them. */
+import { parseTableName, type TableName } from '../../../backup/archive/table-names.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { sizeText } from '../../../base/text/wording.ts';
+import { rpcAddress } from '../../../base/topology.ts';
+import { diskTable, tablesText } from '../../../node/status/disk-status.ts';
+import { NodeClients } from '../../../node/status/node-clients.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { verdictOf } from '../../../node/status/verdict.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import type { DiskReport } from '../../../proto/binlogsvr-types.ts';
+import { print, printJson, worded } from '../../output.ts';
+import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { columns } from '../../status-text.ts';
+import { isAtTerminal, isConfirmed } from '../node/long-statements.ts';
+
+export type DiskOptions = Where & Readonly<{ json?: true; yes?: true }>;
+
+const ASK_MS = 3_000;
+/** Deleting large files can take minutes. */
+const WORK_MS_MAX = 600_000;
+
+const ownBytes = ({ disks }: DiskReport): number =>
+  disks.flatMap(({ uses }) => uses).reduce((sum, { use, bytes }) => sum + (use === 'other' ? 0 : bytes), 0);
+
+export async function showDisks(flags: DiskOptions, free: boolean): Promise<void> {
+  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+  const answers = await clients.each(async (client) => {
+    // A node that is down must not get the long time limit.
+    if (!(await client.status(clients.timeoutMs)).space) throw new Error('it is starting, or runs an older release');
+    const before = await client.disks(false, WORK_MS_MAX);
+    const after = free ? await client.disks(true, WORK_MS_MAX) : before;
+    return { ...after, ...(free ? { freedBytes: Math.max(0, ownBytes(before) - ownBytes(after)) } : {}) };
+  });
+  const nodes = answers.flatMap((each) => ('value' in each ? [{ id: each.node, ...each.value }] : []));
+  const failed = answers.flatMap((each) => ('error' in each ? [{ id: each.node, error: each.error }] : []));
+  const tables = nodes.find(({ largestTables }) => largestTables.length > 0)?.largestTables;
+  const lines = [
+    ...(free ? nodes.map(({ id, freedBytes = 0 }) => `Node ${id} has freed ${sizeText(freedBytes)}.`) : []),
+    ...columns(diskTable(nodes)),
+    ...(tables === undefined ? [] : [tablesText(tables)]),
+    ...failed.map(({ id, error }) => `Node ${id} gave no result: ${worded(error)}.`),
+  ];
+  await (flags.json ? printJson({ nodes: [...nodes, ...failed] }) : print(lines.join('\n')));
+  process.exit(failed.length === 0 ? 0 : 1);
+}
+
+export async function dropTables(
+  verb: 'drop' | 'truncate',
+  names: readonly string[],
+  flags: DiskOptions,
+): Promise<void> {
+  const tables = names.map((name) => ({ name, ...oneTable(name) }));
+  const loss = `All nodes will lose all rows of ${names.join(', ')}.`;
+  if (!flags.yes && !(isAtTerminal() && (await isConfirmed(`${loss} Go on?`)))) {
+    throw new PhxError('CANCELLED', 'Nothing was changed.', { hint: `Add --yes to confirm. ${loss}` });
+  }
+  const source = sourceOf(flags);
+  const collector = new StatusCollector(source, systemClock);
+  const status = await collector.collect(ASK_MS).finally(() => collector.close());
+  const master = status.nodes.find(({ id }) => id === status.master);
+  if (master === undefined) {
+    const { text, next } = verdictOf(status, whereFlag(flags));
+    throw new PhxError('NO_MASTER', text, { hint: next });
+  }
+  const address = rpcAddress({ host: master.rpc.host, rpc: master.rpc.port });
+  await using client = createBinlogsvrClient(address, source.security, master.id);
+  const done = verb === 'drop' ? 'dropped' : 'truncated';
+  for (const { name, schema, table } of tables) {
+    await client.dropTable({ schema, table, truncate: verb === 'truncate' }, WORK_MS_MAX).catch((error: unknown) => {
+      if (error instanceof PhxError && error.code === 'MEMBER_REFUSED')
+        throw new PhxError(error.code, `${name} was not ${done}. ${error.message}`);
+      throw new PhxError('UNAVAILABLE', `It is not known whether ${name} was ${done}: ${reasonOf(error)}`);
+    });
+    await print(`${name} was ${done}.`);
+  }
+  if (status.writesRefused) await print(`\`phxsql status${whereFlag(flags)}\` shows whether writes have resumed.`);
+  process.exit(0);
+}
+
+function oneTable(text: string): TableName {
+  try {
+    const name = parseTableName(text);
+    if (name.schema !== '*' && name.table !== '*') return name;
+  } catch {
+    // That error's hint is about searches, which take wildcards.
+  }
+  throw new PhxError('CONFIG_INVALID', `'${text}' does not name one table.`, { hint: 'Write it as shop.orders.' });
+}

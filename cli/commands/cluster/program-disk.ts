@@ -1,0 +1,42 @@
+/** Declares `phxsql disk`. */
+import type { Command } from 'commander';
+import { withWhere } from '../../program-flags.ts';
+import type { DiskOptions } from './disk.ts';
+
+export function addDiskCommands(program: Command): void {
+  const disk = program.command('disk').description('see what uses the disks, and free space');
+  withWhere(disk.command('show').description("measure each node's disks, and list the largest tables"))
+    .option('--json', 'print the result as JSON')
+    .addHelpText('after', '\nIt exits with 1 if a node does not answer.\n\nExample:\n  phxsql disk show\n')
+    .action(async (flags: DiskOptions) => (await import('./disk.ts')).showDisks(flags, false));
+  withWhere(disk.command('free').description('delete now what the nodes can do without, like PURGE BINARY LOGS'))
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+Every node deletes its binlogs, its rotated log files, and the part of the log that no member and no hold needs. A CDC
+client that is behind and has no hold loses its position. No table is changed.
+
+Example:
+  phxsql disk free
+`,
+    )
+    .action(async (flags: DiskOptions) => (await import('./disk.ts')).showDisks(flags, true));
+  for (const verb of ['drop', 'truncate'] as const) {
+    withWhere(disk.command(verb).description(`${verb} tables, even while full disks make the master refuse writes`))
+      .argument('<tables...>', 'each as SCHEMA.TABLE')
+      .option('--yes', 'do not ask for confirmation')
+      .addHelpText(
+        'after',
+        `
+It runs ${verb.toUpperCase()} TABLE on the master, so all nodes lose those rows. It stops at the first table that fails.
+
+Example:
+  phxsql disk ${verb} shop.old_visits --yes
+`,
+      )
+      .action(async (tables: readonly string[], flags: DiskOptions) =>
+        (await import('./disk.ts')).dropTables(verb, tables, flags),
+      );
+  }
+}
