@@ -29,7 +29,7 @@ const KEPT: readonly (readonly [string, Omit<PowerCut, 'seed'>])[] = [
 /**
  * Simulates OS crashes. mysqld and the store run on disks that keep what was synced (test/support/power-cut). Of the
  * rest, they keep in turn the binlog, some pages or nothing. Replicas run with the agent's settings: they have no
- * binlog of their own, and flush the redo log once a second.
+ * binlog of their own, and flush the redo log once a second. The disks are so full that binlogs are purged at once.
  */
 describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [false])(
   'power cuts under a bank-transfer load, sync_master = %s',
@@ -47,7 +47,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
         config: `[replication]\nsync_master = ${syncMaster}\n${CONFIG}`,
         env: (dir) => {
           disk = new PowerCutDisk(dir);
-          return disk.env;
+          return { ...disk.env, PHX_POWER_CUT_FREE_MIB: '300' };
         },
       });
       bank = await Bank.open(cluster, 2, SEED);
@@ -72,6 +72,18 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
       for (const { id } of nodes) await bank.heldBy(id, SERVED_MS_MAX);
       expect(bank.faults).toEqual([]);
       log.note(`well: master ${master}, ${bank.book.acknowledged} transfers acknowledged`);
+    };
+
+    /** Prepares an XA transaction, and returns as soon as the master has purged the binlog file that holds it. */
+    const prepareAndPurge = async (i: number): Promise<void> => {
+      const { id, rw } = await cluster.master();
+      await cluster.sql(rw, 'CREATE TABLE IF NOT EXISTS bank.extra (id INT PRIMARY KEY, pad LONGBLOB)');
+      await cluster.sql(rw, `XA START 'x'; INSERT INTO bank.extra VALUES (${i}, ''); XA END 'x'; XA PREPARE 'x'`);
+      const files = async () => (await cluster.adminQuery(id, 'SHOW BINARY LOGS')).map((row) => row['Log_name']);
+      await cluster.cli(['disk', 'free']); // This purges the log too.
+      const file = (await files()).at(-1);
+      await cluster.sql(rw, `INSERT INTO bank.extra VALUES (${-i}, REPEAT('x', 17e6))`);
+      await expect.poll(files, { timeout: SERVED_MS_MAX }).not.toContain(file);
     };
 
     test('replicas run without a binlog of what they replicate and without a flush per commit', async () => {
@@ -111,10 +123,16 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
     for (let i = 1; i <= CUTS_OF_ALL; i += 1) {
       test(`power cut of all machines at once (${i} of ${CUTS_OF_ALL})`, async () => {
         const work = async (): Promise<void> => {
+          const isPurged = i % 2 === 0;
+          if (isPurged) await prepareAndPurge(i);
           for (const report of await cutAllPower(cluster, disk, { ...keptOf(i)[1], seed: SEED + 100 + i }))
             note(report);
           await cluster.resume();
           await allWell();
+          if (!isPurged) return;
+          const { id, rw } = await cluster.master();
+          await cluster.sql(rw, "XA COMMIT 'x'");
+          expect(await cluster.adminQuery(id, `SELECT id FROM bank.extra WHERE ABS(id) = ${i}`)).toHaveLength(2);
         };
         await log.step(`cut ${i} of all`, work, said);
       });

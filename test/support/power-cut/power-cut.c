@@ -32,6 +32,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 #undef fwrite_unlocked /* a macro with optimisation */
@@ -550,4 +551,16 @@ int fclose(FILE *file) {
   int fd = active ? fileno(file) : -1;
   if (fd >= 0 && !is_journal(fd)) forget(fd);
   return REAL(fclose)(file);
+}
+
+/* With PHX_POWER_CUT_FREE_MIB, every disk seems to have 2 GiB and that much free. A disk that is really small would not
+ * do, because graves/ keeps the deleted files. */
+HOOK(statfs64);
+int statfs64(const char *path, struct statfs64 *out) {
+  int result = REAL(statfs64)(path, out);
+  const char *mib = getenv("PHX_POWER_CUT_FREE_MIB");
+  if (result != 0 || mib == NULL) return result;
+  out->f_blocks = (2048ull << 20) / out->f_bsize;
+  out->f_bavail = out->f_bfree = (strtoull(mib, NULL, 10) << 20) / out->f_bsize;
+  return 0;
 }
