@@ -1,11 +1,11 @@
 /** Reads the definitions of a server's objects, and creates them on another server. Each character is one byte. */
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { edited, shown } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, type Refusal, refusalIn } from '../import/byte-session.ts';
 import { fitTableOptions } from '../import/table-options.ts';
-import { edited, shown } from '../import/tokens.ts';
 import { withExactFloats } from './float-defaults.ts';
 
 export type Kind = 'DATABASE' | 'TABLESPACE' | 'TABLE' | 'FUNCTION' | 'PROCEDURE' | 'VIEW' | 'TRIGGER' | 'EVENT';

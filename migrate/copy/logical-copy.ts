@@ -7,6 +7,7 @@ import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { shown } from '../../mysql/sql/token-edits.ts';
 import { TIME_ZONE_TABLES } from '../../mysqld/accounts/accounts.ts';
 import type { Fault } from '../../mysqld/datadir/adoption.ts';
 import { type InitialiseOptions, initialiseArgs, initialiseDatadir } from '../../mysqld/host/datadir.ts';
@@ -16,7 +17,6 @@ import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { ByteSession, Refusal } from '../import/byte-session.ts';
 import { Report } from '../import/report.ts';
-import { shown } from '../import/tokens.ts';
 import { LogicalProof } from '../proof/logical-proof.ts';
 import type { Proof } from '../proof/proof.ts';
 import {

@@ -1,10 +1,10 @@
 /** Deals with what a server has outside its users' schemas. The source's later statements may name any of it. */
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { shown } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ByteSession } from '../import/byte-session.ts';
 import type { Report } from '../import/report.ts';
-import { shown } from '../import/tokens.ts';
 import { qualified } from './definitions.ts';
 
 const SYSTEM_SCHEMAS = "('mysql', 'sys')";

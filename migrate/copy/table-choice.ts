@@ -1,6 +1,6 @@
 /** Reads --table and --into of `phxsql restore`. Each character of a name in the results is one byte. */
 import { PhxError } from '../../base/errors.ts';
-import { bytesOf, shown } from '../import/tokens.ts';
+import { bytesOf, shown } from '../../mysql/sql/token-edits.ts';
 import type { TableName } from './rows.ts';
 
 const PART = '(?:`((?:[^`]|``)+)`|([^`.]+))';

@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto';
 import type { Watched } from '../../backup/progress.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { shown } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, refusalIn } from '../import/byte-session.ts';
 import { readExisting } from '../import/existing.ts';
 import { Report } from '../import/report.ts';
-import { shown } from '../import/tokens.ts';
 import { failedProof, hasPassed, type Proof, THE_BACKUP } from '../proof/proof.ts';
 import { proveRestored } from '../proof/restored-tables.ts';
 import {

@@ -5,10 +5,11 @@
  * A row is written in UTC if that gives its stored columns their values, and in the server's default zone otherwise.
  * That zone is used as the fixed offset that it had at the row's time, because an hour occurs twice in autumn.
  */
+
+import { closingIndex, splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type Token, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { elementsOf } from '../import/columns.ts';
-import { closingIndex, splitAtCommas } from '../import/tokens.ts';
 import { SHOWN_MODE } from './definitions.ts';
 
 /**

@@ -4,8 +4,8 @@ import type { Connection as CoreConnection } from 'mysql2';
 import type { Connection, ConnectionOptions, ResultSetHeader } from 'mysql2/promise';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import { shown } from '../../mysql/sql/token-edits.ts';
 import { FIRST_CHARSET } from './session.ts';
-import { shown } from './tokens.ts';
 
 /**
  * With this character set, mysql2 sends each character of a statement as one byte. With session tracking, it would

@@ -1,6 +1,7 @@
 /** Keeps the collations of a dump, where the same text would mean another one here, and replaces those that the operator names. */
+
+import type { Edit } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf } from '../../mysql/sql/tokenizer.ts';
-import type { Edit } from './tokens.ts';
 
 /** MySQL 5 and MariaDB mean this by `CHARSET=utf8mb4`. MySQL 8 means utf8mb4_0900_ai_ci, which compares differently. */
 export const OLD_DEFAULT_COLLATION = 'utf8mb4_general_ci';

@@ -1,6 +1,7 @@
 /** Rewrites the columns and rows of a MariaDB table, where MySQL has another syntax for the same thing. */
+
+import { closingIndex, type Edit, splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { closingIndex, type Edit, splitAtCommas } from './tokens.ts';
 
 const NOT_A_COLUMN = /^(PRIMARY|KEY|INDEX|UNIQUE|FULLTEXT|SPATIAL|CONSTRAINT|FOREIGN|CHECK|LIKE)$/;
 /** MySQL takes a default for these types only as an expression. Without strict mode it drops any other. */

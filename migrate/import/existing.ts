@@ -1,7 +1,8 @@
 /** What a cluster has before an import. Each character of a name is one byte. */
+
+import { shown } from '../../mysql/sql/token-edits.ts';
 import { IS_UNFINISHED } from './accounts.ts';
 import type { ByteSession } from './byte-session.ts';
-import { shown } from './tokens.ts';
 
 export type Existing = Readonly<{
   hasAccount: (user: string, host: string) => boolean;

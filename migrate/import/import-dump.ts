@@ -1,6 +1,7 @@
 /** Checks a dump, and runs it against the cluster. */
 import { PhxError } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { bytesOf } from '../../mysql/sql/token-edits.ts';
 import { createDefinitions, readDefinitions, userSchemas } from '../copy/definitions.ts';
 import { copyAccounts, readAccounts } from '../copy/server-accounts.ts';
 import type { TrialServer } from '../copy/trial-server.ts';
@@ -14,7 +15,6 @@ import { Faults } from './faults.ts';
 import { isSystemSchema, Planner } from './planner.ts';
 import { Report } from './report.ts';
 import { statementsOf } from './statements.ts';
-import { bytesOf } from './tokens.ts';
 import { Trial } from './trial.ts';
 
 /** V8's strings end at 512 MiB. */

@@ -1,9 +1,9 @@
 /** Translates MariaDB's accounts and roles into the rows that MySQL's grant tables would have. */
 import * as z from 'zod';
 import { PhxError } from '../../base/errors.ts';
+import { shown } from '../../mysql/sql/token-edits.ts';
 import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import type { GrantRow, GrantTable, GrantTables } from './grant-tables.ts';
-import { shown } from './tokens.ts';
 
 /** The privileges in the order of their bits, under MySQL's names where it has them. */
 const ACCESS_BITS = `SELECT,INSERT,UPDATE,DELETE,CREATE,DROP,RELOAD,SHUTDOWN,PROCESS,FILE,GRANT OPTION,REFERENCES,INDEX,

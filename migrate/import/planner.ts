@@ -4,6 +4,7 @@
  */
 import { PhxError } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { type Edit, edited, shown } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { AccountStatements } from './account-statements.ts';
 import { accountLabel } from './accounts.ts';
@@ -15,7 +16,6 @@ import type { Report } from './report.ts';
 import { assignmentsOf, Session } from './session.ts';
 import type { Statement } from './statements.ts';
 import { type Doubt, TableStatements } from './table-statements.ts';
-import { type Edit, edited, shown } from './tokens.ts';
 
 const SYSTEM_SCHEMAS = ['mysql', 'sys', 'performance_schema', 'information_schema', 'ndbinfo'];
 /** Every server fills these tables of schema mysql itself, so nobody misses their rows. */

@@ -1,6 +1,7 @@
 /** Follows the SET statements of a dump, because some of them change how the text after them is read. */
+
+import { splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf } from '../../mysql/sql/tokenizer.ts';
-import { splitAtCommas } from './tokens.ts';
 
 export const FIRST_CHARSET = 'utf8mb4';
 const BEYOND_SESSION = ['GLOBAL', 'PERSIST', 'PERSIST_ONLY'];

@@ -1,6 +1,7 @@
 /** Makes the options of a CREATE TABLE fit the cluster, which has only InnoDB and lets no account name files. */
+
+import { closingIndex, type Edit } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf } from '../../mysql/sql/tokenizer.ts';
-import { closingIndex, type Edit } from './tokens.ts';
 
 /** InnoDB refuses these options of other engines, or gives them another meaning. */
 const NOT_FOR_INNODB = ['KEY_BLOCK_SIZE', 'PAGE_CHECKSUM', 'TRANSACTIONAL'];

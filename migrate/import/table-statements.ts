@@ -1,11 +1,11 @@
 /** Makes the CREATE TABLE and INSERT statements of a dump fit the cluster. */
 
+import { type Edit, shown } from '../../mysql/sql/token-edits.ts';
 import type { TextMode, Token } from '../../mysql/sql/tokenizer.ts';
 import { canHold, charsetsIn } from './collations.ts';
 import { type Column, fitColumns, withoutGeneratedValues } from './columns.ts';
 import type { Report } from './report.ts';
 import { fitTableOptions } from './table-options.ts';
-import { type Edit, shown } from './tokens.ts';
 
 /** mysqldump writes no rows for these engines, so an InnoDB table would be empty without anybody noticing. */
 const ROWS_ARE_ELSEWHERE = /^(mrg_myisam|merge|federated)$/i;

@@ -5,11 +5,11 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { shown } from '../../mysql/sql/token-edits.ts';
 import type { Definition } from '../../node/check/definition.ts';
 import { NodeReader, READER_CONNECTION } from '../../node/check/node-reader.ts';
 import { fullName, type Table } from '../../node/check/table.ts';
 import type { TableName } from '../copy/rows.ts';
-import { shown } from '../import/tokens.ts';
 import { type Context, comparableParts, type Renaming, shownParts } from './comparable-parts.ts';
 
 export const [ORIGIN, COPY] = [1, 2] as const;

@@ -4,9 +4,9 @@ import { unlessAborted } from '../../base/async.ts';
 import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { bytesOf } from '../../mysql/sql/token-edits.ts';
 import { fullName } from '../../node/check/table.ts';
 import { ByteSession, Refusal } from '../import/byte-session.ts';
-import { bytesOf } from '../import/tokens.ts';
 import { THE_SOURCE } from './proof.ts';
 
 /** This includes the wait for the lock. */

@@ -1,6 +1,6 @@
-// Helps to take the statements of a dump apart and to edit them, with the tokens of mysql/sql/tokenizer.ts.
+// Helps to take statements apart and to edit them, with the tokens of tokenizer.ts.
 
-import type { Token } from '../../mysql/sql/tokenizer.ts';
+import type { Token } from './tokenizer.ts';
 
 /** Turns a result of `textOf` into text for people. */
 export const shown = (bytes: string): string => Buffer.from(bytes, 'latin1').toString();
