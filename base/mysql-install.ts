@@ -14,6 +14,8 @@ export type MysqlInstall = Readonly<{
   client: readonly string[] | null;
   mysqlbinlog: readonly string[] | null;
   pluginDir: string;
+  /** The folder of its error messages. Earlier releases did not record it. */
+  messagesDir?: string | undefined;
   /** The folder of an unpacked server, or null for one that is installed in the system. */
   root: string | null;
 }>;

@@ -36,7 +36,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   binlogsvr: ['base', 'proto', 'mysql'],
   agent: ['base', 'proto', 'mysql', 'mysqld'],
   sync: ['base', 'proto', 'mysql'],
-  proxy: ['base', 'proto', 'mysql'],
+  proxy: ['base', 'proto', 'mysql', 'mysqld'],
   chaos: ['base'],
   backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr'],
   node: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],

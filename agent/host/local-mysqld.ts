@@ -27,6 +27,7 @@ import { readBinlogFile, readBinlogIndex } from '../../mysqld/host/binlog-files.
 import { BinlogGuard } from '../../mysqld/host/binlog-guard.ts';
 import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
 import { deleteMysqldFilesIfFull } from '../../mysqld/host/dispensable-files.ts';
+import { writeMessagesFolder } from '../../mysqld/host/messages-folder.ts';
 import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
 import { type NodePaths, nodePaths } from '../../mysqld/host/node-paths.ts';
@@ -80,6 +81,8 @@ export type LocalMysqldOptions = Readonly<{
   /** Holds the password root@'%' gets on the first master of a cluster. */
   rootPasswordFile: string;
   userMysqldSettings: UserSettings;
+  /** Returns those settings with the changes since the start of mysqld. */
+  runningSettings?: () => UserSettings;
   serverSettings?: ServerSettings;
   clock: Clock;
   log: Logger;
@@ -125,6 +128,7 @@ export class LocalMysqld implements MysqldServer {
     const { version } = mysqlInstall;
     this.startup = new LocalStartup({
       ...options,
+      runningSettings: options.runningSettings ?? (() => options.userMysqldSettings),
       admin: this.admin,
       settings,
       version,
@@ -278,8 +282,21 @@ export class LocalMysqld implements MysqldServer {
     await this.damage.update();
     const guard = new BinlogGuard(this.#paths);
     await guard.reset();
-    const { file, args } = mysqldCommand(mysqlInstall, myCnf, [guard.option]);
+    const { file, args } = mysqldCommand(mysqlInstall, myCnf, [guard.option, ...(await this.#messageOptions())]);
     return host.start({ file, args, cwd: datadir, logFile: outputLog });
+  }
+
+  async #messageOptions(): Promise<readonly string[]> {
+    const { mysqlInstall, log } = this.#options;
+    const folder = join(this.#paths.runDir, 'messages');
+    if (mysqlInstall.messagesDir === undefined) return [];
+    try {
+      await writeMessagesFolder(mysqlInstall.messagesDir, folder);
+      return [`--lc-messages-dir=${folder}`];
+    } catch (error) {
+      log.warn("MySQL's error messages will not name the cluster's remedies", { reason: reasonOf(error) });
+      return [];
+    }
   }
 
   unwanted(): Promise<boolean> {

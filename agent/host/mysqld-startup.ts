@@ -2,6 +2,7 @@
  * What the agent does to a mysqld that has just started, before anything else uses it: it gets past damaged grant
  * tables, and it sets up components and resource groups.
  */
+
 import { join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -17,6 +18,7 @@ import {
   setupWarnings,
 } from '../../mysqld/objects/server-objects.ts';
 import { masterSettings } from '../../mysqld/settings/applier-settings.ts';
+import { defaultSqlMode } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { GRANT_ROWS_SQL, GrantTableCheck, rescueScript, SERVICE_ACCOUNTS } from '../mysqld/grant-tables.ts';
 import { RetryLaterError } from '../shared/errors.ts';
@@ -30,7 +32,7 @@ export type StartupOptions = Readonly<{
   admin: MysqldAdmin;
   security: Security;
   settings: ServerSettings;
-  userMysqldSettings: UserSettings;
+  runningSettings: () => UserSettings;
   version: string;
   runDir: string;
   /** Makes a later start of another mysqld on this data show. */
@@ -53,7 +55,11 @@ export class LocalStartup implements MysqldStartup {
   }
 
   get masterSettings(): readonly string[] {
-    return masterSettings(this.#options.userMysqldSettings);
+    return masterSettings(this.#options.runningSettings());
+  }
+
+  get sqlMode(): readonly string[] {
+    return defaultSqlMode(this.#options.runningSettings());
   }
 
   /** The next start repeats the last one, in which the grant tables shut the agent out. */
@@ -80,6 +86,7 @@ export class LocalStartup implements MysqldStartup {
     await this.#options.seal?.();
     if (await this.#accountsAreDamaged()) this.#startAgain('the grant tables are damaged');
     const { admin, settings, version, log } = this.#options;
+    for (const sql of this.sqlMode) await admin.work([sql], STATEMENT_MS_MAX).catch(refusedAs(null));
     const found = await admin.work(SERVER_OBJECTS_SQL, STATEMENT_MS_MAX).catch(refusedAs(null));
     const statements = found === null ? [] : setupStatements(settings, version, found);
     if (statements.length === 0) return;

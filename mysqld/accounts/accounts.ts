@@ -5,6 +5,7 @@ import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
 import { type Row, sqlErrno, unlessTableIsMissing } from '../mysqld-admin.ts';
 import type { MysqldServer } from '../mysqld-server.ts';
+import { MARK_FOR_SUBSTITUTION } from '../settings/engine-substitution.ts';
 import { sqlText } from '../sql-text.ts';
 import { ADMIN_PROCEDURE_STATEMENTS, ADMIN_PROCEDURES, ADMIN_VERSION } from './admin-procedures.ts';
 import { keepGrants } from './bypass-privileges.ts';
@@ -99,6 +100,9 @@ export const TIME_ZONE_TABLES: readonly string[] = ['', '_name', '_transition', 
 );
 const TIME_ZONE_GRANTS = TIME_ZONE_TABLES.map((table) => `GRANT INSERT, DROP ON mysql.${table} TO ${ROOT}`);
 
+const USER_SCHEMA_SQL = `SELECT SCHEMA_NAME FROM information_schema.SCHEMATA
+  WHERE SCHEMA_NAME NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') LIMIT 1`;
+
 const VERIFY_MAY_CALL = `GRANT EXECUTE ON mysql.* TO ${accountName(VERIFY_ACCOUNT)}`;
 
 function unlessRefused(error: unknown): void {
@@ -169,6 +173,9 @@ export async function makeAccounts(
   const wildcards = marked || marks;
   await oneByOne(query, [...(marks ? [CREATE_WILDCARD_MARKER] : []), SET_PARTIAL_REVOKES]);
   if (missing.includes('root')) {
+    // An adopted server may lack that account too.
+    const isNew = (await query(USER_SCHEMA_SQL)).length === 0;
+    if (isNew) await oneByOne(query, [...MARK_FOR_SUBSTITUTION, ...server.startup.sqlMode]);
     await makeRoot(query, await server.rootPassword(), security, wildcards);
     log.info(`created ${ROOT}`, { partialRevokes: !wildcards });
   } else if (missing.includes(FIRST_SETUP) && !wildcards) await oneByOne(query, TIME_ZONE_GRANTS);

@@ -3,7 +3,7 @@
  * BINARY LOGS, and the privileges for setting variables would also allow sql_log_bin = 0. The procedures run as the
  * agent's account and do one thing each:
  *
- *   CALL mysql.phxsql_flush_logs('slow')                      also 'general', 'error' and 'engine'
+ *   CALL mysql.phxsql_flush_logs('slow')                      also 'general', 'error', 'engine', 'binary', 'relay', 'all'
  *   CALL mysql.phxsql_flush_privileges()
  *   CALL mysql.phxsql_set_session('innodb_strict_mode', 'OFF')
  *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
@@ -14,12 +14,19 @@ import { callerMay } from './kill-procedures.ts';
 import { lockFunctionStatements } from './lock-function.ts';
 
 /** Raise it with any change of a body, so that the next master of an existing cluster replaces the procedures. */
-export const ADMIN_VERSION = '(version 2)';
+export const ADMIN_VERSION = '(version 3)';
 
-const LOGS = ['slow', 'general', 'error', 'engine'];
+const FLUSHES = {
+  ...Object.fromEntries(['slow', 'general', 'error', 'engine'].map((log) => [log, `FLUSH LOCAL ${log} LOGS;`])),
+  // A replica's binlog is empty, and its relay log belongs to the agent.
+  binary: 'IF NOT @@GLOBAL.super_read_only THEN FLUSH LOCAL BINARY LOGS; END IF;',
+  relay: 'DO 0;',
+};
+const FLUSH_OF = { ...FLUSHES, all: Object.values(FLUSHES).join(' ') };
+const LOGS = Object.keys(FLUSH_OF);
 
 type Variables = Readonly<Record<string, 'switch' | 'integer' | 'seconds'>>;
-const SESSION_VARIABLES: Variables = {
+export const SESSION_VARIABLES: Variables = {
   innodb_strict_mode: 'switch',
   sql_require_primary_key: 'switch',
   sql_generate_invisible_primary_key: 'switch',
@@ -66,7 +73,9 @@ const PROCEDURES = [
     name: 'phxsql_flush_logs',
     parameters: 'IN kind VARCHAR(64)',
     comment: `Flushes one log of this mysqld: ${LOGS.join(', ')}`,
-    body: `CASE LOWER(kind) ${LOGS.map((log) => `WHEN '${log}' THEN FLUSH LOCAL ${log} LOGS;`).join(' ')}
+    body: `CASE LOWER(kind) ${Object.entries(FLUSH_OF)
+      .map(([log, flush]) => `WHEN '${log}' THEN ${flush}`)
+      .join(' ')}
       ELSE ${refuse(`The log must be one of: ${LOGS.join(', ')}`)} END CASE;`,
   },
   {

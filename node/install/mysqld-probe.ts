@@ -85,6 +85,7 @@ export async function probeBinary(mysqld: string, source: MysqlInstall['source']
     client: await tool('mysql'),
     mysqlbinlog: await tool('mysqlbinlog'),
     pluginDir,
+    messagesDir: /^lc-messages-dir\s+(\/.*?)\/?\s*$/m.exec(variables)?.[1],
     root: null,
   };
 }
@@ -134,6 +135,7 @@ export async function probeFolder(root: string, source: MysqlInstall['source']):
     client: await tool('mysql'),
     mysqlbinlog: await tool('mysqlbinlog'),
     pluginDir,
+    messagesDir: share,
     root,
   };
 }

@@ -6,6 +6,7 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
+import { IS_DECIDED_SQL } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import type { LiveConfig } from '../config/live-config.ts';
 import { SettingsKeeper } from '../config/mysqld/settings-keeper.ts';
@@ -19,6 +20,8 @@ export class ConfiguredMysqld extends LocalMysqld {
   readonly settings: SettingsKeeper;
   readonly #options: Options;
   readonly #connection: AdminConnection;
+  /** The settings for which mysqld has the right sql_mode. */
+  #sqlModeFor: UserSettings | null = null;
 
   constructor(options: Options, live: LiveConfig) {
     const { dataDir, mysqlInstall, host, security, clock, log } = options;
@@ -33,6 +36,7 @@ export class ConfiguredMysqld extends LocalMysqld {
     });
     super({
       ...options,
+      runningSettings: () => settings.running,
       get userMysqldSettings() {
         return settings.forStart;
       },
@@ -61,11 +65,22 @@ export class ConfiguredMysqld extends LocalMysqld {
     for (;;) {
       await nextBeat(clock, CALM_BEAT_MS);
       if (host.current() === null) continue;
-      await this.settings.poll(isServing()).catch((error: unknown) => {
-        log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });
-      });
+      await this.settings
+        .poll(isServing())
+        .then(() => (isServing() ? this.#keepSqlMode() : undefined))
+        .catch((error: unknown) => {
+          log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });
+        });
       this.#connection.destroy();
     }
+  }
+
+  /** A new replica gets the marker of the default sql_mode after its start, and `config unset` restores MySQL's own. */
+  async #keepSqlMode(): Promise<void> {
+    const { running } = this.settings;
+    if (running === this.#sqlModeFor) return;
+    const [decided = []] = await this.#connection.run([IS_DECIDED_SQL, ...this.startup.sqlMode], STATEMENT_MS_MAX);
+    if (decided.length > 0) this.#sqlModeFor = running;
   }
 
   /**

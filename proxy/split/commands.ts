@@ -7,6 +7,7 @@ import { encodeQueryFor, queryTextAt } from '../../mysql/protocol/statement.ts';
 import type { BackendSession } from './connections/backend-session.ts';
 import type { Command } from './connections/client-channel.ts';
 import { QUERY_INTERRUPTED } from './connections/server-connection.ts';
+import { refreshSql } from './equivalents/administration.ts';
 import type { SplitHost } from './host.ts';
 import { serverCapabilities } from './login/greet.ts';
 import { type CommandSession, PreparedCommands, type SessionParts } from './prepared-commands.ts';
@@ -69,8 +70,8 @@ export class Commands implements CommandSession {
     const saved = statement.follows && text !== null ? this.#answerFromSaved(text, command) : null;
     if (saved !== null) return saved;
     const { kill } = statement;
-    if (kill !== null && kill.id !== null) return this.kill(kill.what, kill.id, statement, unchanged(command));
-    return this.limited(statement, command) ?? this.#parts.runner.run(statement, 'results', unchanged(command));
+    if (kill !== null && kill.id !== null) return this.kill(kill.what, kill.id, statement, unchanged(command, text));
+    return this.limited(statement, command) ?? this.#parts.runner.run(statement, 'results', unchanged(command, text));
   }
 
   /** Answers a question about a statement that ran just before a switchover. Returns null if it cannot. */
@@ -109,7 +110,8 @@ export class Commands implements CommandSession {
   async kill(what: KillRequest['what'], id: number, statement: Statement, job: Job): Promise<void> {
     const { channel, servers, runner } = this.#parts;
     const sessionId = isSessionId(id) ? id : await sessionIdOf(servers, id);
-    if (sessionId === null) return runner.run(statement, 'results', job);
+    if (sessionId === null)
+      return runner.run(statement, 'results', { ...job, sql: () => Buffer.from(`KILL ${what} ${id}`) });
     const refusal = await killSession(servers, what, sessionId);
     // As in MySQL, a session that kills itself hears that its KILL was interrupted.
     const self = sessionId === servers.identity.sessionId;
@@ -143,8 +145,9 @@ export class Commands implements CommandSession {
       case COMMAND.PROCESS_KILL:
         if (payload.length !== 5) return runner.run(WITHOUT_SQL, 'ok', job);
         return this.kill('CONNECTION', payload.readUInt32LE(1), WITHOUT_SQL, job);
-      case COMMAND.INIT_DB:
       case COMMAND.REFRESH:
+        return runner.run(WITHOUT_SQL, 'ok', unchanged(command, refreshSql(payload[1] ?? 0)));
+      case COMMAND.INIT_DB:
       case COMMAND.DEBUG:
       case COMMAND.SHUTDOWN:
         return runner.run(WITHOUT_SQL, 'ok', job);

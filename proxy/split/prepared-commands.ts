@@ -1,5 +1,6 @@
 // Serves the commands of prepared statements. state/prepared.ts keeps the statements themselves.
 
+import { isDeepStrictEqual } from 'node:util';
 import { PhxError } from '../../base/errors.ts';
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
@@ -152,6 +153,10 @@ export class PreparedCommands {
     };
     const job: Job = {
       command,
+      sql: () =>
+        statement.parameters === 0 && isDeepStrictEqual(statement.context, this.#servers.state.textContext)
+          ? statement.text
+          : null,
       outgoing: (backend) => {
         // The data may have been lost while the execution waited in a drain.
         if (statement.longDataLost) {

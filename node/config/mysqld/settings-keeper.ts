@@ -81,6 +81,11 @@ export class SettingsKeeper {
     return (this.#starts === 0 ? null : this.#record.started) ?? this.#wanted();
   }
 
+  /** What mysqld runs with now. It is another object after each start and each change. */
+  get running(): UserSettings {
+    return this.#record.running;
+  }
+
   get report(): SettingsReport {
     return this.#report;
   }

@@ -14,6 +14,8 @@ import type { Backend } from '../../routing/view.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { literal, select } from '../connections/own-sql.ts';
 import { type OwnAnswer, ServerRefused } from '../connections/server-connection.ts';
+import { killCall } from '../equivalents/administration.ts';
+import { isRefusedByProcedure, NOT_OWNER } from '../equivalents/find.ts';
 
 const OWN_IDS_FROM = 0x8000_0000;
 
@@ -128,7 +130,7 @@ async function killOn(
     threadId = found;
     return await killer.visit(target, async (backend) => {
       if (choose !== undefined && !(await choose(backend, found))) return 'spared';
-      await backend.query(`KILL ${what} ${found}`);
+      await sendKill(backend, what, found);
       return 'killed';
     });
   } catch (error) {
@@ -140,6 +142,18 @@ async function killOn(
     // The message is in the killer's character_set_results.
     const message = error.err.toString('latin1', MESSAGE_AT).replace(String(threadId), String(id));
     return Buffer.concat([error.err.subarray(0, MESSAGE_AT), Buffer.from(message, 'latin1')]);
+  }
+}
+
+/** Even root needs our procedure for another account's session. */
+async function sendKill(backend: BackendSession, what: string, threadId: number): Promise<void> {
+  try {
+    await backend.query(`KILL ${what} ${threadId}`);
+  } catch (refusal) {
+    if (!(refusal instanceof ServerRefused) || refusal.errno !== NOT_OWNER) throw refusal;
+    await backend.query(killCall(what, threadId)).catch((error: unknown) => {
+      throw error instanceof ServerRefused && isRefusedByProcedure(error.err) ? refusal : error;
+    });
   }
 }
 

@@ -83,6 +83,11 @@ export class Servers implements Killer {
 
   readonly queryAsPort: Killer['queryAsPort'] = (target, sql) => this.host.accounts.query(target, sql);
 
+  /** Opens another session of the client's account for the occasion. */
+  visitAside<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
+    return this.#opener.visit(target, act);
+  }
+
   /** Uses the client's own session on `target` if it has one, and otherwise opens one for the occasion. */
   async visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
     const sessions = [this.master.session, this.replica.session];

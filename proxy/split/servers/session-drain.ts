@@ -120,7 +120,7 @@ export class SessionDrain {
     try {
       if (!this.#canMove || this.#link.session !== master) return;
       // A statement that failed may have opened a transaction or changed the session without saying so.
-      const rowCountCleared = client.unreported || master.rowCountCleared;
+      const rowCountCleared = client.unreported !== false || master.rowCountCleared;
       await readPendingState(client, master, true);
       if (!this.#canMove) return;
       const results = await askLastResults(master, { rowCountCleared, warns: client.lastStatement.mayHaveWarnings });

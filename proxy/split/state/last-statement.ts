@@ -92,7 +92,7 @@ export class LastStatement {
     this.#countedBy = backend;
   }
 
-  /** The port itself has answered a command with this ERR packet. */
+  /** The port itself has answered a command with this ERR packet. With SQL state 01000, it stands for a warning. */
   refused(err: Buffer): void {
     this.#ownError = err;
     this.#saved = null;

@@ -3,13 +3,21 @@
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import type { TrackedOk } from '../../../mysql/protocol/session-track.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
+import type { ReplyShape } from '../connections/reply.ts';
 import { type Statement, UNKNOWN_STATEMENT } from '../sql/classify.ts';
 import { REPORT_COLLATION, type SessionState } from './session-state.ts';
 
 /** Whether the master has to report something before it runs `statement`, whose answer would hide it. */
-export function mustReadState({ unreported, collation, engines }: SessionState, statement: Statement): boolean {
+export function mustReadState(
+  { unreported, collation }: SessionState,
+  statement: Statement,
+  shape: ReplyShape,
+): boolean {
   if (statement.follows) return false;
-  return engines.pending || collation !== 'reported' || (unreported && statement.selfContained[0] === true);
+  if (collation !== 'reported') return true;
+  // The answer to a prepare hides nothing, and a read cannot change what the prepared text means.
+  if (unreported === 'of reads' && shape === 'prepared') return false;
+  return unreported !== false && statement.selfContained[0] === true;
 }
 
 /** With `keepWarnings`, whatever would clear the warnings waits. Rejects as a query does. */
@@ -20,7 +28,6 @@ export async function readPendingState(
 ): Promise<void> {
   if (state.unreported) learnFromOwnQuery(state, (await master.command(Buffer.from([COMMAND.PING]))).ok);
   if (keepWarnings) return;
-  if (state.engines.pending) await state.engines.restore(master);
   if (state.collation === 'reported') return;
   state.learn(null, (await master.query(REPORT_COLLATION)).ok);
   state.collation = 'reported';

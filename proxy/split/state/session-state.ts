@@ -8,7 +8,6 @@ import { literal } from '../connections/own-sql.ts';
 import type { Statement } from '../sql/classify.ts';
 import type { TextMode } from '../sql/lexer.ts';
 import { ClientTracking } from './client-tracking.ts';
-import { EngineSubstitution } from './engine-substitution.ts';
 import type { LastResults } from './last-results.ts';
 import { LastStatement } from './last-statement.ts';
 import { LostLocks } from './lost-locks.ts';
@@ -46,7 +45,7 @@ export class SessionState {
   /** The client has sent COM_RESET_CONNECTION, which also undoes what the login had set. */
   wasReset = false;
   /** The last result ended with an ERR or EOF packet, which reports no changes. The master's next OK packet does. */
-  unreported = false;
+  unreported: boolean | 'of reads' = false;
   /** SET NAMES and the like change the collation without reporting it. 'guessed': the statement's text gave it. */
   collation: 'reported' | 'guessed' | 'unknown' = 'reported';
   /** Where the value of LAST_INSERT_ID() is. */
@@ -57,7 +56,6 @@ export class SessionState {
   readonly lastStatement = new LastStatement();
   readonly lostLocks = new LostLocks();
   readonly lostVariables = new LostVariables();
-  readonly engines = new EngineSubstitution();
   /** SET NAMES ... COLLATE also sets the collation in the metadata of results, which no variable shows. */
   #resultsCollation = '';
   /** The INITIAL_VARIABLES as assignments, with the values that the session began with. */
@@ -224,8 +222,7 @@ export class SessionState {
   beforeReset(): void {
     this.insertId = 'none';
     this.savedInsertId = null;
-    for (const part of [this.lastStatement, this.lostVariables, this.lostLocks, this.engines, this.tracking])
-      part.reset();
+    for (const part of [this.lastStatement, this.lostVariables, this.lostLocks, this.tracking]) part.reset();
   }
 
   /** Resets the state as COM_RESET_CONNECTION does, which keeps the database. */

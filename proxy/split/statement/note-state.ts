@@ -24,15 +24,26 @@ export const keepsWarnings = ({ payload }: Command): boolean => KEEP_WARNINGS.ha
 
 /** Takes notes on one server's answer to one command. `statement` is null for a command that runs no SQL. */
 export class AnswerNotes {
+  /** It is a plain read, and no replica will get the next one. So the port need not know its position or changes yet. */
+  readonly canWait: boolean;
   readonly #servers: Servers;
   readonly #backend: BackendSession;
   readonly #statement: Statement | null;
   readonly #keepsWarnings: boolean;
+  #warning: Buffer | undefined;
   #results = 0;
   /** Whether the last result listed the server's executed GTIDs. */
   #listed = false;
 
-  constructor(servers: Servers, backend: BackendSession, statement: Statement | null, command: Command) {
+  constructor(
+    servers: Servers,
+    backend: BackendSession,
+    statement: Statement | null,
+    command: Command,
+    warning?: Buffer,
+  ) {
+    this.#warning = warning;
+    this.canWait = servers.host.readsOnMaster && statement?.route === 'read' && command.long === null;
     this.#servers = servers;
     this.#backend = backend;
     this.#statement = statement;
@@ -50,7 +61,8 @@ export class AnswerNotes {
     if (!this.#keepsWarnings) state.lastStatement.counted(ok.warnings);
     if (this.#statement?.keepsFoundRows === false) state.lastStatement.foundRowsOn(this.#backend);
     if (!this.#backend.isMaster) return;
-    if (!complete) state.unreported = true;
+    if (!complete) state.unreported = this.canWait && state.unreported !== true ? 'of reads' : true;
+    if (this.canWait) return;
     const commit = commits.judge(this.#statement, ok, state.whyOnlyMaster !== '');
     if (commit !== 'none') host.floor.acknowledging(commit === 'listed' ? this.#backend.executed : null);
   }
@@ -70,6 +82,9 @@ export class AnswerNotes {
   /** Only the master knows the session's status flags, and only the last statement's server knows its warnings. */
   amend(ok: TrackedOk): TrackedOk {
     const { state } = this.#servers;
+    // The port's warning replaces MySQL's, unless those may be about rows that were changed.
+    if (ok.warnings > 0 && ok.counts[0] !== 0) this.#warning = undefined;
+    if (this.#warning !== undefined) return { ...ok, warnings: 1 };
     const status = this.#backend.isMaster ? ok.status : (ok.status & ~SESSION_STATUS_FLAGS) | state.status;
     const hasOtherCount = this.#keepsWarnings && !state.lastStatement.isCountedBy(this.#backend);
     const warnings = hasOtherCount ? state.lastStatement.warningCount : ok.warnings;
@@ -94,6 +109,7 @@ export class AnswerNotes {
     lastStatement.countedBy(this.#backend.rowCountCleared ? null : this.#backend);
     if (failed) lastStatement.counted(1);
     else if (shape === 'prepared') lastStatement.counted(0);
+    else if (this.#warning !== undefined) lastStatement.refused(this.#warning);
   }
 }
 

@@ -20,13 +20,18 @@ export type Job = Readonly<{
   command: Command;
   /** Adapts the command to the server that gets it. */
   outgoing: (backend: BackendSession) => Outgoing | Promise<Outgoing>;
+  /** Returns a statement that means the same as the command, if there is one. */
+  sql?: () => Buffer | null;
+  /** A warning of the port, as an ERR packet with SQL state 01000. */
+  warning?: Buffer;
   onOk?: (ok: TrackedOk, backend: BackendSession) => void;
   /** For COM_STMT_PREPARE, returns the statement id that the client gets. */
   statementId?: (prepared: Prepared, backend: BackendSession) => number;
 }>;
 
-export const unchanged = (command: Command): Job => ({
+export const unchanged = (command: Command, sql: Buffer | null = null): Job => ({
   command,
+  sql: () => sql,
   outgoing: () => (command.long === null ? command.payload : { statementId: null }),
 });
 
@@ -80,11 +85,13 @@ export class Relay {
       backend.forgetRowCount();
     }
     const short = Buffer.isBuffer(outgoing) && !large;
-    const notes = new AnswerNotes(servers, backend, statement, command);
+    const notes = new AnswerNotes(servers, backend, statement, command, job.warning);
     // Only a read is sure not to ask for a file, and to have no row count that a follow-up would replace.
     const reads = shape === 'rows' || (shape === 'results' && statement?.cost === 'read' && !statement.stepwise);
     const followUp =
-      connection.eofPackets && backend.isMaster ? this.#followUp(backend, notes, reads, short) : undefined;
+      connection.eofPackets && backend.isMaster && !notes.canWait
+        ? this.#followUp(backend, notes, reads, short)
+        : undefined;
     const reply = new Reply({
       shape,
       eofPackets: connection.eofPackets,

@@ -9,11 +9,11 @@ import type { BackendSession } from '../connections/backend-session.ts';
 import type { ClientChannel, Command } from '../connections/client-channel.ts';
 import type { Reply, ReplyShape } from '../connections/reply.ts';
 import { QUERY_INTERRUPTED, ServerRefused, wasInterrupted } from '../connections/server-connection.ts';
+import { isRefusedByProcedure, mayHaveEquivalent } from '../equivalents/find.ts';
 import type { Servers } from '../servers/servers.ts';
 import { SessionOver } from '../servers/session-opener.ts';
 import type { Statement } from '../sql/classify.ts';
-import { isRefusedForEngine } from '../state/engine-substitution.ts';
-import { handOverTracking, learnFromOwnQuery, mustReadState, readPendingState } from '../state/master-reports.ts';
+import { handOverTracking, mustReadState, readPendingState } from '../state/master-reports.ts';
 import { REACH } from '../state/views.ts';
 import {
   chooseReplica,
@@ -30,7 +30,8 @@ import { LostServers } from './lost-servers.ts';
 import { keepsWarnings, mayAskCollation, noteNamedLocks, noteServer, noteText } from './note-state.ts';
 import { OwnAnswers } from './own-answers.ts';
 import { type Job, type Outcome, Relay } from './relay.ts';
-import { hasReached, waitOnMaster, waitOnReplica } from './wait-for-position.ts';
+import { secondTry } from './second-try.ts';
+import { hasReached, masterHasReached, waitOnMaster, waitOnReplica } from './wait-for-position.ts';
 
 /** A replica gives these errors because it is read-only or shutting down. The master may still answer. */
 const REPLICA_ERRORS: ReadonlySet<number> = new Set([1053, 1290, 1836, 3032, 1927]);
@@ -192,7 +193,6 @@ export class Runner {
     const servers = this.#servers;
     const { state } = servers;
     const { command } = job;
-    let substitutesEngine = false;
     let repeats = false;
     for (;;) {
       let master: BackendSession | null = null;
@@ -205,19 +205,22 @@ export class Runner {
         const lost = whatIsLost(servers, statement);
         if (lost !== '') return this.answers.error(command, 1105, 'HY000', lost);
         if (repeats && (await mayHaveWritten(servers, statement, master))) return this.#channel.destroy();
-        if (mustReadState(state, statement)) await readPendingState(state, master, keepsWarnings(command));
+        if (mustReadState(state, statement, shape)) await readPendingState(state, master, keepsWarnings(command));
         if (statement.tracking.length > 0) await handOverTracking(state, master, statement.tracking);
         // A query of ours would clear the warnings or row counts that a statement asks for if it `follows`.
         if (!statement.follows && state.lostVariables.concerns(statement))
           await this.#checkVariables(statement, master);
-        if (!statement.follows && !statement.locksRows) await waitOnMaster(servers, master, statement);
-        if (substitutesEngine) await state.engines.allow(master, (ok) => learnFromOwnQuery(state, ok));
+        if (!statement.follows && !statement.locksRows && !masterHasReached(servers, master))
+          await waitOnMaster(servers, master, statement);
         if (statement.locksTables) servers.tableLocks.take();
         outcome = await this.relay.run(master, shape, statement, job);
         servers.master.locks.mayHaveChanged();
+        const { error, passed } = outcome.reply;
+        if (error !== null && !passed && outcome.kind === 'answered' && mayHaveEquivalent(error))
+          outcome = (await this.#runEquivalent(master, statement, job, error)) ?? outcome;
       } catch (error) {
         if (master !== null && master.lost !== null) {
-          // The server has received nothing of the command.
+          // The server has run nothing of the command.
           servers.master.lostInUse(master);
           if (lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${lostWithMaster}`);
           if (command.long === null) continue;
@@ -237,11 +240,19 @@ export class Runner {
         if (refusal === '') continue;
         return this.answers.error(command, 1053, '08S01', `${outcome.reason}; ${refusal}`);
       }
-      if (substitutesEngine || command.long !== null || !isRefusedForEngine(statement, reply.error)) {
-        return this.#answeredByMaster(master, reply, statement, shape, command);
-      }
-      substitutesEngine = true;
+      return this.#answeredByMaster(master, reply, statement, shape, command);
     }
+  }
+
+  /** Returns null if the statement has no equivalent. Rejects with ServerRefused, or as a query does. */
+  async #runEquivalent(master: BackendSession, statement: Statement, job: Job, err: Buffer): Promise<Outcome | null> {
+    const instead = job.command.long === null ? await secondTry(this.#servers, master, statement, job, err) : null;
+    if (instead === null) return null;
+    const outcome = await this.relay.run(master, 'results', statement, instead);
+    const { error } = outcome.reply;
+    if (error !== null && isRefusedByProcedure(error) && !statement.redefines)
+      throw new ServerRefused('statement', err);
+    return outcome;
   }
 
   async #checkVariables(statement: Statement, master: BackendSession): Promise<void> {
@@ -252,21 +263,26 @@ export class Runner {
     );
   }
 
-  async #answeredByMaster(
+  #answeredByMaster(
     master: BackendSession,
     reply: Reply,
     statement: Statement,
     shape: ReplyShape,
     command: Command,
-  ): Promise<void> {
+  ): Promise<void> | void {
     const servers = this.#servers;
     const failed = reply.error !== null;
     noteText(servers, master, statement, reply.error);
     this.#passError(reply);
     const last = servers.state.lastStatement.serverFor(true);
     if (failed && keepsWarnings(command) && typeof last === 'object' && !last.isMaster)
-      await this.#failOn(last, command);
-    else noteServer(servers, master, shape, command, failed);
+      return this.#failOn(last, command).then(() => this.#askWhatChanged(master, statement));
+    noteServer(servers, master, shape, command, failed);
+    if (statement.namedLocks || mayAskCollation(servers, statement)) return this.#askWhatChanged(master, statement);
+  }
+
+  async #askWhatChanged(master: BackendSession, statement: Statement): Promise<void> {
+    const servers = this.#servers;
     if (mayAskCollation(servers, statement))
       await this.#afterAnswer(master, () => readPendingState(servers.state, master));
     if (statement.namedLocks) await this.#afterAnswer(master, () => noteNamedLocks(servers, master));

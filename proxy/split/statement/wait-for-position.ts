@@ -93,6 +93,10 @@ async function askMaster(servers: Servers): Promise<boolean> {
 
 // --- on the master
 
+/** Most statements find that `waitOnMaster` has nothing to do. This finds that out without a promise. */
+export const masterHasReached = ({ host, position }: Servers, master: BackendSession): boolean =>
+  position.replica === 'reported' && !host.floor.bindsMaster && master.executed.covers(position.seen);
+
 /**
  * A replica can show a transaction while the master still waits for its acknowledgement. So the master too has to reach
  * the client's position and, for a read with consistency `global`, the end of the log. Rejects with UNAVAILABLE.

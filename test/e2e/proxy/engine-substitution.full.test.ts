@@ -32,8 +32,7 @@ describe.runIf(FULL)('a script with its own sql_mode', () => {
     const mode = await who(connection, 'SELECT @@sql_mode AS name');
     await connection.query(sql);
     const [warnings] = await connection.query<RowDataPacket[]>('SHOW WARNINGS');
-    // ALTER TABLE words its warning differently.
-    expect(warnings[0]).toMatchObject({ Level: 'Warning', Code: sql.startsWith('ALTER') ? 1286 : 3161 });
+    expect(warnings[0]).toMatchObject({ Level: 'Warning', Code: 3161 });
     expect(await who(connection, 'SELECT @@sql_mode AS name')).toBe(mode);
     expect(JSON.stringify((await connection.query('SHOW CREATE TABLE made'))[0])).toContain('ENGINE=InnoDB');
   }

@@ -382,6 +382,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
     (mysqld, [, name = '']) => mysqld.write({ [procedureKey(name)]: 'Y' }),
   ],
   [/^SET GLOBAL (partial_revokes|innodb_strict_mode) |@@GLOBAL.partial_revokes AS/, () => []],
+  [/^SELECT SCHEMA_NAME /, () => []],
   [/^WITH RECURSIVE privileged /, () => []],
   [/^SELECT PRIVILEGE_TYPE AS name FROM information_schema/, () => []],
   [

@@ -67,6 +67,7 @@ export abstract class PlainServer {
   readonly startup: MysqldStartup = {
     partialRevokes: false,
     masterSettings: [],
+    sqlMode: [],
     loginFailed: () => {},
     finish: async () => {},
     warnings: async () => [],

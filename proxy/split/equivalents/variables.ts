@@ -1,0 +1,110 @@
+// The equivalent of a SET that needs a privilege which root lacks.
+
+import { shellWord } from '../../../base/text/wording.ts';
+import { splitAtCommas } from '../../../mysql/sql/token-edits.ts';
+import type { Token } from '../../../mysql/sql/tokenizer.ts';
+import { SESSION_VARIABLES } from '../../../mysqld/accounts/admin-procedures.ts';
+import { refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
+import { literal, select } from '../connections/own-sql.ts';
+import { keysOf, NOTHING, ownWarning, type Refused, unquoted, type Verdict } from './equivalent.ts';
+
+/** mysqldump saves sql_log_bin in this variable before it turns that off. */
+const SAVED = '@MYSQLDUMP_TEMP_LOG_BIN';
+const SCOPES = 'GLOBAL|PERSIST|PERSIST_ONLY|SESSION|LOCAL';
+const TARGET = new RegExp(`^(?:(${SCOPES}) |(@ @ )(?:(${SCOPES}) \\. )?)?(\\w+(?: \\. \\w+)?) (?:: )?= `);
+const LOG_BIN_REMEDY =
+  'Every change has to reach the other nodes. Remove this statement, or load the file with phxsql import.';
+
+type Assignment = Readonly<{ name: string; isGlobal: boolean; value: readonly Token[]; text: string }>;
+
+export async function set(refused: Refused): Promise<Verdict> {
+  const ofDump = await inDump(refused);
+  if (ofDump !== null) return ofDump;
+  const all = assignmentsIn(refused);
+  const calls: string[] = [];
+  const others: string[] = [];
+  for (const assignment of all) {
+    const { name, isGlobal, text } = assignment;
+    const hasProcedure = !isGlobal && Object.hasOwn(SESSION_VARIABLES, name);
+    if (name === '' || !(isGlobal || hasProcedure || name === 'sql_log_bin' || all.length === 1)) {
+      others.push(text);
+      continue;
+    }
+    const wanted = await wantedValue(refused, assignment);
+    const present = await evaluate(refused, `@@${isGlobal ? 'GLOBAL' : 'SESSION'}.${name}`);
+    const isOnlyOne = all.filter((other) => other.name === name && other.isGlobal === isGlobal).length === 1;
+    if (isOnlyOne && wanted !== null && present !== null && isSameValue(wanted, present)) continue;
+    if (isGlobal) return { remedy: globalRemedy(assignment, wanted) };
+    if (name === 'sql_log_bin') return { remedy: LOG_BIN_REMEDY };
+    if (!hasProcedure || wanted === null) return null;
+    calls.push(`CALL mysql.phxsql_set_session(${literal(name)}, ${literal(wanted)})`);
+  }
+  if (others.length === all.length) return null;
+  // The other assignments run last, and must not see the new values, as in `SET @old = @@x, x = 0`.
+  const saving = others.filter((text) => /^@\w+\s*:?=\s*@@[\w.]+$/.test(text));
+  const rest = others.filter((text) => !saving.includes(text));
+  if (calls.length > 0 && rest.some((text) => /@@(?!(session\.|global\.)?sql_mode\b)/i.test(text.replace(/^@@/, ''))))
+    return null;
+  return {
+    before: [...saving.map((text) => `SET ${text}`), ...calls],
+    sql: rest.length === 0 ? NOTHING : Buffer.from(`SET ${rest.join(', ')}`, 'latin1'),
+  };
+}
+
+/** Nobody has chosen the lines that mysqldump writes by default. The author of any other may rely on them. */
+async function inDump(refused: Refused): Promise<Verdict> {
+  const keys = keysOf(refused.tokens).replaceAll(' ', '');
+  const turnsOff = keys === 'SET@@SESSION.SQL_LOG_BIN=0';
+  const turnsOn = keys === `SET@@SESSION.SQL_LOG_BIN=${SAVED}`;
+  if (!turnsOff && !turnsOn && !keys.startsWith("SET@@GLOBAL.GTID_PURGED='")) return null;
+  const saved = await evaluate(refused, SAVED);
+  // The word means the same as the 1 that was saved, and shows that the dump has ended. Its GTIDs may still follow.
+  if (saved !== '1' && (turnsOff || saved !== 'ON')) return null;
+  if (turnsOn) return { sql: `SET ${SAVED} = ${literal('ON')}` };
+  return { sql: NOTHING, warning: ownWarning('This dump is replicated to all nodes, and its GTIDs are left out.') };
+}
+
+/** `name` is '' for anything but a system variable. A keyword for the scope also counts for later assignments. */
+function assignmentsIn(refused: Refused): readonly Assignment[] {
+  let carried = 'SESSION';
+  return splitAtCommas(refused.tokens.slice(1)).map((tokens) => {
+    const words = tokens.map((token) => (token.kind === 'name' ? unquoted(refused, token) : token.key || "'"));
+    const [target = '', keyword, at, scope = 'SESSION', name = ''] = TARGET.exec(words.join(' ')) ?? [];
+    carried = keyword ?? carried;
+    return {
+      name: name.replaceAll(' ', '').toLowerCase(),
+      isGlobal: !['SESSION', 'LOCAL'].includes(at === undefined ? carried : scope),
+      value: tokens.slice(target.split(' ').length - 1),
+      text: refused.sql.toString('latin1', tokens[0]?.from, tokens.at(-1)?.to),
+    };
+  });
+}
+
+/** Returns null for an expression that may do more than give a value. */
+async function wantedValue(refused: Refused, { name, isGlobal, value }: Assignment): Promise<string | null> {
+  const text = keysOf(value).replaceAll(/ (?=\W)|(?<=\W) /g, '');
+  if (text === 'DEFAULT') return isGlobal ? null : evaluate(refused, `@@GLOBAL.${name}`);
+  if (/^(@@?[\w.]+|TRUE|FALSE|-?\d+([.*+]\d+)*)$/.test(text)) return evaluate(refused, text);
+  return value.length === 1 && text !== 'NULL' ? unquoted(refused, value[0]) : null;
+}
+
+const evaluate = async ({ ask }: Refused, expression: string): Promise<string | null> =>
+  (await ask(select([expression])))[0]?.[0] ?? null;
+
+/** MySQL shows a switch as 0 or 1, and the members of a set in upper case and in its own order. */
+function isSameValue(wanted: string, present: string): boolean {
+  const isNumber = (text: string): boolean => /^-?\d{1,15}(\.\d+)?$/.test(text);
+  const number = wanted.replace(/^ON$/i, '1').replace(/^OFF$/i, '0');
+  if (isNumber(number) && isNumber(present)) return Number(number) === Number(present);
+  const members = (text: string): string => text.toUpperCase().split(',').sort().join();
+  return wanted === present || (/^[\w,-]+$/.test(present) && members(wanted) === members(present));
+}
+
+function globalRemedy({ name, value }: Assignment, wanted: string | null): string {
+  const reason = refusalOf(name, wanted ?? '');
+  if (reason !== null) return `${name} cannot be changed (${reason}). Remove this statement.`;
+  const option = `mysqld.${name === 'time_zone' ? 'default_time_zone' : name}`;
+  const command =
+    keysOf(value) === 'DEFAULT' ? `unset ${option}` : `set ${shellWord(`${option}=${wanted ?? 'VALUE'}`)}`;
+  return `To change it on all nodes, run: phxsql config ${command}`;
+}
