@@ -40,6 +40,8 @@ export type Pace = Readonly<{
   rate?: number;
   /** Every statement commits by itself, so that the statement-aware port can send the reads to replicas. */
   autocommit?: true;
+  /** Statements are sent as text, and not prepared. */
+  text?: boolean;
 }>;
 
 /**
@@ -52,7 +54,7 @@ export async function measure(
   threads: number,
   seconds: number,
   tables: Tables = USUAL_TABLES,
-  { rate = 0, autocommit }: Pace = {},
+  { rate = 0, autocommit, text }: Pace = {},
   onConnected: () => void = () => {},
 ): Promise<SysbenchResult> {
   const args = [
@@ -63,6 +65,7 @@ export async function measure(
     `--rate=${rate}`,
     '--percentile=99',
     '--histogram=on',
+    ...(text ? ['--db-ps-mode=disable'] : []),
     // Without transactions, two threads may insert the same row after they have deleted it.
     ...(autocommit ? ['--skip-trx=on', '--mysql-ignore-errors=1062,1213,1205'] : []),
     'run',

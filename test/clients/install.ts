@@ -107,11 +107,25 @@ async function go(program: string): Promise<readonly string[]> {
   return [join(dir, 'client')];
 }
 
-/** Unpacks Debian's package without installing it, which would bring a web server. Returns the command line. */
-export async function installWordPress(): Promise<readonly string[]> {
-  const dir = await cached('wordpress', [], async (dir) => {
-    await run(dir, 'apt-get', 'download', 'wordpress');
-    await run(dir, 'dpkg-deb', '--extract', readdirSync(dir)[0] ?? '', '.');
+/** Unpacks Debian's packages without installing them, which would start servers. Returns their root. */
+export const unpackDebian = (...packages: readonly [string, ...string[]]): Promise<string> =>
+  cached(packages[0], [], async (dir) => {
+    await run(dir, 'apt-get', 'download', ...packages);
+    for (const file of readdirSync(dir)) await run(dir, 'dpkg-deb', '--extract', file, '.');
   });
-  return [...PHP, ...NO_NETWORK, source('php/wordpress.php'), join(dir, 'usr/share/wordpress')];
+
+/** Returns the path of the package's program. */
+export async function fromCondaForge(name: string, version: string): Promise<string> {
+  const create = ['create', '--yes', '--no-deps', '--override-channels', '--channel', 'conda-forge', '--prefix'];
+  const dir = await cached(`${name}-${version}`, [], (dir) =>
+    run(dir, 'micromamba', ...create, join(dir, 'env'), `${name}=${version}`),
+  );
+  return join(dir, 'env/bin', name);
+}
+
+export const OFFLINE_PHP: readonly string[] = [...PHP, ...NO_NETWORK];
+
+/** Returns its command line. */
+export async function installWordPress(): Promise<readonly string[]> {
+  return [...OFFLINE_PHP, source('php/wordpress.php'), join(await unpackDebian('wordpress'), 'usr/share/wordpress')];
 }
