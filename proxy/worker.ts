@@ -31,7 +31,14 @@ const OTHER_WORKERS_MS = 250;
 export type ProxyWorkerOptions = Readonly<{
   self: NodeAddress;
   /** Port 0 takes any free port, which tests use. */
-  listen: Readonly<{ host: string; rw: number; ro: number; split?: number; extraRw?: number | undefined }>;
+  listen: Readonly<{
+    host: string;
+    rw: number;
+    ro: number;
+    split?: number;
+    extraRw?: number | undefined;
+    extraSplit?: number | undefined;
+  }>;
   limits: ProxyLimits;
   /** Networks whose connections begin with a PROXY header. */
   headersFrom?: readonly string[];
@@ -111,6 +118,7 @@ export class ProxyWorker implements AsyncDisposable {
       if (listen.extraRw !== undefined) await this.#rw.listen(listen.host, listen.extraRw);
       this.#roPort = await this.#ro.listen(listen.host, listen.ro);
       if (this.#split !== null) this.#splitPort = await this.#split.listen(listen.host, listen.split ?? 0);
+      if (listen.extraSplit !== undefined) await this.#split?.listen(listen.host, listen.extraSplit);
     } catch (error) {
       await this.close();
       throw error;

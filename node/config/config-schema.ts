@@ -220,6 +220,9 @@ export const proxySchema = z.strictObject({
       "Passes the client's address to mysqld in a PROXY header. Only Percona Server accepts that, from the hosts in proxy_protocol_networks in [mysqld]. It then refuses connections without a header from those hosts, so phxsql verify and CLONE fail there. A node that lost its data can clone only from a mysqld that was restarted without proxy_protocol_networks.",
     ),
   extra_rw_port: port.optional().describe('A second number for the read-write port, for clients that expect 3306.'),
+  extra_split_port: port
+    .optional()
+    .describe('A second number for the statement-aware port. It may take that of `extra_rw_port`.'),
   batch_scheduling: z
     .boolean()
     .default(true)

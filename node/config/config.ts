@@ -254,7 +254,8 @@ function localAddressOf(listen: string): string {
 function proxyConfig({ proxy }: DerivedConfig) {
   return {
     workers: proxy.workers,
-    extraRwPort: proxy.extra_rw_port,
+    extraRwPort: proxy.extra_rw_port === proxy.extra_split_port ? undefined : proxy.extra_rw_port,
+    extraSplitPort: proxy.extra_split_port,
     batchScheduling: proxy.batch_scheduling,
     limits: {
       connectionsMax: proxy.max_connections,
@@ -304,10 +305,14 @@ function nodeFaults(raw: ConfigFile): string[] {
     if (badHost !== null) faults.push(`nodes[${i + 1}].host: ${badHost}`);
     if (ids.has(node.id)) faults.push(`nodes: id ${node.id} is given twice`);
     ids.add(node.id);
+    if (node.id === raw.node && node.split === undefined && raw.proxy.extra_split_port !== undefined)
+      faults.push('proxy.extra_split_port: this node has no statement-aware port. Give it `split` in [[nodes]]');
     for (const what of ['rw', 'ro', 'split', 'dump', 'rpc', 'mysql', 'http'] as const) {
       if (node[what] === undefined) continue;
       if (what !== 'rw' && node[what] === raw.proxy.extra_rw_port)
         faults.push(`proxy.extra_rw_port: ${node[what]} is the ${what} port of node ${node.id}`);
+      if (node[what] === raw.proxy.extra_split_port)
+        faults.push(`proxy.extra_split_port: ${node[what]} is the ${what} port of node ${node.id}`);
       const address = rpcAddress({ host: node.host, rpc: node[what] });
       const other = taken.get(address);
       if (other !== undefined)

@@ -41,6 +41,7 @@ export async function runProxy(): Promise<void> {
       rw,
       ro,
       extraRw: config.proxy.extraRwPort,
+      extraSplit: config.proxy.extraSplitPort,
       ...(split === undefined ? {} : { split }),
     },
     limits: live.part(({ proxy }) => ({ ...DEFAULT_PROXY_LIMITS, ...proxy.limits })),
