@@ -21,7 +21,7 @@ RUN set -eu; \
       mysql='mysql-server-core mysql-client-core'; \
     fi; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      bzip2 ca-certificates tini tzdata util-linux xz-utils zstd $mysql; \
+      bzip2 ca-certificates sudo tini tzdata util-linux xz-utils zstd $mysql; \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/apt /var/log/dpkg.log; \
     # Remove 90 MB of tools that a node does not use. The usual clients and mysql_tzinfo_to_sql stay.
     cd /usr/bin; rm -f myisam* mysql_config_editor mysql_migrate_keyring mysql_secure_installation \
@@ -59,21 +59,24 @@ COPY package.json package-lock.json ./
 RUN npm pkg set --json 'devDependencies={"esbuild":"*"}' && npm ci --ignore-scripts --no-audit --no-fund && \
     rm -rf ~/.npm /tmp/* node_modules/@*/*/dist-types
 COPY . .
-RUN node --eval "require('./deploy/app-files.ts').buildApp('/app')" && chmod -R a+rX /app deploy/container
+RUN node --eval "require('./deploy/app-files.ts').buildApp('/app')" && chmod -R a+rX /app && chmod -R 0755 deploy/container
 
 FROM system
 COPY --from=tools /runtime /opt
 RUN set -eu; \
     ln -s /opt/node/bin/node /usr/bin/node; \
-    ln -s /usr/lib/phxsql/bin/phxsql.js /usr/local/bin/phxsql; \
-    # mysqld's socket is private, so `mysql -h localhost` goes to port 3306.
-    printf '[client]\nprotocol=tcp\n' > /etc/my.cnf; \
+    ln -s /usr/libexec/phxsql/phxsql.sh /usr/local/bin/phxsql; \
+    # mysqld's socket is private, so `mysql -h localhost` goes to port 3306. As in the official image, the default user
+    # is root, and a dump has no GTIDs, for which it would need more privileges.
+    printf '[client]\nprotocol=tcp\nuser=root\n[mysqldump]\nset-gtid-purged=OFF\n' > /etc/my.cnf; \
+    printf 'Defaults !fqdn, !use_pty, !syslog\nphxsql ALL = (root) NOPASSWD: /usr/libexec/phxsql/own-volumes.sh\n' > /etc/sudoers; \
     rm -rf /etc/mysql/conf.d; mkdir -p /docker-entrypoint-initdb.d /etc/mysql/conf.d; \
     # Empty volumes take their owner and mode from these directories.
-    install -d -o phxsql -g phxsql -m 0700 /var/lib/phxsql /var/cache/phxsql /etc/phxsql /passwords /backups /setup \
+    install -d -o phxsql -g phxsql -m 1777 /var/lib/phxsql /var/lib/mysql; \
+    install -d -o phxsql -g phxsql -m 0700 /var/cache/phxsql /etc/phxsql /passwords /backups /setup \
       $(seq -f /setup/node-%g 9)
 
-ENV PHXSQL_CONFIG=/etc/phxsql/node.toml PHXSQL_CACHE=/var/cache/phxsql PATH=$PATH:/opt/mysql/bin
+ENV PHXSQL_IN_CONTAINER=1 PHXSQL_CONFIG=/etc/phxsql/node.toml PHXSQL_CACHE=/var/cache/phxsql PATH=$PATH:/opt/mysql/bin
 USER phxsql
 WORKDIR /var/lib/phxsql
 VOLUME /var/lib/phxsql

@@ -7,6 +7,9 @@ x-node: &node
   environment:
     PHXSQL_SERVER_MEMORY: ${PHXSQL_SERVER_MEMORY:-1G}
     PHXSQL_PROXY_EXTRA_RW_PORT: 3306
+    # With 3306 here, that port is statement-aware. Its clients are spread over the nodes, so they read on the master.
+    PHXSQL_PROXY_EXTRA_SPLIT_PORT:
+    PHXSQL_SPLIT_READS: ${PHXSQL_PROXY_EXTRA_SPLIT_PORT:+master}
     PHXSQL_COMPOSE: node
   depends_on:
     setup: { condition: service_completed_successfully }
@@ -34,7 +37,7 @@ services:
   node4:
     <<: *node
     hostname: node4
-    volumes: ["node4-keys:/etc/phxsql:ro", "node4-data:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
+    volumes: ["node4-keys:/etc/phxsql:ro", "${PHXSQL_NODE4_DATA:-node4-data}:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
     ports:
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE4_RW:-54351}:54321"
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE4_RO:-54352}:54322"
@@ -44,7 +47,7 @@ services:
   node5:
     <<: *node
     hostname: node5
-    volumes: ["node5-keys:/etc/phxsql:ro", "node5-data:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
+    volumes: ["node5-keys:/etc/phxsql:ro", "${PHXSQL_NODE5_DATA:-node5-data}:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
     ports:
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE5_RW:-54361}:54321"
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE5_RO:-54362}:54322"

@@ -18,6 +18,9 @@ x-node: &node
     # The nodes share one machine, so each sizes MySQL for this much of its memory.
     PHXSQL_SERVER_MEMORY: ${PHXSQL_SERVER_MEMORY:-1G}
     PHXSQL_PROXY_EXTRA_RW_PORT: 3306
+    # With 3306 here, that port is statement-aware. Its clients are spread over the nodes, so they read on the master.
+    PHXSQL_PROXY_EXTRA_SPLIT_PORT:
+    PHXSQL_SPLIT_READS: ${PHXSQL_PROXY_EXTRA_SPLIT_PORT:+master}
     PHXSQL_COMPOSE: node
   depends_on:
     setup: { condition: service_completed_successfully }
@@ -42,6 +45,7 @@ services:
     environment:
       PHXSQL_COMPOSE: setup
       # These come from your shell or your .env file.
+      PHXSQL_MYSQL_SERIES:
       PHXSQL_ROOT_PASSWORD:
       MYSQL_ROOT_PASSWORD:
       MYSQL_ROOT_PASSWORD_FILE:
@@ -72,7 +76,7 @@ services:
       - setup:/setup
       - passwords:/passwords
       # A new cluster's first data is prepared here, and the other nodes copy it.
-      - node1-data:/var/lib/phxsql
+      - ${PHXSQL_NODE1_DATA:-node1-data}:/var/lib/phxsql
       - node1-keys:/setup/node-1
       - node2-keys:/setup/node-2
       - node3-keys:/setup/node-3
@@ -80,7 +84,7 @@ services:
   node1:
     <<: *node
     hostname: node1
-    volumes: ["node1-keys:/etc/phxsql:ro", "node1-data:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
+    volumes: ["node1-keys:/etc/phxsql:ro", "${PHXSQL_NODE1_DATA:-node1-data}:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
     ports:
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE1_RW:-54321}:54321"
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE1_RO:-54322}:54322"
@@ -90,7 +94,7 @@ services:
   node2:
     <<: *node
     hostname: node2
-    volumes: ["node2-keys:/etc/phxsql:ro", "node2-data:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
+    volumes: ["node2-keys:/etc/phxsql:ro", "${PHXSQL_NODE2_DATA:-node2-data}:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
     ports:
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE2_RW:-54331}:54321"
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE2_RO:-54332}:54322"
@@ -100,7 +104,7 @@ services:
   node3:
     <<: *node
     hostname: node3
-    volumes: ["node3-keys:/etc/phxsql:ro", "node3-data:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
+    volumes: ["node3-keys:/etc/phxsql:ro", "${PHXSQL_NODE3_DATA:-node3-data}:/var/lib/phxsql", "passwords:/passwords", "backups:/backups"]
     ports:
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE3_RW:-54341}:54321"
       - "${PHXSQL_LISTEN:-127.0.0.1}:${PHXSQL_NODE3_RO:-54342}:54322"

@@ -40,12 +40,16 @@ export function parsePassword(text: string, path: string): string {
   );
 }
 
+/** A password file ends with this line if a container was given MYSQL_ALLOW_EMPTY_PASSWORD. */
+export const NO_PASSWORD_LINE = '# Root was created without a password.';
+
 /**
  * The passwords that an account made from this file may have, the likeliest first. Release 0.1.0 took everything but
  * the last line break, so an account that it made may have a byte order mark, a comment or a space in its password.
  */
 export function possiblePasswords(bytes: Uint8Array, path: string): readonly string[] {
   const verbatim = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes).replace(/\r?\n$/, '');
+  if (verbatim.endsWith(`\n${NO_PASSWORD_LINE}`)) return ['', parsePassword(verbatim, path)];
   try {
     return [...new Set([parsePassword(decodeText(bytes), path), verbatim])];
   } catch (error) {

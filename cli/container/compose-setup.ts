@@ -2,7 +2,7 @@
 // For a new cluster it may also give node 1 its first data. That node then starts alone, and the others join it.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, globSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
 import { PhxError } from '../../base/errors.ts';
@@ -17,13 +17,15 @@ import { caDirOf } from '../../node/pki/paths.ts';
 import { DirLock } from '../../node/process/dir-lock.ts';
 import { configFileOf, nodeDirOf } from '../local/cluster-dir.ts';
 import { say } from '../output.ts';
+import { adoptOfficialVolume, checkOfficialVolume, imageMysqld } from './adopt-volume.ts';
 import { createFirstData } from './first-data.ts';
 import { initScripts, reportUnfinishedStep, stepIn } from './init-scripts.ts';
 import { checkOptions, warnOfUnusedFiles } from './mounted-options.ts';
-import { DATA_DIR, hasInDataDir, OPTIONS_DIR, refuseMysqlVolume, stepFileIn } from './places.ts';
+import { ADOPTION_MARK, DATA_DIR, FIRST_DATA_MARK, hasInDataDir, OPTIONS_DIR, stepFileIn } from './places.ts';
 import { forgetPasswords, recordPresentPassword, sharePasswords } from './shared-passwords.ts';
 import { recordTimeZone, timeZoneIn } from './time-zone.ts';
-import { givenVariables, readVariables } from './variables.ts';
+import { givenVariables, noteEmptyPassword, readVariables } from './variables.ts';
+import { checkVolumes } from './volumes.ts';
 
 const OUT = '/setup';
 const FIRST_CONFIG = configFileOf(OUT, 1);
@@ -36,15 +38,24 @@ const INIT_FOR_RESTORE = [
   `--out=${OUT}`,
   '--root-password-file=/run/secrets/root_password',
 ];
+/** Each node chooses its own, so `phxsql init` need not warn that it is left out of their files. */
+const WITHOUT_DATA_DIR = { PHXSQL_DATA_DIR: '' };
 
-const configFiles = (): readonly string[] => globSync(join(OUT, 'node-*', 'node.toml'));
+const configFiles = (): readonly string[] => globSync(join(OUT, 'node-*', 'node.toml')).sort();
 
 /** `args` are those of `phxsql init` or `phxsql restore`. */
 export async function runSetup(task: 'init' | 'restore', args: readonly string[]): Promise<void> {
   if (args.includes('--help') || args.includes('-h')) return phxsql([task, ...args]);
-  refuseMysqlVolume();
+  const adopts = checkVolumes('setup');
+  if (adopts && (task === 'restore' || !isNew())) {
+    throw new PhxError('DIR_FOREIGN', 'Only a new, empty cluster can adopt the data in /var/lib/mysql.', {
+      hint: 'Remove that mount, or use a Compose project that has no cluster yet.',
+    });
+  }
+  if (adopts) await checkOfficialVolume();
+  await checkSeries();
   await using _lock = await DirLock.take(OUT, () => null);
-  if (isNew()) await createCluster(task, args);
+  if (isNew()) await createCluster(task, args, adopts || existsSync(ADOPTION_MARK));
   else if (task === 'init') updateCluster(args);
   else {
     throw new PhxError('DIR_FOREIGN', 'Cannot restore, because this Compose project has a cluster.', {
@@ -63,7 +74,7 @@ export async function runSetup(task: 'init' | 'restore', args: readonly string[]
 /** One volume that was lost does not make a cluster new. */
 function isNew(): boolean {
   if (hasInDataDir('store')) return false;
-  if (existsSync(STEP_FILE)) return true;
+  if (existsSync(STEP_FILE) || (existsSync(FIRST_DATA_MARK) && !hasInDataDir('mysql'))) return true;
   return !hasInDataDir('mysql') && configFiles().length === 0 && !existsSync(join(OUT, 'cluster.json'));
 }
 
@@ -72,11 +83,39 @@ function updateCluster(args: readonly string[]): void {
   if (unused.length > 0) say(`The cluster exists already, so these have no effect: ${unused.join(', ')}.`);
   if (optionFiles().length > 0) say('Change its settings with `phxsql config set`.');
   warnOfUnusedFiles(optionFiles(), 'Change the settings of a cluster with `phxsql config set`.');
+  if (!existsSync(join(caDirOf(OUT), 'secret')) && !mayReplaceAuthority()) return;
   recordPresentPassword(caDirOf(OUT));
-  phxsql(['init', ...args]);
+  phxsql(['init', ...args], WITHOUT_DATA_DIR);
 }
 
-async function createCluster(task: 'init' | 'restore', args: readonly string[]): Promise<void> {
+/** The volume `setup` is gone. Running nodes would not trust a new authority, and the data needs the old secret. */
+function mayReplaceAuthority(): boolean {
+  const [secret] = globSync(join(OUT, 'node-*', 'secret'));
+  if (secret !== undefined && !process.env['PHXSQL_NEW_AUTHORITY']) {
+    say(
+      'warning: the volume `setup` with the certificate authority is gone. The nodes keep their secret and certificates, but ' +
+        'none can be renewed or added. For a new authority, run `docker compose down`, and then ' +
+        '`docker compose run --rm -e PHXSQL_NEW_AUTHORITY=1 setup`.',
+    );
+    return false;
+  }
+  say('warning: the nodes get a new certificate authority. Clients that check certificates need the new ca.pem.');
+  mkdirSync(caDirOf(OUT), { recursive: true, mode: 0o700 });
+  if (secret !== undefined) writeAtomically(join(caDirOf(OUT), 'secret'), readFileSync(secret, 'utf8'), 'durable');
+  return true;
+}
+
+/** Compose builds the image only if it is missing. */
+async function checkSeries(): Promise<void> {
+  const wanted = process.env['PHXSQL_MYSQL_SERIES'];
+  const version = wanted ? (await imageMysqld()).version : null;
+  if (version === null || version.startsWith(`${wanted}.`)) return;
+  const problem = `PHXSQL_MYSQL_SERIES is ${wanted}, but the image has MySQL ${version}.`;
+  if (isNew()) throw new PhxError('CONFIG_INVALID', problem, { hint: 'Run `docker compose build` first.' });
+  say(`warning: ${problem} Read docs/UPGRADE.md before you build another.`);
+}
+
+async function createCluster(task: 'init' | 'restore', args: readonly string[], adopts: boolean): Promise<void> {
   const restores = task === 'restore';
   if (!restores && stepIn(STEP_FILE) === RESTORE_STEP) {
     throw new PhxError('CONFIG_INVALID', 'The restore into this Compose project did not finish.', {
@@ -94,20 +133,25 @@ async function createCluster(task: 'init' | 'restore', args: readonly string[]):
   writeAtomically(STEP_FILE, restores ? RESTORE_STEP : '', 'durable');
   removeLastAttempt();
   phxsql(['init', ...settingsFlag(), ...(restores ? INIT_FOR_RESTORE : args)], {
+    ...WITHOUT_DATA_DIR,
     PHXSQL_ROOT_PASSWORD: variables.rootPassword,
   });
   for (const file of configFiles()) recordTimeZone(dirname(file), process.env['TZ'] ?? '');
   const config = readNodeConfig(FIRST_CONFIG);
-  if (variables.rootPassword === '') say("Root's password is in /etc/phxsql/root.password on each node.");
+  if (variables.hasEmptyPassword && !restores) noteEmptyPassword(config.rootPasswordFile);
+  else if (variables.rootPassword === '') say("Root's password is in /etc/phxsql/root.password on each node.");
   else if (readFileSync(config.rootPasswordFile, 'utf8').trim() !== variables.rootPassword) {
     throw new PhxError(
       'CONFIG_INVALID',
       'PHXSQL_ROOT_PASSWORD_FILE and the environment give root different passwords.',
     );
   }
-  if (restores || givenVariables(process.env).length > 0 || initScripts().length > 0) {
+  if (restores || adopts || givenVariables(process.env).length > 0 || initScripts().length > 0) {
+    mkdirSync(DATA_DIR, { recursive: true, mode: 0o700 });
     if (restores) restoreFirstNode(args);
+    else if (adopts) await adoptOfficialVolume(config);
     else await createFirstData(config, variables, STEP_FILE);
+    writeAtomically(FIRST_DATA_MARK, '', 'durable');
     for (const file of configFiles().filter((each) => each !== FIRST_CONFIG)) {
       writeAtomically(file, `${readFileSync(file, 'utf8')}\n[join]\nkind = "voter"\n`, 'durable');
     }
@@ -122,8 +166,8 @@ function removeLastAttempt(): void {
   for (const path of [
     ...configFiles(),
     join(OUT, 'cluster.json'),
-    adoptedFileOf(DATA_DIR),
-    nodePaths(DATA_DIR).datadir,
+    FIRST_DATA_MARK,
+    ...(existsSync(ADOPTION_MARK) ? [] : [adoptedFileOf(DATA_DIR), nodePaths(DATA_DIR).datadir]),
   ]) {
     rmSync(path, { recursive: true, force: true });
   }

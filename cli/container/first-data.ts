@@ -8,14 +8,17 @@ import { silentLogger } from '../../base/ports.ts';
 import { syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { firstAccountStatements } from '../../mysqld/accounts/first-account.ts';
-import { serverFaults } from '../../mysqld/datadir/adoption.ts';
+import { FOREIGN_TABLES_SQL, serverFaults } from '../../mysqld/datadir/adoption.ts';
 import { changeAccounts, factsOf, removeOwnBinlog, startArgs } from '../../mysqld/host/adopt-datadir.ts';
 import { type AdoptedFile, adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
 import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { installComponents } from '../../mysqld/objects/server-objects.ts';
+import { MARK_FOR_SUBSTITUTION } from '../../mysqld/settings/engine-substitution.ts';
 import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
 import { AGENT_SQL_MODE, sqlText } from '../../mysqld/sql-text.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
@@ -31,11 +34,17 @@ import type { Variables } from './variables.ts';
 /** In the official image, LOAD DATA INFILE reads from here. */
 const FILES_DIR = '/var/lib/mysql-files';
 
+const GTIDS_ON = [
+  'SET GLOBAL enforce_gtid_consistency = ON',
+  ...['OFF_PERMISSIVE', 'ON_PERMISSIVE', 'ON'].map((mode) => `SET GLOBAL gtid_mode = ${mode}`),
+];
+
 /** The node must have no data. Its data directory appears complete or not at all. */
 export async function createFirstData(config: NodeConfig, given: Variables, stepFile: string): Promise<void> {
   const { dataDir, mysqld: settings, rootPasswordFile } = config;
   const { partialRevokes } = config.server;
-  const variables = { ...given, rootPassword: parsePassword(readText(rootPasswordFile), rootPasswordFile) };
+  const rootPassword = given.hasEmptyPassword ? '' : parsePassword(readText(rootPasswordFile), rootPasswordFile);
+  const variables = { ...given, rootPassword };
   const install = await findMysqld({ env: process.env, progress: say, download: false });
   requireNoFaults(await checkMysqldSettings([config], async () => install), say);
   const node = firstNode(dataDir, install, config.security.clusterSecret, settings, partialRevokes);
@@ -49,20 +58,36 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
     ...ddlArgs(settings),
     `--partial-revokes=${partialRevokes ? 'ON' : 'OFF'}`,
     ...(existsSync(FILES_DIR) ? [`--secure-file-priv=${FILES_DIR}`] : []),
+    // Scripts may use any engine, in any order. Their tables are converted afterwards.
+    '--disabled-storage-engines=',
+    '--gtid-mode=OFF',
+    '--enforce-gtid-consistency=OFF',
     '--local-infile=ON',
     '--event-scheduler=OFF',
     // The clean shutdown syncs the data.
     '--sync-binlog=0',
     '--innodb-flush-log-at-trx-commit=0',
   ];
-  const server = await OfflineServer.start({ ...node, datadir, args, account: node.agentAccount });
+  let server = await OfflineServer.start({ ...node, datadir, args, account: node.agentAccount });
   try {
     await server.query(`SET sql_mode = '${AGENT_SQL_MODE}', autocommit = 1`);
     await createAccounts(server, variables, partialRevokes);
+    for (const sql of MARK_FOR_SUBSTITUTION) await server.query(sql);
     for (const missing of await installComponents((sql) => server.query(sql), config.server, install.version)) {
       say(`warning: ${missing}`);
     }
     await runInitScripts(server.login.socketPath, variables, stepFile);
+    await convertToInnodb(server);
+    if ((await server.query('FLUSH PRIVILEGES').catch(() => null)) === null) {
+      say(
+        "A script has loaded the schema mysql of another version, so MySQL upgrades it. Root has that dump's password.",
+      );
+      await server.stop();
+      const upgrade = [...args, '--skip-log-bin', '--upgrade=FORCE'];
+      await (await OfflineServer.start({ ...node, datadir, args: upgrade, withGrantTables: true })).stop();
+      server = await OfflineServer.start({ ...node, datadir, args });
+    }
+    for (const sql of [...GTIDS_ON, 'FLUSH PRIVILEGES']) await server.query(sql);
     const faults = serverFaults(await factsOf(server, GtidSet.EMPTY)).map(({ what, todo }) => `${what} (${todo})`);
     if (faults.length > 0) {
       throw new PhxError('MYSQL_UNSUITABLE', `A cluster cannot use what the scripts have made: ${faults.join('; ')}`);
@@ -80,6 +105,21 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
   } finally {
     await server.kill();
     await rm(datadir, { recursive: true, force: true });
+  }
+}
+
+/** A MERGE table comes first, because it can read only MyISAM tables. */
+async function convertToInnodb(server: OfflineServer): Promise<void> {
+  const isMerge = (row: Row): number => Number(/^MRG/.test(String(row['engine'])));
+  const tables = (await server.query(FOREIGN_TABLES_SQL)).toSorted((a, b) => isMerge(b) - isMerge(a));
+  for (const { name, engine, db, tab } of tables) {
+    const table = `${quotedName(String(db))}.${quotedName(String(tab))}`;
+    await server
+      .query(`ALTER TABLE ${table} ENGINE = InnoDB ROW_FORMAT = DEFAULT KEY_BLOCK_SIZE = 0`)
+      .catch((error: unknown) => {
+        throw new PhxError('MYSQL_UNSUITABLE', `The table ${name} cannot become InnoDB: ${reasonOf(error)}`);
+      });
+    say(`warning: the table ${name} was ${engine}, and is InnoDB now.`);
   }
 }
 

@@ -8,7 +8,7 @@ import { variableName } from '../../node/config/mysqld/option-names.ts';
 import { readText } from '../../node/config/secret-file.ts';
 import { parseMounts } from '../../node/process/host-checks.ts';
 import { say } from '../output.ts';
-import { DATA_DIR, OPTIONS_DIR, SCRIPTS_DIR } from './places.ts';
+import { DATA_DIR, MYSQL_VOLUME, OPTIONS_DIR, SCRIPTS_DIR } from './places.ts';
 
 /** People mount option files in these places for the images of MySQL. */
 const USUAL_FILES = [
@@ -64,7 +64,7 @@ export function checkOptions(data: 'new' | 'existing', moreFiles: readonly strin
   const problem = `${datadir.where}: datadir is on the volume at ${volume}, but a node keeps its data in ${DATA_DIR}.`;
   if (data === 'new') {
     throw new PhxError('CONFIG_INVALID', problem, {
-      hint: `Remove datadir, and mount a named volume at ${DATA_DIR}. If an earlier container ran with this option, its data is in the volume that it had there, so do not prune volumes.`,
+      hint: `Remove datadir, and mount a named volume at ${MYSQL_VOLUME}. If an earlier container ran with this option, its data is in the volume that it had at /var/lib/phxsql, so do not prune volumes.`,
     });
   }
   say(
@@ -79,7 +79,7 @@ export function otherVolumeOf(path: string, mountinfo: string): string | null {
     .filter(({ point }) => isWithin(resolve(DATA_DIR, path), point))
     .toSorted((a, b) => a.point.length - b.point.length)
     .at(-1);
-  if (mount === undefined || mount.point === DATA_DIR) return null;
+  if (mount === undefined || isWithin(DATA_DIR, mount.point)) return null;
   // A folder of the host outlasts the container even if it is on a tmpfs.
   return mount.type === 'tmpfs' && mount.root === '/' ? null : mount.point;
 }

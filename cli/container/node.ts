@@ -1,22 +1,39 @@
 // Runs the node of a container: a member of a cluster if it has a configuration, and otherwise a single node.
 
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { includedFiles } from '../../node/config/input/settings-file.ts';
 import { watchRollbacks } from '../../node/config/mysqld/last-good.ts';
+import { hostMemoryBytes } from '../../node/config/server-schema.ts';
 import { runNode } from '../commands/node/node.ts';
 import { say } from '../output.ts';
 import { warnOfUnusedFiles } from './mounted-options.ts';
-import { CONFIG_FILE, hasInDataDir, SCRIPTS_DIR, SINGLE_DIR, stepFileIn } from './places.ts';
+import {
+  CLEAN_STOP_MARK,
+  CONFIG_FILE,
+  DATA_DIR,
+  FIRST_DATA_MARK,
+  hasInDataDir,
+  SCRIPTS_DIR,
+  SINGLE_DIR,
+  stepFileIn,
+} from './places.ts';
+import { announceWhenReady } from './readiness.ts';
 import { timeZoneIn } from './time-zone.ts';
 import { givenVariables } from './variables.ts';
+import { checkVolumes } from './volumes.ts';
+
+/** A machine that is sold with 1 GiB reports a little less. */
+const MEMORY_BYTES_MIN = 900 * 2 ** 20;
 
 export async function runContainerNode(args: readonly string[]): Promise<void> {
   const file = process.env['PHXSQL_CONFIG'] || CONFIG_FILE;
   const underCompose = process.env['PHXSQL_COMPOSE'] === 'node';
   const isSingle = !underCompose && file === CONFIG_FILE && (!existsSync(file) || existsSync(SINGLE_DIR));
+  if (hostMemoryBytes() < MEMORY_BYTES_MIN)
+    say('warning: a node needs 1 GiB of memory, and may be killed with less. Raise the limit of this container.');
   if (isSingle) await (await import('./single-node.ts')).prepareSingleNode(args);
   else checkMember(file, args);
   // The node's processes and hooks need not inherit the passwords.
@@ -36,6 +53,10 @@ export async function runContainerNode(args: readonly string[]): Promise<void> {
   watchRollbacks(config.dataDir, (reason) =>
     say(`warning: MySQL did not start with its new settings, so none of them is used. Correct them: ${reason}`),
   );
+  void announceWhenReady(config).then(() => {
+    // A single node that has served as master has applied its whole log.
+    if (isSingle) process.once('exit', (code) => code === 0 && writeFileSync(CLEAN_STOP_MARK, ''));
+  });
   await runNode(file);
 }
 
@@ -44,6 +65,20 @@ function checkMember(file: string, args: readonly string[]): void {
     throw new PhxError('CONFIG_INVALID', 'The service `setup` has not finished preparing this cluster.', {
       hint: 'See `docker compose logs setup`, and run `docker compose up` again.',
     });
+  }
+  const { node, dataDir } = readNodeConfig(file);
+  if (dataDir === DATA_DIR) checkVolumes('member');
+  if (node === 1 && existsSync(FIRST_DATA_MARK)) {
+    if (!hasInDataDir('mysql')) {
+      throw new PhxError(
+        'CONFIG_INVALID',
+        'The service `setup` has prepared the first data in a volume that node 1 lacks.',
+        {
+          hint: "Mount node 1's data in `setup` too, as PHXSQL_NODE1_DATA does. Then run `docker compose down` and `up`.",
+        },
+      );
+    }
+    rmSync(FIRST_DATA_MARK);
   }
   if (args.length > 0) {
     throw new PhxError('CONFIG_INVALID', "Only a single node takes mysqld's options as arguments.", {

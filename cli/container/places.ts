@@ -2,12 +2,27 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { PhxError } from '../../base/errors.ts';
 
-export const CONFIG_FILE = '/etc/phxsql/node.toml';
-export const DATA_DIR = '/var/lib/phxsql';
+export const OWN_VOLUME = '/var/lib/phxsql';
+/** If a volume is mounted where the official image has it, the node lives in a folder of it that no schema can be named. */
+export const MYSQL_VOLUME = '/var/lib/mysql';
+export const NODE_FOLDER = 'phxsql-node';
+export const RETURNING_DIR = join(MYSQL_VOLUME, '.phxsql-returning');
+
+/** deploy/container/phxsql.sh chooses between the two paths. */
+const chosen = (variable: string, other: string, usual: string): string =>
+  process.env[variable] === other ? other : usual;
+
+export const DATA_DIR = chosen('PHXSQL_DATA_DIR', join(MYSQL_VOLUME, NODE_FOLDER), OWN_VOLUME);
 /** A single node keeps its secrets and certificates beside its data, so that it needs only one volume. */
 export const SINGLE_DIR = join(DATA_DIR, 'single');
+export const CONFIG_FILE = chosen('PHXSQL_CONFIG', join(SINGLE_DIR, 'node.toml'), '/etc/phxsql/node.toml');
+/** This file exists from the start of an adoption on. */
+export const ADOPTION_MARK = join(DATA_DIR, 'from-mysql-image');
+/** This file exists while a single node is stopped, and its MySQL has every commit. */
+export const CLEAN_STOP_MARK = join(SINGLE_DIR, 'stopped-cleanly');
+/** This file exists from when `setup` has prepared the first data until node 1 has found it. */
+export const FIRST_DATA_MARK = '/passwords/first-data';
 export const SCRIPTS_DIR = '/docker-entrypoint-initdb.d';
 export const OPTIONS_DIR = '/etc/mysql/conf.d';
 
@@ -18,16 +33,4 @@ export const stepFileIn = (keysDir: string): string => join(keysDir, 'unfinished
 export function hasInDataDir(folder: 'mysql' | 'store'): boolean {
   const path = join(DATA_DIR, folder);
   return existsSync(path) && readdirSync(path).some((name) => name !== 'lost+found');
-}
-
-/** The image has no such directory, so somebody has mounted it, and expects the data to be kept there. */
-export function refuseMysqlVolume(): void {
-  if (!existsSync('/var/lib/mysql')) return;
-  throw new PhxError(
-    'CONFIG_INVALID',
-    `A volume is mounted at /var/lib/mysql, but a node keeps its data in ${DATA_DIR}.`,
-    {
-      hint: `Remove that mount. To bring its data along, put a dump into ${SCRIPTS_DIR}.`,
-    },
-  );
 }

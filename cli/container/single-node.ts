@@ -12,28 +12,22 @@ import { renderNodeConfig } from '../../node/config/config-render.ts';
 import { DEFAULT_PORTS } from '../../node/config/config-schema.ts';
 import { includedFiles } from '../../node/config/input/settings-file.ts';
 import { checkMysqldSettings } from '../../node/config/mysqld/check.ts';
+import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
 import { findMysqld } from '../../node/install/mysql-provision.ts';
 import { provideReadToken } from '../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '../../node/pki/paths.ts';
-import { DirLock } from '../../node/process/dir-lock.ts';
 import { provideClusterCertificates } from '../local/cluster-certificates.ts';
 import { newPassword, nodeDirOf } from '../local/cluster-dir.ts';
 import { withoutDistinctIds } from '../local/new-node-settings.ts';
 import { say } from '../output.ts';
+import { adoptOfficialVolume, checkOfficialVolume } from './adopt-volume.ts';
 import { createFirstData } from './first-data.ts';
 import { initScripts, reportUnfinishedStep } from './init-scripts.ts';
 import { checkOptions, warnOfUnusedFiles } from './mounted-options.ts';
-import {
-  CONFIG_FILE,
-  DATA_DIR,
-  hasInDataDir,
-  OPTIONS_DIR,
-  refuseMysqlVolume,
-  SINGLE_DIR,
-  stepFileIn,
-} from './places.ts';
-import { givenVariables, readVariables } from './variables.ts';
+import { CLEAN_STOP_MARK, CONFIG_FILE, DATA_DIR, hasInDataDir, OPTIONS_DIR, SINGLE_DIR, stepFileIn } from './places.ts';
+import { givenVariables, noteEmptyPassword, readVariables } from './variables.ts';
+import { checkVolumes } from './volumes.ts';
 
 const SECRET_FILE = join(SINGLE_DIR, 'secret');
 const PASSWORD_FILE = join(SINGLE_DIR, 'root.password');
@@ -41,10 +35,13 @@ const ARGUMENTS_FILE = join(dirname(CONFIG_FILE), 'arguments.cnf');
 
 /** `args` are options for mysqld. */
 export async function prepareSingleNode(args: readonly string[]): Promise<void> {
-  refuseMysqlVolume();
   refuseOtherDataDir();
+  const adopts = checkVolumes('single');
+  if (adopts) await checkOfficialVolume();
   const options = optionLines(args);
-  await using _lock = await DirLock.take(DATA_DIR, () => null);
+  await using _lock = await lockAndMakeRoom(DATA_DIR, () => null);
+  mkdirSync(dirname(CONFIG_FILE), { recursive: true, mode: 0o700 });
+  rmSync(CLEAN_STOP_MARK, { force: true });
   writeAtomically(ARGUMENTS_FILE, options, 'fleeting');
   if (hasInDataDir('mysql') || hasInDataDir('store')) {
     if (existsSync(SECRET_FILE)) return await resume();
@@ -58,7 +55,7 @@ export async function prepareSingleNode(args: readonly string[]): Promise<void> 
   }
   checkOptions('new', [ARGUMENTS_FILE]);
   const variables = readVariables(process.env);
-  if (!variables.choosesPassword) {
+  if (!variables.choosesPassword && !adopts) {
     throw new PhxError('CONFIG_INVALID', `There is no ${CONFIG_FILE}, and no password for root.`, {
       hint: 'Set MYSQL_ROOT_PASSWORD to get a single node. For a cluster, use `docker compose up`, or mount the files of `phxsql init --hosts`.',
     });
@@ -67,10 +64,13 @@ export async function prepareSingleNode(args: readonly string[]): Promise<void> 
   const stepFile = stepFileIn(SINGLE_DIR);
   reportUnfinishedStep(stepFile);
   mkdirSync(SINGLE_DIR, { recursive: true });
-  writeAtomically(SECRET_FILE, `${randomBytes(32).toString('hex')}\n`, 'durable');
+  // An adoption that was interrupted has already made accounts from the secret.
+  if (!existsSync(SECRET_FILE)) writeAtomically(SECRET_FILE, `${randomBytes(32).toString('hex')}\n`, 'durable');
   writeAtomically(PASSWORD_FILE, `${variables.rootPassword || newPassword()}\n`, 'durable');
-  if (variables.rootPassword === '') say(`Root's generated password is in ${PASSWORD_FILE}.`);
+  if (variables.hasEmptyPassword) noteEmptyPassword(PASSWORD_FILE);
+  else if (variables.rootPassword === '' && !adopts) say(`Root's generated password is in ${PASSWORD_FILE}.`);
   await configure();
+  if (adopts) return await adoptOfficialVolume(readNodeConfig(CONFIG_FILE));
   await createFirstData(readNodeConfig(CONFIG_FILE), variables, stepFile);
   rmSync(stepFile);
 }
@@ -79,7 +79,7 @@ export async function prepareSingleNode(args: readonly string[]): Promise<void> 
 function refuseOtherDataDir(): void {
   if (resolve(process.env['PHXSQL_DATA_DIR'] || DATA_DIR) === DATA_DIR) return;
   throw new PhxError('CONFIG_INVALID', `PHXSQL_DATA_DIR is set, but a single node keeps its data in ${DATA_DIR}.`, {
-    hint: `Remove that variable, and mount a named volume at ${DATA_DIR}.`,
+    hint: `Remove that variable, and mount a named volume at /var/lib/mysql.`,
   });
 }
 
@@ -118,7 +118,7 @@ async function configure(): Promise<void> {
   await provideAuthority(caDir, cluster.name, systemClock.wall());
   await provideClusterCertificates(SINGLE_DIR, cluster, systemClock.wall());
   const settings = {
-    proxy: { extra_rw_port: 3306, workers: 1 },
+    proxy: { extra_rw_port: Number(process.env['MYSQL_TCP_PORT'] || 3306), workers: 1 },
     mysqld: { includedir: OPTIONS_DIR, include: ARGUMENTS_FILE },
   };
   const text = renderNodeConfig({

@@ -1,6 +1,8 @@
 // Reads the environment variables of the official mysql image.
 
+import { appendFileSync } from 'node:fs';
 import { PhxError } from '../../base/errors.ts';
+import { NO_PASSWORD_LINE } from '../../base/text/secret-text.ts';
 import { readText } from '../../node/config/secret-file.ts';
 
 /** A value that was not given is ''. */
@@ -11,6 +13,8 @@ export type Variables = Readonly<{
   password: string;
   /** Whether the user has said what root's password is to be, as a single node requires. */
   choosesPassword: boolean;
+  /** Root is to log in without a password. */
+  hasEmptyPassword: boolean;
   warnings: readonly string[];
 }>;
 
@@ -45,13 +49,20 @@ export function readVariables(env: NodeJS.ProcessEnv): Variables {
   if (user === 'root') {
     throw new PhxError('CONFIG_INVALID', 'MYSQL_USER cannot be root. Remove it, and set MYSQL_ROOT_PASSWORD.');
   }
-  const warnings: string[] = [];
-  const unsupported = (name: string, instead: string): void =>
-    void warnings.push(`${name} is not supported. ${instead}`);
-  if (env['MYSQL_ALLOW_EMPTY_PASSWORD']) unsupported('MYSQL_ALLOW_EMPTY_PASSWORD', 'Root always has a password.');
-  if (env['MYSQL_ONETIME_PASSWORD']) unsupported('MYSQL_ONETIME_PASSWORD', "Root's password does not expire.");
   if ((read('MYSQL_ROOT_HOST') || '%') !== '%') {
-    unsupported('MYSQL_ROOT_HOST', 'Root can log in from every host that [proxy] allow_from admits.');
+    throw new PhxError(
+      'CONFIG_INVALID',
+      'MYSQL_ROOT_HOST cannot limit root, because MySQL sees only the address of the proxy.',
+      {
+        hint: 'Remove it. To keep others out, set MYSQL_RANDOM_ROOT_PASSWORD and use `phxsql sql`, or set PHXSQL_PROXY_ALLOW_FROM.',
+      },
+    );
+  }
+  const warnings: string[] = [];
+  if (env['MYSQL_ONETIME_PASSWORD']) {
+    warnings.push(
+      "MYSQL_ONETIME_PASSWORD is not supported, because the commands log in with root's password. Change it with `phxsql account admin set`.",
+    );
   }
   if ((user === '') !== (password === ''))
     warnings.push('No user is created without both MYSQL_USER and MYSQL_PASSWORD.');
@@ -64,6 +75,9 @@ export function readVariables(env: NodeJS.ProcessEnv): Variables {
     user,
     password,
     choosesPassword: rootPassword !== '' || isRandom || Boolean(env['MYSQL_ALLOW_EMPTY_PASSWORD']),
+    hasEmptyPassword: rootPassword === '' && !isRandom && Boolean(env['MYSQL_ALLOW_EMPTY_PASSWORD']),
     warnings,
   };
 }
+
+export const noteEmptyPassword = (passwordFile: string): void => appendFileSync(passwordFile, `${NO_PASSWORD_LINE}\n`);

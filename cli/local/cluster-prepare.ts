@@ -14,10 +14,10 @@ import { checkMysqldSettings, withoutOldUnsafe } from '../../node/config/mysqld/
 import { fixedSettingFaults } from '../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { requireNoFaults, type Verdict, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
-import { makeRoomToStart } from '../../node/disk/leftovers.ts';
+import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { caDirOf } from '../../node/pki/paths.ts';
-import { DirLock } from '../../node/process/dir-lock.ts';
+import type { DirLock } from '../../node/process/dir-lock.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
 import { readLivePids } from '../../node/process/pids-file.ts';
 import { markOf } from '../../node/process/processes.ts';
@@ -62,10 +62,8 @@ export async function prepareCluster(
   const cluster = found ?? planCluster(flags.nodes ?? DEFAULT_NODES, flags.portOffset ?? 0);
   mkdirSync(where, { recursive: true, mode: 0o700 });
   const dir = absoluteDir(where);
-  // Even the lock needs some space. If this fails, the check of the disk says what is wrong.
-  for (const { id } of managerOf(dir) ? [] : cluster.nodes)
-    await makeRoomToStart(join(dir, `node-${id}`)).catch(() => {});
-  const lock = await DirLock.take(dir, () => managerOf(dir)?.pid ?? null);
+  const nodeDirs = cluster.nodes.map(({ id }) => join(dir, `node-${id}`));
+  const lock = await lockAndMakeRoom(dir, () => managerOf(dir)?.pid ?? null, nodeDirs);
   try {
     refuseOwnNodes(dir, cluster);
     // We hold the lock, so any process left here has lost its manager.

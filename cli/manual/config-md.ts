@@ -99,6 +99,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'proxy.workers': '2',
   'proxy.ro_fallback': '"master"',
   'proxy.extra_rw_port': '3306',
+  'proxy.extra_split_port': '3306',
   'proxy.max_connections_per_address': '1000',
   'proxy.allow_from': '["10.0.0.0/8", "127.0.0.1"]',
   'proxy.proxy_protocol_from': '["10.0.0.0/8"]',

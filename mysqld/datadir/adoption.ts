@@ -26,7 +26,8 @@ export const GTID_TODO =
   'turn GTIDs on while the server runs: set enforce_gtid_consistency=ON, and then gtid_mode=OFF_PERMISSIVE, ON_PERMISSIVE, ON, one after the other. ' +
   'Then run FLUSH BINARY LOGS, commit one write, and stop the server again';
 
-export const FOREIGN_TABLES_SQL = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine
+export const FOREIGN_TABLES_SQL = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine,
+    TABLE_SCHEMA AS db, TABLE_NAME AS tab
   FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'InnoDB'
    AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema') ORDER BY 1`;
 

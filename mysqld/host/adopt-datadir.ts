@@ -154,7 +154,7 @@ async function refuseUnmovable(datadir: string, nodeDir: string): Promise<void> 
 }
 
 /** The version that wrote the data. MySQL records it from 8.4 on, and before that only when it upgrades data. */
-async function dataVersion(datadir: string): Promise<string> {
+export async function dataVersion(datadir: string): Promise<string> {
   const history = await readFile(join(datadir, 'mysql_upgrade_history'), 'utf8').catch(() => null);
   const found = history === null ? [] : [...history.matchAll(/"version"\s*:\s*"(\d+\.\d+\.\d+)/g)];
   const last = found.at(-1)?.[1];
@@ -181,7 +181,7 @@ async function indexOf({ datadir, binlogIndex }: AdoptOptions): Promise<Index> {
 }
 
 /** The index files in the directory, except those of relay logs. */
-async function indexesIn(datadir: string): Promise<readonly string[]> {
+export async function indexesIn(datadir: string): Promise<readonly string[]> {
   const names = (await readdir(datadir)).filter((name) => name.endsWith('.index') && !/relay/.test(name));
   return names.filter((name) => !name.startsWith(OWN_BINLOG)).map((name) => join(datadir, name));
 }
@@ -295,7 +295,7 @@ export async function removeOwnBinlog(datadir: string): Promise<void> {
  * The log begins with the data as it is, so the old binlogs are kept for the operator only. Binlogs outside the data
  * directory stay where they are.
  */
-async function setBinlogsAside(
+export async function setBinlogsAside(
   index: Index,
   datadir: string,
   nodeDir: string,

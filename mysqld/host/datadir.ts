@@ -14,7 +14,7 @@ import { mysqldEnv } from '../mysqld-command.ts';
 import { checkUserSettings, type UserSettings } from '../settings/my-cnf.ts';
 import { normaliseSettingName } from '../settings/mysql-settings.ts';
 import { sqlText } from '../sql-text.ts';
-import { complaintsIn } from './mysqld-complaint.ts';
+import { complaintsIn, KILLED_HINT } from './mysqld-complaint.ts';
 
 /** A fresh data directory is about 100 MB, the redo log and the first binlog files come on top. */
 export const DATADIR_BYTES_MIN = 512 * 1024 * 1024;
@@ -223,9 +223,12 @@ async function run(install: MysqlInstall, args: readonly string[], signal: Abort
   const ended = result.signal === null ? `status ${result.code}` : `signal ${result.signal}`;
   const said = complaintsIn(result.stderr);
   throw new PhxError('MYSQL_UNSUITABLE', `create data directory: mysqld ended with ${ended}: ${said}`, {
-    hint: /permission|Errcode: 13/i.test(result.stderr)
-      ? 'A security profile (AppArmor, SELinux) may confine an installed MySQL to its own directories. Set PHXSQL_MYSQLD to use another mysqld.'
-      : 'Check that the disk is writable, and that the [mysqld] section is valid for this MySQL version.',
+    hint:
+      result.signal === 'SIGKILL'
+        ? KILLED_HINT
+        : /permission|Errcode: 13/i.test(result.stderr)
+          ? 'A security profile (AppArmor, SELinux) may confine an installed MySQL to its own directories. Set PHXSQL_MYSQLD to use another mysqld.'
+          : 'Check that the disk is writable, and that the [mysqld] section is valid for this MySQL version.',
   });
 }
 

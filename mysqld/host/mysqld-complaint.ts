@@ -53,3 +53,6 @@ export function correctPageSizeComplaint(complaint: string, datadir: string): st
   if (file === undefined || pageSizeOf(join(datadir, 'mysql.ibd')) !== configured) return complaint;
   return `Data file ${file} is damaged: its header states another page size than that of mysql.ibd`;
 }
+
+/** A mysqld that gets SIGKILL has no time to complain. */
+export const KILLED_HINT = 'It was probably killed for lack of memory. Give the host or the container at least 1 GiB.';

@@ -13,7 +13,7 @@ import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { type CommandResult, dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import type { Row } from '../mysqld-admin.ts';
 import { mysqldEnv } from '../mysqld-command.ts';
-import { complaintsIn } from './mysqld-complaint.ts';
+import { complaintsIn, KILLED_HINT } from './mysqld-complaint.ts';
 
 /** Crash recovery of a large server takes minutes; one that was stopped in order opens in seconds. */
 const START_MS_MAX = 600_000;
@@ -184,7 +184,10 @@ function refused(datadir: string, { code, signal, stderr }: CommandResult): PhxE
     `open ${datadir}: mysqld ended with ${signal ?? `status ${code}`}: ${complaintsIn(stderr)}`,
     {
       cause: stderr,
-      hint: 'MySQL fixes some settings when it creates a data directory (lower_case_table_names, innodb_page_size, …). Put the values of this server into [mysqld] of the node configuration, and pass it with --config FILE.',
+      hint:
+        signal === 'SIGKILL'
+          ? KILLED_HINT
+          : 'MySQL fixes some settings when it creates a data directory (lower_case_table_names, innodb_page_size, …). Put the values of this server into [mysqld] of the node configuration, and pass it with --config FILE.',
     },
   );
 }

@@ -3,12 +3,14 @@
 import { glob, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MYSQLD_START_BYTES, RESERVE_BYTES_MAX, STORE_START_BYTES } from '../../base/disk-budget.ts';
+import { PhxError } from '../../base/errors.ts';
 import { freeDiskBytes, isOnSameDisk } from '../../base/system/disk-space.ts';
 import { exists } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { releaseBallast } from '../../binlogsvr/store/ballast.ts';
 import { deleteMysqldFilesIfFull, deleteSpareFiles } from '../../mysqld/host/dispensable-files.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { DirLock } from '../process/dir-lock.ts';
 import { readLivePids } from '../process/pids-file.ts';
 
 /** Deletes rotated log files, and the copy of a backup that was killed. A running backup locks its folder. */
@@ -20,8 +22,21 @@ export async function deleteLeftovers(dataDir: string): Promise<void> {
   if (lock !== null) await rm(join(folder, 'data'), { recursive: true, force: true });
 }
 
-/** This runs before the node takes its lock, because even that needs some space. */
-export async function makeRoomToStart(dataDir: string): Promise<void> {
+/**
+ * Takes the lock of `dir`, and makes room for its nodes to start. On a full disk even the lock fails, but with another
+ * error than while somebody holds it, who may be in another container. @throws PhxError DIR_IN_USE
+ */
+export async function lockAndMakeRoom(dir: string, holder: () => number | null, nodeDirs = [dir]): Promise<DirLock> {
+  const lock = await DirLock.take(dir, holder).catch((error: unknown) => {
+    if (error instanceof PhxError) throw error;
+    return null;
+  });
+  // Whatever makes this fail is reported when the node uses those files.
+  for (const each of nodeDirs) await makeRoomToStart(each).catch(() => {});
+  return lock ?? DirLock.take(dir, holder);
+}
+
+async function makeRoomToStart(dataDir: string): Promise<void> {
   const { supervisor, mysqld } = readLivePids(dataDir);
   if (supervisor !== null || mysqld !== null) return;
   const paths = nodePaths(dataDir);

@@ -46,6 +46,10 @@ export type Problem = Readonly<{
 /** By default the read-only port sends no new clients to a replica that lags more than this. */
 const LAG_MS_MAX = 10_000;
 
+/** The image sets this variable. */
+const IN_CONTAINER = process.env['PHXSQL_IN_CONTAINER'] === '1';
+const CONTAINER_ADVICE = 'Start its container. If that runs already, read its log.';
+
 /** `where` is appended to every suggested command, for example ` --dir /var/tmp/five`. */
 export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   const problems = problemsOf(status, where);
@@ -141,6 +145,7 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (scaledDown !== null) return scaledDown;
   const down = status.nodes.filter(({ reachable, kind }) => !reachable && kind !== 'learner');
   if (status.nodes.every((node) => isStopped(node) && isLoopback(node.rpc.host))) {
+    if (IN_CONTAINER) return CONTAINER_ADVICE;
     return `Start the cluster with \`phxsql cluster start --detach${where}\`.`;
   }
   const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
@@ -195,7 +200,7 @@ function whyUnreachable(node: NodeState, mayHaveMoved: boolean, where: string): 
       const start = isLoopback(rpc.host)
         ? `Start it with \`phxsql node start ${id}${where}\`.`
         : `Start it on ${rpc.host} with \`systemctl start phxsql@node\` or \`phxsql node start --config FILE\`.`;
-      return [`is not running (connection refused at ${at})`, start];
+      return [`is not running (connection refused at ${at})`, IN_CONTAINER ? CONTAINER_ADVICE : start];
     }
     case 'name':
       return [unreachable, 'If it is a container, start it. Otherwise check DNS, and the host name in [[nodes]].'];

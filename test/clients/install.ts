@@ -100,9 +100,9 @@ async function python(dialect: 'pymysql' | 'mysqldb', program = 'client.py'): Pr
   return [...(await pythonWith(dialect, `python/requirements-${dialect}.txt`)), source(`python/${program}`), dialect];
 }
 
-async function go(program: string): Promise<readonly string[]> {
-  const dir = await cached('go', ['go/go.mod', `go/${program}`], (dir) =>
-    run(source('go'), 'go', 'build', '-o', join(dir, 'client'), program),
+export async function go(program: string, module = 'go'): Promise<readonly string[]> {
+  const dir = await cached('go', [`${module}/go.mod`, `${module}/${program}`], (dir) =>
+    run(source(module), 'go', 'build', '-o', join(dir, 'client'), program),
   );
   return [join(dir, 'client')];
 }

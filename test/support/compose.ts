@@ -52,10 +52,10 @@ export async function dockerMissing(): Promise<string | null> {
 }
 
 /** Builds the base image and the image with the scripts in deploy/. Docker reuses what it has cached. */
-export async function buildImage(name = IMAGE): Promise<void> {
+export async function buildImage(name = IMAGE, more: NodeJS.ProcessEnv = {}): Promise<void> {
   const options = { cwd: ROOT, timeout: IMAGE_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX };
   await run(process.execPath, ['deploy/base-image.ts'], options);
-  const env = { ...process.env, PHXSQL_APT_MIRROR: process.env['PHXSQL_APT_MIRROR'] ?? 'machine' };
+  const env = { ...process.env, ...more, PHXSQL_APT_MIRROR: process.env['PHXSQL_APT_MIRROR'] ?? 'machine' };
   await run(process.execPath, ['deploy/image.ts', name], { ...options, env });
 }
 

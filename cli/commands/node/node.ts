@@ -2,16 +2,15 @@
 
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
-import { makeRoomToStart } from '../../../node/disk/leftovers.ts';
+import { lockAndMakeRoom } from '../../../node/disk/leftovers.ts';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
 import { APPLY_SIGNAL } from '../../../node/process/apply-request.ts';
-import { DirLock } from '../../../node/process/dir-lock.ts';
 import { limitHeapGrowth } from '../../../node/process/heap.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
@@ -36,12 +35,9 @@ export async function runNode(file: string, afterStop: () => Promise<void> = asy
   process.on(APPLY_SIGNAL, () => void node?.apply().catch(stopRequest.reject));
 
   refuseAsRoot(config);
-  await makeRoomToStart(config.dataDir).catch((error: unknown) =>
-    log.warn('cannot check whether dispensable files fill the disk', { reason: reasonOf(error) }),
-  );
   mkdirSync(join(config.dataDir, 'run'), { recursive: true, mode: 0o700 });
   // Commands recognise the supervisor by this lock, so it is held until the process exits.
-  await using _lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
+  await using _lock = await lockAndMakeRoom(config.dataDir, () => readLivePids(config.dataDir).supervisor);
   // We hold the lock, so any process left here has lost its supervisor. A second mysqld must not start beside it.
   await endAllOf(config.dataDir, 'node', systemClock);
   const setup = await checkSetup(config, log);

@@ -20,5 +20,16 @@ done`,
     'docker compose -p restored run --rm -v phxsql_backups:/old:ro setup restore --from /old',
     'docker compose -p restored up --wait',
   ],
+  adopt: ['docker run -d --name db -v db:/var/lib/mysql -e PHXSQL_ADOPT=1 -e MYSQL_ROOT_PASSWORD=secret phxsql'],
+  adoptThree: [
+    'echo COMPOSE_FILE=deploy/compose.yaml:deploy/compose.adopt.yaml >> .env',
+    'echo PHXSQL_ADOPT_VOLUME=db >> .env',
+    'MYSQL_ROOT_PASSWORD=secret docker compose up --wait',
+  ],
+  back: ['docker stop -t 600 db', 'docker run --rm -v db:/var/lib/mysql phxsql return-volume'],
+  hosts: [
+    'docker run --rm --user "$(id -u)" -v "$PWD:/out" phxsql init --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --out /out/prod',
+  ],
+  onHost: ['chown -R 3306 node', 'echo PHXSQL_LISTEN=10.0.0.1 > .env', 'docker compose up -d'],
   single: ['docker run -d -p 127.0.0.1:3306:3306 -e MYSQL_ROOT_PASSWORD=secret phxsql'],
 } as const;

@@ -107,7 +107,7 @@ describe.runIf(canRun(await dockerMissing()))('a single node', () => {
   test('says what is wrong with its arguments', async () => {
     const run = `docker run --rm --name ${user.project}`;
     await expect(user.type(`${run} ${IMAGE}`)).rejects.toThrow(/Set MYSQL_ROOT_PASSWORD/);
-    await expect(user.type(`${run} -v /var/lib/mysql ${IMAGE}`)).rejects.toThrow(/keeps its data in/);
+    await expect(user.type(`${run} -e MYSQL_ROOT_HOST=localhost ${IMAGE}`)).rejects.toThrow(/cannot limit root/);
     await expect(user.type(`${run} -e MYSQL_ROOT_PASSWORD=a ${IMAGE} --max-conections=5`)).rejects.toThrow(
       /max_connections/,
     );

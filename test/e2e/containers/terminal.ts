@@ -64,6 +64,15 @@ export class Terminal {
     return JSON.parse(await this.type('docker compose exec node1 phxsql status --json'));
   }
 
+  /** Waits for the container that is named like the project, and returns its log. */
+  async untilReady(): Promise<string> {
+    const [logs, runs] = [`docker logs ${this.project} 2>&1`, `docker top ${this.project} > /dev/null`];
+    const ready = `${logs} | grep -q 'ready for connections.* port: 3306 '`;
+    return this.type(
+      `until ${ready}; do [ $SECONDS -lt 240 ] && ${runs} || { ${logs}; false; }; sleep 0.5; done; ${logs}`,
+    );
+  }
+
   async showLogs(): Promise<void> {
     console.log(await this.type('docker compose logs --no-color --tail 40').catch(String));
   }

@@ -34,12 +34,16 @@ test.each([
   expect(() => readVariables(env)).toThrow(message);
 });
 
-test.each(['MYSQL_ALLOW_EMPTY_PASSWORD', 'MYSQL_ONETIME_PASSWORD', 'MYSQL_ROOT_HOST', 'MYSQL_USER', 'MYSQL_PASSWORD'])(
-  '%s alone gets a warning',
-  (name) => {
-    expect(readVariables({ [name]: 'yes' }).warnings).toEqual([expect.stringContaining(name)]);
-  },
-);
+test.each(['MYSQL_ONETIME_PASSWORD', 'MYSQL_USER', 'MYSQL_PASSWORD'])('%s alone gets a warning', (name) => {
+  expect(readVariables({ [name]: 'yes' }).warnings).toEqual([expect.stringContaining(name)]);
+});
+
+test('root has no password only if none is given, and is never open to more hosts than was asked', () => {
+  const env = { MYSQL_ALLOW_EMPTY_PASSWORD: '1' };
+  expect(readVariables(env)).toMatchObject({ hasEmptyPassword: true, warnings: [] });
+  expect(readVariables({ ...env, MYSQL_ROOT_PASSWORD: 'a' }).hasEmptyPassword).toBe(false);
+  expect(() => readVariables({ MYSQL_ROOT_HOST: 'localhost' })).toThrow('cannot limit root');
+});
 
 test('empty variables, and those that Kubernetes sets for a Service named mysql, do not count', () => {
   expect(givenVariables({ MYSQL_USER: '', MYSQL_PORT: 'tcp://…', MYSQL_DATABASE: 'a' })).toEqual(['MYSQL_DATABASE']);

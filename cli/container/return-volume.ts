@@ -1,0 +1,79 @@
+// Turns a single node's volume back into one that the official mysql image can use. It can be repeated.
+
+import { existsSync, readdirSync } from 'node:fs';
+import { rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
+import { PhxError } from '../../base/errors.ts';
+import { syncDirectory } from '../../base/system/durable-file.ts';
+import { systemClock as clock } from '../../base/system/system-clock.ts';
+import { versionFault } from '../../mysqld/datadir/adoption.ts';
+import { dataVersion } from '../../mysqld/host/adopt-datadir.ts';
+import { initialiseArgs } from '../../mysqld/host/datadir.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
+import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
+import { DirLock } from '../../node/process/dir-lock.ts';
+import { say } from '../output.ts';
+import { imageMysqld } from './adopt-volume.ts';
+import { CLEAN_STOP_MARK, DATA_DIR, MYSQL_VOLUME, OWN_VOLUME, RETURNING_DIR, SINGLE_DIR } from './places.ts';
+
+const LOGS = /^(binlog\.|relay[.-])/;
+
+export async function returnVolume(): Promise<void> {
+  if (!existsSync(RETURNING_DIR)) await retireNode();
+  const [datadir, ready] = [nodePaths(RETURNING_DIR).datadir, join(RETURNING_DIR, 'ready')];
+  if (existsSync(datadir)) {
+    await restoreAccounts(datadir);
+    await rename(datadir, ready);
+    await syncDirectory(RETURNING_DIR);
+  }
+  for (const entry of readdirSync(ready, { withFileTypes: true })) {
+    if (!LOGS.test(entry.name) && (entry.isDirectory() || !entry.name.startsWith('phxsql_')))
+      await rename(join(ready, entry.name), join(MYSQL_VOLUME, entry.name));
+  }
+  // MySQL does not look into a hidden folder.
+  const rest = join(MYSQL_VOLUME, `.phxsql-${Math.floor(clock.wall() / 1000)}`);
+  await rename(RETURNING_DIR, rest);
+  await syncDirectory(MYSQL_VOLUME);
+  say(`The mysql image of version ${await dataVersion(MYSQL_VOLUME)} can use this volume now. You may delete ${rest}.`);
+}
+
+async function retireNode(): Promise<void> {
+  const { datadir, unsynced } = nodePaths(DATA_DIR);
+  const refusal = (message: string, hint: string): PhxError => new PhxError('DIR_FOREIGN', message, { hint });
+  if (DATA_DIR === OWN_VOLUME || !existsSync(SINGLE_DIR) || !existsSync(datadir))
+    throw refusal(`${MYSQL_VOLUME} does not hold a single node.`, 'Move the data of any other node with a dump.');
+  if (!existsSync(CLEAN_STOP_MARK) || existsSync(unsynced)) {
+    throw refusal(
+      'The node runs or was killed, so its last commits may be only in its log.',
+      'Start it if necessary, wait until it is healthy, and stop it with `docker stop -t 600`.',
+    );
+  }
+  const wrong = versionFault(await dataVersion(datadir), (await imageMysqld()).version);
+  if (wrong !== null)
+    throw refusal(`Cannot return the volume: ${wrong.what}.`, 'Use the image that the node ran with.');
+  await using _lock = await DirLock.take(DATA_DIR, () => null);
+  await rename(DATA_DIR, RETURNING_DIR);
+  await syncDirectory(MYSQL_VOLUME);
+}
+
+/** Root gets all privileges back, and the cluster's accounts and routines are dropped. */
+async function restoreAccounts(datadir: string): Promise<void> {
+  const args = ['--skip-log-bin', ...initialiseArgs(readSettingsRecord(RETURNING_DIR).started ?? {})];
+  await using server = await OfflineServer.start({ install: await imageMysqld(), datadir, args, clock });
+  await server.query('FLUSH PRIVILEGES');
+  const ours = Object.values(INTERNAL_ACCOUNTS).map(sqlText).join(', ');
+  const account = "QUOTE(user), '@', QUOTE(host)";
+  for (const query of [
+    `SELECT CONCAT('DROP ', ROUTINE_TYPE, ' mysql.', ROUTINE_NAME) AS step FROM information_schema.ROUTINES
+       WHERE ROUTINE_SCHEMA = 'mysql' AND ROUTINE_NAME RLIKE '^phxsql_[a-z_]+$'`,
+    `SELECT CONCAT('GRANT ALL ON *.* TO ', ${account}) AS step FROM mysql.user WHERE user = 'root'`,
+    `SELECT CONCAT('DROP USER ', ${account}) AS step FROM mysql.user WHERE user IN (${ours})`,
+  ]) {
+    for (const { step } of await server.query(query)) await server.query(String(step));
+  }
+  await server.query("ALTER USER IF EXISTS 'root'@'localhost' ACCOUNT UNLOCK");
+  await server.stop();
+}
