@@ -18,7 +18,6 @@ import { LogContact } from './log-contact.ts';
 import { LogListeners } from './log-listeners.ts';
 import { newestState } from './members/config-state.ts';
 import { Membership } from './members/membership-service.ts';
-import { Removal } from './members/removal.ts';
 import { Voting } from './members/voting.ts';
 import type { LogMeters } from './meters.ts';
 import { Outbox } from './outbox.ts';
@@ -29,6 +28,7 @@ import { CHOSEN_BALLOT, type Chosen, type Effects, type Envelope, type Input } f
 import { PeerRegistry } from './peers/peer-registry.ts';
 import type { PeerHandler, PeerHello, PeerMessage, PeerTransport, Software } from './peers/peer-transport.ts';
 import { PeerWatermarks } from './peers/peer-watermarks.ts';
+import { Removal } from './peers/removal.ts';
 import { RepeatFilter } from './peers/repeat-filter.ts';
 import { RoundTrips } from './peers/round-trips.ts';
 import { type Lane, Proposals } from './proposals.ts';

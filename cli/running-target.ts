@@ -18,10 +18,10 @@ import {
   type PortKind,
   type ProcessKind,
   type Signal,
-} from '../chaos/run/target.ts';
+} from '../chaos/target/target.ts';
 import { ENTRY } from '../node/entry.ts';
-import { allPids, NO_PIDS, readLivePids } from '../node/process/pids-file.ts';
-import { identify, isAlive, type ProcessId } from '../node/process/processes.ts';
+import { allPids, NO_PIDS, readLivePids } from '../node/pids/pids-file.ts';
+import { identify, isAlive, type ProcessId } from '../node/pids/processes.ts';
 import { alarmOf } from '../node/status/check-status.ts';
 import { requestSwitchover } from '../node/status/request-switchover.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';

@@ -2,13 +2,13 @@
 
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import { afterDefinition, type DisabledEvents } from '../../binlogsvr/state/disabled-events.ts';
 import { EVENT_TYPE, parseFormatDescription } from '../../mysql/binlog/binlog-event.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { xaStepOf } from '../../mysql/binlog/xa.ts';
 import { formatGtid, type Gtid, sidOf } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { seriesOf } from '../../mysql/series.ts';
 import { type Archive, type ArchiveFile, listFiles, namePrefix, withoutDuplicates } from './files.ts';
 import { type Head, readHead } from './head.ts';
 import type { Commits } from './history.ts';

@@ -5,8 +5,8 @@
 
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
-import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import { versionFault } from '../../mysqld/datadir/adoption.ts';
 import type { ReplayPlan, Stretch } from '../archive/plan.ts';
 import type { Manifest } from '../manifest.ts';

@@ -3,9 +3,9 @@
 import type { MonoMs, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { type LeaseKey, leaseKeyOf } from '../state/lease-key.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogValue } from '../state/values.ts';
-import { type LeaseKey, leaseKeyOf } from './lease-clock.ts';
 
 /** If the wall clock and the monotonic clock differ by more than this since the proposal, neither is trusted. */
 export const CLOCK_JUMP_MS_MAX = 500;

@@ -1,19 +1,10 @@
 // Tracks when this node first saw the newest lease, which decides when another master may be elected.
 
-import { type Epoch, epochOf, type MonoMs, type NodeId } from '../../base/brands.ts';
+import type { MonoMs, NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
+import type { LeaseKey, Place } from '../state/lease-key.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import type { LogValue } from '../state/values.ts';
-
-/** The position of a lease value: the election or transfer that began `epoch` (renewal 0), or one of its renewals. */
-type Place = Readonly<{ epoch: Epoch; renewal: number }>;
-
-/**
- * Identifies a lease value, including the process that proposed it. If a process dies and its successor proposes the
- * same renewal, these are two leases with two start times, and only one will be chosen.
- */
-export type LeaseKey = Place & Readonly<{ incarnation: number }>;
 
 type Lease = Pick<ReplicatedState, 'open' | 'epoch' | 'renewal' | 'leaseIncarnation'>;
 
@@ -90,24 +81,6 @@ export class LeaseClock {
     for (const [incarnation, at] of this.#sightings) if (at > latest.at) latest = { incarnation, at };
     return latest;
   }
-}
-
-/** The lease key a value stands for, before it is known whether it will be accepted; null if it extends no lease. */
-export function leaseKeyOf(value: LogValue): LeaseKey | null {
-  switch (value.kind) {
-    case 'elect':
-      return { epoch: epochOf(value.basedOnEpoch + 1), renewal: 0, incarnation: proposerOf(value) };
-    case 'transfer':
-      return { epoch: epochOf(value.epoch + 1), renewal: 0, incarnation: 0 };
-    case 'renew':
-      return { epoch: value.epoch, renewal: value.renewal, incarnation: proposerOf(value) };
-    default:
-      return null;
-  }
-}
-
-function proposerOf(value: Extract<LogValue, { kind: 'elect' | 'renew' }>): number {
-  return ruleHolds('lease-names-proposer') ? (value.incarnation ?? 0) : 0;
 }
 
 function compare(a: Place, b: Place): number {

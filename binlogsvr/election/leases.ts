@@ -6,11 +6,12 @@ import { ruleHolds } from '../../base/rules.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import type { Entry } from '../paxos/types.ts';
 import type { LeaseAge } from '../peers/peer-transport.ts';
+import { leaseKeyOf } from '../state/lease-key.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { peekLeaseKey } from '../state/value-peek.ts';
 import type { LogValue } from '../state/values.ts';
 import { HolderLease } from './holder-lease.ts';
-import { LeaseClock, leaseKeyOf } from './lease-clock.ts';
+import { LeaseClock } from './lease-clock.ts';
 
 /**
  * Keeps the two clocks of the lease apart (docs/SCHEDULES.md 7). The holder's clock allows reads. The clock that every

@@ -8,6 +8,7 @@
  */
 
 import { ruleHolds } from '../../base/rules.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import type { PeerHello, Software } from '../peers/peer-transport.ts';
 import { votersOf } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -15,17 +16,6 @@ import { hasStore, sameStore } from '../state/store-name.ts';
 
 /** Nodes with an older series have priority for this long after a master is first needed. */
 export const OLDER_FIRST_MS = 10_000;
-
-/** Returns `9.7` for `9.7.4`, and '' if there is no version, as on a witness. */
-export function seriesOf(version: string): string {
-  return /^(\d{1,3}\.\d{1,3})(\.|$)/.exec(version)?.[1] ?? '';
-}
-
-/** Returns a negative number if `a` is older. */
-export function compareSeries(a: string, b: string): number {
-  const [x = [], y = []] = [a, b].map((each) => each.split('.').map(Number));
-  return (x[0] ?? 0) - (y[0] ?? 0) || (x[1] ?? 0) - (y[1] ?? 0);
-}
 
 /**
  * Returns why a node with this MySQL may not be master now, or null. `wantedMs` is how long a master has been needed.

@@ -3,9 +3,7 @@
 import { initialState, stateFromJson, stateToJson } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogStore, OpenReport } from '../store/store-port.ts';
-
-/** The store's metadata key for that state. The size of its value depends on the cluster's state. */
-export const CONFIG_STATE = 'config-state';
+import { CONFIG_STATE } from '../store/store-port.ts';
 
 /**
  * Writes the state after a change of the voters to disk, before the change takes effect on this node. The regular

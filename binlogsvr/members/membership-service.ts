@@ -5,7 +5,6 @@ import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { DrainResult, MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
-import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallback-campaign.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
 import type { PeerHello, Software } from '../peers/peer-transport.ts';
@@ -14,6 +13,7 @@ import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-v
 import { judgeMembership, kindOf, memberAt, memberOf, votersOf, votes, wasRemoved } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import type { ElectionRule, LogValue, Member, MembershipValue, PeerAddress } from '../state/values.ts';
+import { FallbackCampaign, type FallbackCampaignPort } from './fallback-campaign.ts';
 import { VoterChange, type VoterChangePort } from './membership-change.ts';
 import { movedMembers } from './moved-members.ts';
 import { StoreReplacer } from './store-replacer.ts';

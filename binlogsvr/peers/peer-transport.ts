@@ -2,13 +2,13 @@
 
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import type { Room } from '../../base/disk-budget.ts';
-import type { Removal } from '../members/removal.ts';
 import { bytesOf } from '../paxos/effects.ts';
 import type { Holding, Message } from '../paxos/types.ts';
 import type { NamedHold } from '../state/named-holds.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member, PeerAddress } from '../state/values.ts';
 import type { Incarnation, StorePosition } from '../store/incarnations.ts';
+import type { Removal } from './removal.ts';
 
 /** How long ago the sender first accepted or learned the newest lease value it knows (docs/SCHEDULES.md 17). */
 export type LeaseAge = Readonly<{ epoch: number; renewal: number; incarnation?: number; ageMs: number }>;

@@ -1,4 +1,4 @@
-import type { PeerHello } from '../peers/peer-transport.ts';
+import type { NodeId } from '../../base/brands.ts';
 import { hasStore } from './store-name.ts';
 import type { LogValue, Member } from './values.ts';
 
@@ -40,7 +40,7 @@ export const LOG_VERSION_OF = {
 /** The newest log version that this build knows. */
 export const LOG_VERSION = Math.max(...Object.values(LOG_VERSION_OF));
 
-type KnownVersion = Pick<PeerHello, 'node' | 'storeId' | 'logVersion'>;
+type KnownVersion = Readonly<{ node: NodeId; storeId: string; logVersion?: number }>;
 
 /** Why a value of this log version could stop another node's binlogsvr, or null if it cannot. */
 export function logVersionObjection(

@@ -7,7 +7,7 @@ import { invariant, unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { GtidSetBuilder } from '../../mysql/gtid/gtid-set-builder.ts';
-import { compareSeries, seriesOf } from '../election/mysql-series.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import { judgeCheck } from './check-rule.ts';
 import { afterDefinition, afterDefinitionBeforeVersion3 } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';

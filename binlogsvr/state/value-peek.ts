@@ -1,5 +1,5 @@
 /** Recognises a lease value by its first byte, so that appends need not be decoded. */
-import { leaseKeyOf } from '../election/lease-clock.ts';
+import { leaseKeyOf } from './lease-key.ts';
 import { decodeValue } from './value-codec.ts';
 
 /** First byte of an encoded phxsql.log.Value: field number of the one body, wire type 2. See proto/log-value.proto. */

@@ -5,7 +5,6 @@ import { type Ballot, type InstanceId, NO_BALLOT, NO_INSTANCE } from '../../base
 import { PhxError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Logger } from '../../base/ports.ts';
-import { CONFIG_STATE } from '../members/config-state.ts';
 import { type AcceptorRecord, CHOSEN_BALLOT, type Entry } from '../paxos/types.ts';
 import {
   type Acceptor,
@@ -30,6 +29,7 @@ import { type Content, KIND, type Kind, type Slot } from './segment-format.ts';
 import { FIRST_PLACE, SegmentWriter } from './segment-writer.ts';
 import { causeOf, faultOf, storeIo } from './store-database.ts';
 import {
+  CONFIG_STATE,
   type LogStore,
   type OpenReport,
   PURGE_MARGIN,

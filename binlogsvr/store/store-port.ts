@@ -110,3 +110,6 @@ export interface LogStore {
   markForgotten(reason: string): Promise<void>;
   close(): Promise<void>;
 }
+
+/** The store's metadata key for the state of members/config-state.ts. The size of its value depends on the cluster's state. */
+export const CONFIG_STATE = 'config-state';

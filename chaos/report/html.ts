@@ -1,6 +1,6 @@
 import { recoveryLines } from '../checkers/recovery/text.ts';
-import { inAWord, type Summary } from '../run/summary.ts';
 import { chart } from './chart.ts';
+import { inAWord, type Summary } from './summary.ts';
 
 // This file renders the summary of a chaos run as an HTML report.
 

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { Link } from './link.ts';
-import type { ChaosTarget } from './target.ts';
+import { Link } from '../target/link.ts';
+import type { ChaosTarget } from '../target/target.ts';
 
 // This file keeps a node's mysqld busy with reads.
 

@@ -1,4 +1,4 @@
-import type { Disk, Means, ProcessKind } from './target.ts';
+import type { Disk, Means, ProcessKind } from '../target/target.ts';
 
 // This file lists the kinds of faults that a chaos run can inject.
 

@@ -1,9 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { reasonOf } from '../../base/errors.ts';
 import type { HistoryWriter } from '../history/write.ts';
+import { type ChaosTarget, NotNow } from '../target/target.ts';
 import { type Begun, Injector } from './inject.ts';
 import type { Planned } from './schedule.ts';
-import { type ChaosTarget, NotNow } from './target.ts';
 
 // This file runs a fault schedule against a target and records each fault in the history.
 

@@ -1,9 +1,16 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Prng } from '../../base/prng.ts';
 import type { Harm } from '../history/event.ts';
+import {
+  type ChaosTarget,
+  type ClusterView,
+  type Cut,
+  NotNow,
+  type ProcessKind,
+  type Signal,
+} from '../target/target.ts';
 import { BUSY, startBusyReaders } from './busy-readers.ts';
 import type { Planned } from './schedule.ts';
-import { type ChaosTarget, type ClusterView, type Cut, NotNow, type ProcessKind, type Signal } from './target.ts';
 
 // This file starts and ends single faults on a target: signals, partitions, delays, clock jumps and others.
 

@@ -5,6 +5,9 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { RecoveryChecker } from '../checkers/recovery/checker.ts';
 import { HistoryWriter } from '../history/write.ts';
 import { reportHtml } from '../report/html.ts';
+import { type Summary, summarize } from '../report/summary.ts';
+import { Link } from '../target/link.ts';
+import type { ChaosTarget, ClusterView, Consistency, PortKind } from '../target/target.ts';
 import { AppendWorkload } from '../workloads/append.ts';
 import { BankWorkload } from '../workloads/bank.ts';
 import { HEARTBEAT_TABLE, heartbeats } from '../workloads/heartbeat.ts';
@@ -17,10 +20,7 @@ import { VisibilityWorkload } from '../workloads/visibility.ts';
 import { DATABASE, type Stage, type Workload } from '../workloads/workload.ts';
 import { type FaultKind, possible } from './fault.ts';
 import { inflict } from './inflict.ts';
-import { Link } from './link.ts';
 import { planSchedule, QUIET_MS } from './schedule.ts';
-import { type Summary, summarize } from './summary.ts';
-import type { ChaosTarget, ClusterView, Consistency, PortKind } from './target.ts';
 
 // This file drives one chaos run, from creating its tables to writing its report.
 

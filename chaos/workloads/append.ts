@@ -1,5 +1,5 @@
 import type { Step } from '../checkers/append/transactions.ts';
-import type { Link } from '../run/link.ts';
+import type { Link } from '../target/link.ts';
 import { type Asked, Client, type Stage, transaction, type Workload } from './workload.ts';
 
 // This workload appends to lists and reads them in transactions, to test the isolation levels.

@@ -1,4 +1,4 @@
-import { StepFailed } from '../run/link.ts';
+import { StepFailed } from '../target/link.ts';
 import { type Asked, askEveryNode, Client, type Stage, transaction, type Workload } from './workload.ts';
 
 const ACCOUNTS = 10;

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { Link, StepFailed } from '../run/link.ts';
+import { Link, StepFailed } from '../target/link.ts';
 import { DATABASE, type Stage } from './workload.ts';
 
 // This file holds the writes by which the recovery time is judged.

@@ -1,4 +1,4 @@
-import { StepFailed } from '../run/link.ts';
+import { StepFailed } from '../target/link.ts';
 import { type Asked, Client, DATABASE, type Stage, type Workload } from './workload.ts';
 
 const KEYS = 5;

@@ -1,4 +1,4 @@
-import type { PortKind } from '../run/target.ts';
+import type { PortKind } from '../target/target.ts';
 import { type Asked, Client, type Stage, type Workload } from './workload.ts';
 
 // This workload tests that a connection reads its own writes and never goes back to older data.

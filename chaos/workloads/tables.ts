@@ -1,4 +1,4 @@
-import { type Link, StepFailed } from '../run/link.ts';
+import { type Link, StepFailed } from '../target/link.ts';
 import { type Asked, askEveryNode, DATABASE, type Stage, type Workload } from './workload.ts';
 
 /** Writes nothing. At the end it asks every mysqld for the checksum of each table of the other workloads. */

@@ -1,4 +1,4 @@
-import type { Consistency } from '../run/target.ts';
+import type { Consistency } from '../target/target.ts';
 import { type Asked, Client, type Stage, type Workload } from './workload.ts';
 
 // This workload tests that reads on the statement-aware port see the writes of other connections.

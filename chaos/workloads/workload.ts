@@ -3,8 +3,8 @@ import { reasonOf } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import type { Outcome } from '../history/event.ts';
 import type { HistoryWriter } from '../history/write.ts';
-import { Link, StepFailed } from '../run/link.ts';
-import type { ChaosTarget, PortKind } from '../run/target.ts';
+import { Link, StepFailed } from '../target/link.ts';
+import type { ChaosTarget, PortKind } from '../target/target.ts';
 
 // This file defines the interface of a workload, and the client that runs and records its operations.
 

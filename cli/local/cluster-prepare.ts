@@ -10,17 +10,17 @@ import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { ignoredInput } from '../../node/config/ignored-input.ts';
 import { type Settings, withLine } from '../../node/config/input/lenient-toml.ts';
-import { checkMysqldSettings, withoutOldUnsafe } from '../../node/config/mysqld/check.ts';
 import { fixedSettingFaults } from '../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { requireNoFaults, type Verdict, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
 import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
+import { checkMysqldSettings, withoutOldUnsafe } from '../../node/install/config-check.ts';
+import { readLivePids } from '../../node/pids/pids-file.ts';
+import { markOf } from '../../node/pids/processes.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { caDirOf } from '../../node/pki/paths.ts';
 import type { DirLock } from '../../node/process/dir-lock.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
-import { readLivePids } from '../../node/process/pids-file.ts';
-import { markOf } from '../../node/process/processes.ts';
 import { provideClusterCertificates } from './cluster-certificates.ts';
 import {
   absoluteDir,

@@ -2,16 +2,9 @@
 import { rmSync } from 'node:fs';
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
+import { readLivePids } from '../../node/pids/pids-file.ts';
+import { identify, isAlive, type ProcessId, processesOf, signalProcess, waitGone } from '../../node/pids/processes.ts';
 import { whenFrozen } from '../../node/process/frozen.ts';
-import { readLivePids } from '../../node/process/pids-file.ts';
-import {
-  identify,
-  isAlive,
-  type ProcessId,
-  processesOf,
-  signalProcess,
-  waitGone,
-} from '../../node/process/processes.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 import { endAllOf, managerOf, NODE_STOP_MS } from './manager.ts';
 

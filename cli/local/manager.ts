@@ -11,9 +11,7 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { programArgs } from '../../node/entry.ts';
 import { JournalFile } from '../../node/journal/journal-file.ts';
-import { Child } from '../../node/process/child.ts';
-import { Launcher } from '../../node/process/launcher.ts';
-import { knownProcesses, readLivePids } from '../../node/process/pids-file.ts';
+import { knownProcesses, readLivePids } from '../../node/pids/pids-file.ts';
 import {
   type DirKind,
   describeProcess,
@@ -21,7 +19,9 @@ import {
   killAllOf,
   type ProcessId,
   runsDirectory,
-} from '../../node/process/processes.ts';
+} from '../../node/pids/processes.ts';
+import { Child } from '../../node/process/child.ts';
+import { Launcher } from '../../node/process/launcher.ts';
 import { CLIENTS_MS, STOP_MS } from '../../node/process/stop-times.ts';
 import { type Cluster, configFileOf, nodeDirOf, nodeDirsIn, readCluster } from './cluster-dir.ts';
 

@@ -1,6 +1,6 @@
 /** The decisions of a rolling restart, as pure functions of the nodes' status. */
 import type { NodeId } from '../../base/brands.ts';
-import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import { isLeftBehind } from '../../node/status/left-behind.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import { type ClusterStatus, membersIn, type NodeState } from '../../node/status/status.ts';

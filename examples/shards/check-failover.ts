@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { allPids } from '../../node/process/pids-file.ts';
+import { allPids } from '../../node/pids/pids-file.ts';
 import type { NodeState } from '../../node/status/status.ts';
 import type { LocalShards } from './local-shards.ts';
 import { until, WAIT_MS } from './poll.ts';

@@ -15,10 +15,10 @@ import { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { installComponents, NO_SERVER_SETTINGS } from '../../mysqld/objects/server-objects.ts';
 import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import { ByteSession, Refusal } from '../import/byte-session.ts';
-import { Report } from '../import/report.ts';
+import { copyAccountsExactly } from '../accounts/server-accounts.ts';
 import { LogicalProof } from '../proof/logical-proof.ts';
 import type { Proof } from '../proof/proof.ts';
+import { ByteSession, Refusal } from '../shared/byte-session.ts';
 import {
   ANY_FOREIGN_KEY,
   createDefinitions,
@@ -28,7 +28,8 @@ import {
   portableTable,
   qualified,
   withoutCounter,
-} from './definitions.ts';
+} from '../shared/definitions.ts';
+import { Report } from '../shared/report.ts';
 import {
   columnsOf,
   copyHistograms,
@@ -41,11 +42,10 @@ import {
   type SessionDefaults,
   sessionDefaultsOf,
   type TableName,
-} from './rows.ts';
-import { copyAccountsExactly } from './server-accounts.ts';
+} from '../shared/rows.ts';
+import { offsetOfRows } from '../shared/time-zones.ts';
 import { copyServerExtras } from './server-extras.ts';
 import { creationTimes, type Snapshot, takeSnapshot } from './snapshot.ts';
-import { offsetOfRows } from './time-zones.ts';
 import { UNSYNCED_ARGS } from './trial-server.ts';
 
 const SESSIONS = 4;

@@ -3,9 +3,9 @@
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { shown } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import type { ByteSession } from '../import/byte-session.ts';
-import type { Report } from '../import/report.ts';
-import { qualified } from './definitions.ts';
+import type { ByteSession } from '../shared/byte-session.ts';
+import { qualified } from '../shared/definitions.ts';
+import type { Report } from '../shared/report.ts';
 
 const SYSTEM_SCHEMAS = "('mysql', 'sys')";
 const STAND_IN = "'This only stands in for a routine of the server that the cluster was copied from.'";

@@ -9,10 +9,17 @@ import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { type ByteSession, refusalIn } from '../import/byte-session.ts';
-import { type GrantTables, MYSQL_GRANT_TABLES } from '../import/grant-tables.ts';
-import { type Definition, isReadOnly, qualified, readDefinitions, userSchemas, withoutCounter } from './definitions.ts';
-import { readAccounts } from './server-accounts.ts';
+import { type GrantTables, MYSQL_GRANT_TABLES } from '../accounts/grant-tables.ts';
+import { readAccounts } from '../accounts/server-accounts.ts';
+import { type ByteSession, refusalIn } from '../shared/byte-session.ts';
+import {
+  type Definition,
+  isReadOnly,
+  qualified,
+  readDefinitions,
+  userSchemas,
+  withoutCounter,
+} from '../shared/definitions.ts';
 
 /** The source's writers wait at most this long for each attempt. */
 const LOCK_MS_MAX = 800;

@@ -5,11 +5,10 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { shown } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import { type ByteSession, refusalIn } from '../import/byte-session.ts';
-import { readExisting } from '../import/existing.ts';
-import { Report } from '../import/report.ts';
+import { readExisting } from '../accounts/existing.ts';
 import { failedProof, hasPassed, type Proof, THE_BACKUP } from '../proof/proof.ts';
 import { proveRestored } from '../proof/restored-tables.ts';
+import { type ByteSession, refusalIn } from '../shared/byte-session.ts';
 import {
   ANY_FOREIGN_KEY,
   type Definition,
@@ -19,8 +18,9 @@ import {
   qualified,
   readDefinitions,
   userSchemas,
-} from './definitions.ts';
-import { ConstraintNames, type RenamedTable, renamedTable } from './renamed-table.ts';
+} from '../shared/definitions.ts';
+import { ConstraintNames, type RenamedTable, renamedTable } from '../shared/renamed-table.ts';
+import { Report } from '../shared/report.ts';
 import {
   columnsOf,
   copyHistograms,
@@ -30,9 +30,9 @@ import {
   type RowCopy,
   requireLabels,
   sessionDefaultsOf,
-} from './rows.ts';
-import { dotted, type Move, movesOf, type TableChoice } from './table-choice.ts';
-import { offsetOfRows } from './time-zones.ts';
+} from '../shared/rows.ts';
+import { dotted, type Move, movesOf, type TableChoice } from '../shared/table-choice.ts';
+import { offsetOfRows } from '../shared/time-zones.ts';
 
 /** With these settings, MySQL would refuse a table that was created without them, or add a column to it. */
 const RULES_FOR_NEW_TABLES = ['innodb_strict_mode', 'sql_require_primary_key', 'sql_generate_invisible_primary_key'];

@@ -16,7 +16,7 @@ import { ddlArgs, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 
 import type { NodeConfig } from '../../node/config/config.ts';
-import { ByteSession } from '../import/byte-session.ts';
+import { ByteSession } from '../shared/byte-session.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** Nothing has to survive a crash. */

@@ -2,18 +2,18 @@
 import { PhxError } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { bytesOf } from '../../mysql/sql/token-edits.ts';
-import { createDefinitions, readDefinitions, userSchemas } from '../copy/definitions.ts';
-import { copyAccounts, readAccounts } from '../copy/server-accounts.ts';
+import { type AccountPlan, accountLabel, planAccounts } from '../accounts/accounts.ts';
+import { createAccounts } from '../accounts/create-accounts.ts';
+import { type Existing, NEW_CLUSTER, readExisting } from '../accounts/existing.ts';
+import { copyAccounts, readAccounts } from '../accounts/server-accounts.ts';
 import type { TrialServer } from '../copy/trial-server.ts';
-import { type AccountPlan, accountLabel, planAccounts } from './accounts.ts';
-import type { ByteSession } from './byte-session.ts';
+import type { ByteSession } from '../shared/byte-session.ts';
+import { createDefinitions, readDefinitions, userSchemas } from '../shared/definitions.ts';
+import { Report } from '../shared/report.ts';
 import type { Collations } from './collations.ts';
-import { createAccounts } from './create-accounts.ts';
 import type { DumpFile } from './dump-file.ts';
-import { type Existing, NEW_CLUSTER, readExisting } from './existing.ts';
 import { Faults } from './faults.ts';
 import { isSystemSchema, Planner } from './planner.ts';
-import { Report } from './report.ts';
 import { statementsOf } from './statements.ts';
 import { Trial } from './trial.ts';
 

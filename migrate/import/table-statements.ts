@@ -2,10 +2,10 @@
 
 import { type Edit, shown } from '../../mysql/sql/token-edits.ts';
 import type { TextMode, Token } from '../../mysql/sql/tokenizer.ts';
+import { type Column, fitColumns, withoutGeneratedValues } from '../shared/columns.ts';
+import type { Report } from '../shared/report.ts';
+import { fitTableOptions } from '../shared/table-options.ts';
 import { canHold, charsetsIn } from './collations.ts';
-import { type Column, fitColumns, withoutGeneratedValues } from './columns.ts';
-import type { Report } from './report.ts';
-import { fitTableOptions } from './table-options.ts';
 
 /** mysqldump writes no rows for these engines, so an InnoDB table would be empty without anybody noticing. */
 const ROWS_ARE_ELSEWHERE = /^(mrg_myisam|merge|federated)$/i;

@@ -1,9 +1,9 @@
 /** Tries the statements of a dump on a scratch server, without the rows, to find what MySQL would refuse or change. */
 import { PhxError } from '../../base/errors.ts';
 import { type TextMode, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { type ByteSession, type Refusal, refusalIn } from './byte-session.ts';
+import { type ByteSession, type Refusal, refusalIn } from '../shared/byte-session.ts';
+import type { Report } from '../shared/report.ts';
 import type { Faults } from './faults.ts';
-import type { Report } from './report.ts';
 
 /** What these statements do depends on rows, which the scratch server does not get. */
 const NEEDS_ROWS = /^(ANALYZE|CALL|DELETE|DO|LOCK|SELECT|UNLOCK|UPDATE)$/;

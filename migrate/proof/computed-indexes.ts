@@ -8,8 +8,8 @@ import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { shown } from '../../mysql/sql/token-edits.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { fullName, keyOf, keyText, keyTexts, type Table } from '../../node/check/table.ts';
-import { SHOWN_MODE } from '../copy/definitions.ts';
-import { elementsOf } from '../import/columns.ts';
+import { elementsOf } from '../shared/columns.ts';
+import { SHOWN_MODE } from '../shared/definitions.ts';
 import type { Finding } from './first-difference.ts';
 import { onBoth, type Pair } from './proof-reader.ts';
 

@@ -3,7 +3,7 @@ import type { ConnectionOptions } from 'mysql2/promise';
 import { subjectText } from '../../base/check/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { TableName } from '../copy/rows.ts';
+import type { TableName } from '../shared/rows.ts';
 import { hasPassed, NOTHING_COMPARED, type Proof, sumOf, THE_SOURCE } from './proof.ts';
 import { COPY, connectWith, ORIGIN, ProofReader, subjectOf } from './proof-reader.ts';
 import { pairSnapshot, proveTable } from './table-proof.ts';

@@ -9,7 +9,7 @@ import { shown } from '../../mysql/sql/token-edits.ts';
 import type { Definition } from '../../node/check/definition.ts';
 import { NodeReader, READER_CONNECTION } from '../../node/check/node-reader.ts';
 import { fullName, type Table } from '../../node/check/table.ts';
-import type { TableName } from '../copy/rows.ts';
+import type { TableName } from '../shared/rows.ts';
 import { type Context, comparableParts, type Renaming, shownParts } from './comparable-parts.ts';
 
 export const [ORIGIN, COPY] = [1, 2] as const;

@@ -3,7 +3,7 @@ import type { ConnectionOptions } from 'mysql2/promise';
 import type { Watched } from '../../backup/progress.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { RenamedTable, StagedMove } from '../copy/renamed-table.ts';
+import type { RenamedTable, StagedMove } from '../shared/renamed-table.ts';
 import { type Proof, sumOf, THE_BACKUP } from './proof.ts';
 import { COPY, connectWith, ORIGIN, onBoth, ProofReader, subjectOf } from './proof-reader.ts';
 import { pairSnapshot, proveTable } from './table-proof.ts';

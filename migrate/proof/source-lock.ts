@@ -6,7 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { bytesOf } from '../../mysql/sql/token-edits.ts';
 import { fullName } from '../../node/check/table.ts';
-import { ByteSession, Refusal } from '../import/byte-session.ts';
+import { ByteSession, Refusal } from '../shared/byte-session.ts';
 import { THE_SOURCE } from './proof.ts';
 
 /** This includes the wait for the lock. */

@@ -5,7 +5,6 @@ import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
 import { type Row, sqlErrno, unlessTableIsMissing } from '../mysqld-admin.ts';
 import type { MysqldServer } from '../mysqld-server.ts';
-import { MARK_FOR_SUBSTITUTION } from '../settings/engine-substitution.ts';
 import { sqlText } from '../sql-text.ts';
 import { ADMIN_PROCEDURE_STATEMENTS, ADMIN_PROCEDURES, ADMIN_VERSION } from './admin-procedures.ts';
 import { keepGrants } from './bypass-privileges.ts';
@@ -22,6 +21,7 @@ import {
   type ServiceAccount,
   VERIFY_ACCOUNT,
 } from './service-accounts.ts';
+import { MARK_FOR_SUBSTITUTION } from './substitution-marker.ts';
 
 /** Each statement waits for its acknowledgement. */
 const STATEMENT_MS_MAX = 10_000;

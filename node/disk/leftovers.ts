@@ -10,8 +10,8 @@ import { FileLock } from '../../base/system/file-lock.ts';
 import { releaseBallast } from '../../binlogsvr/store/ballast.ts';
 import { deleteMysqldFilesIfFull, deleteSpareFiles } from '../../mysqld/host/dispensable-files.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { readLivePids } from '../pids/pids-file.ts';
 import { DirLock } from '../process/dir-lock.ts';
-import { readLivePids } from '../process/pids-file.ts';
 
 /** Deletes rotated log files, and the copy of a backup that was killed. A running backup locks its folder. */
 export async function deleteLeftovers(dataDir: string): Promise<void> {

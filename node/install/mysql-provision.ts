@@ -2,7 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { type MysqlInstall, untestedSeriesWarning } from '../../base/mysql-install.ts';
-import { seriesOf } from '../../binlogsvr/election/mysql-series.ts';
+import { seriesOf } from '../../mysql/series.ts';
 import { findCached, provisionFromApt } from './apt-mysql.ts';
 import { defaultCacheDir } from './cache-dir.ts';
 import { debianArch, isExecutable, probeBinary, probeFolder } from './mysqld-probe.ts';

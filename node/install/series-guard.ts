@@ -7,7 +7,7 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { countOf } from '../../base/text/wording.ts';
-import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import { seriesOfFile } from '../../mysqld/host/file-header.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import type { NodeConfig } from '../config/config.ts';

@@ -10,7 +10,6 @@ import { decodeEntry } from '../journal/entry.ts';
 import { readJournal } from '../journal/journal-file.ts';
 import { type MergedEntry, mergeJournals } from '../journal/merge.ts';
 import { isMeasureAnswer, type MeasureQuestion, type Sample } from '../metrics/measures.ts';
-import { nodeSamples } from '../metrics/of-node.ts';
 import { type ClusterStatus, hasMajority } from '../status/status.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import { type ClusterSample, SAMPLE_MS, sampleOfPoll } from './cluster-sample.ts';
@@ -20,6 +19,7 @@ import { HookRunner } from './hook-runner.ts';
 import { HOOKS_BEGIN, hookCalls, nodesDown } from './hooks.ts';
 import { Measuring } from './measuring.ts';
 import type { NodeNews, ToMonitor } from './news.ts';
+import { nodeSamples } from './node-samples.ts';
 import { commandFlagsOf } from './page-data.ts';
 
 // This file holds the state of the monitor process, from which it answers HTTP requests and calls hooks.

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { ENTRY, version } from '../entry.ts';
-import { identify, type ProcessId } from './processes.ts';
+import { identify, type ProcessId } from '../pids/processes.ts';
 
 /** This signal kills a supervisor of 0.2.0 or earlier, so it is sent only to one for which `readApplyState` answers. */
 export const APPLY_SIGNAL = 'SIGUSR2';

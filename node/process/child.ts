@@ -6,10 +6,10 @@ import { atNextBeat } from '../../base/heartbeat.ts';
 import { isAliveMessage } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { closeOutput, outputTo } from '../files.ts';
+import { identify, type ProcessId, signalProcess } from '../pids/processes.ts';
 import { whenFrozen } from './frozen.ts';
 import type { Command, Launcher } from './launcher.ts';
 import { ASK_EVERY_MS, asked, HEARD, isFrozen, type Liveness, NOT_ASKED, type Patience } from './liveness.ts';
-import { identify, type ProcessId, signalProcess } from './processes.ts';
 import { afterDeath, NO_DEATHS, type RestartState } from './restart-policy.ts';
 
 /**

@@ -2,7 +2,7 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Logger } from '../../base/ports.ts';
-import { MARK } from './processes.ts';
+import { MARK } from '../pids/processes.ts';
 
 // This file starts the child processes of a supervisor or a manager.
 

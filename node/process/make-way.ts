@@ -3,8 +3,8 @@
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import type { PeerHello } from '../../binlogsvr/peers/peer-transport.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import type { SwitchoverOutcome, View } from '../../proto/binlogsvr-types.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import { STOP_MS } from './stop-times.ts';

@@ -7,9 +7,9 @@ import type { FromAgent, ToAgent } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import { closeOutput, outputTo } from '../files.ts';
+import { identify, type ProcessId, signalProcess } from '../pids/processes.ts';
 import type { Scheduling } from './cpu/batch-scheduling.ts';
 import type { Launcher } from './launcher.ts';
-import { identify, type ProcessId, signalProcess } from './processes.ts';
 
 /**
  * The node's mysqld. It is a child of the supervisor, so that it outlives a restart of the agent. Only the agent

@@ -19,6 +19,7 @@ import { isMeasureAnswer, isMeasureQuestion, type MeasureAnswer } from '../metri
 import { ProcessMeasures } from '../metrics/of-process.ts';
 import { type ClusterSample, SAMPLE_MS } from '../monitor/cluster-sample.ts';
 import type { NodeNews, ToMonitor } from '../monitor/news.ts';
+import { allPids, writePids } from '../pids/pids-file.ts';
 import { Child } from './child.ts';
 import { INHERITED_SCHEDULING, type Scheduling } from './cpu/batch-scheduling.ts';
 import type { Command } from './launcher.ts';
@@ -27,7 +28,6 @@ import { COMPONENT_PATIENCE, PROXY_PATIENCE } from './liveness.ts';
 import { isMakeWay, MAKE_WAY } from './make-way.ts';
 import { MysqldChild } from './mysqld-child.ts';
 import { needsArchiver } from './needs-archiver.ts';
-import { allPids, writePids } from './pids-file.ts';
 import { othersServe } from './release-clients.ts';
 import { CLIENTS_MS, STOP_MS } from './stop-times.ts';
 import { isSessionsAnswer, isSessionsQuestion } from './worker-sessions.ts';

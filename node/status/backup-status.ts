@@ -2,7 +2,7 @@
 
 import { type BackupReport, CLOCK_SLACK_MS } from '../../base/messages/backup-report.ts';
 import { durationText, nodeList, timeText } from '../../base/text/wording.ts';
-import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import type { Reply } from './reply.ts';
 
 /** As `phxsql status --json` prints it. */

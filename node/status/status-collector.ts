@@ -6,7 +6,7 @@ import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
-import { readLivePids } from '../process/pids-file.ts';
+import { readLivePids } from '../pids/pids-file.ts';
 import { atOwnAddresses, withOwnSplitPort } from './address-status.ts';
 import { failedReply, type Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';

@@ -15,7 +15,7 @@ import type {
 } from '../../proto/binlogsvr-types.ts';
 import type { CallFailure } from '../../proto/call-failure.ts';
 import { isCutOff, knownLagOf } from '../../proto/view-lag.ts';
-import { NO_PIDS } from '../process/pids-file.ts';
+import { NO_PIDS } from '../pids/pids-file.ts';
 import { addressNote } from './address-status.ts';
 import { applierWarnings, describeDdl } from './applier-status.ts';
 import { type BackupStatus, backupStatusOf } from './backup-status.ts';

@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { Injector } from '../../chaos/run/inject.ts';
-import { Link, StepFailed } from '../../chaos/run/link.ts';
 import { untilWell } from '../../chaos/run/run.ts';
-import type { ChaosTarget } from '../../chaos/run/target.ts';
+import { Link, StepFailed } from '../../chaos/target/link.ts';
+import type { ChaosTarget } from '../../chaos/target/target.ts';
 import { DATABASE } from '../../chaos/workloads/workload.ts';
 import { eventually } from '../support/wait.ts';
 import { longestGap } from '../support/workloads/writers.ts';

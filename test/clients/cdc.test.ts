@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getProduct, type Product } from '../../examples/redis-cache/products.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { allPids } from '../../node/process/pids-file.ts';
+import { allPids } from '../../node/pids/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../support/cluster.ts';
 import { eventually } from '../support/wait.ts';
 import { Writers } from '../support/workloads/writers.ts';

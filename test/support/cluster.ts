@@ -14,7 +14,7 @@ import { existingCluster, statusSourceOf } from '../../cli/local/cluster-dir.ts'
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { snapshotFlags } from '../../node/entry.ts';
 import { readJournal } from '../../node/journal/journal-file.ts';
-import { allPids } from '../../node/process/pids-file.ts';
+import { allPids } from '../../node/pids/pids-file.ts';
 import type { CheckStatus } from '../../node/status/check-status.ts';
 import type { DamageStatus } from '../../node/status/damage-status.ts';
 import type { NodeState } from '../../node/status/status.ts';

@@ -22,11 +22,11 @@ import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld
 import { readText } from '../../../node/config/secret-file.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
+import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf } from '../../../node/pki/paths.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
 import { checkPorts, portsOf } from '../../../node/process/host-checks.ts';
-import { readLivePids } from '../../../node/process/pids-file.ts';
 import { provideClusterCertificates } from '../../local/cluster-certificates.ts';
 import {
   absoluteDir,

@@ -1,9 +1,9 @@
 /** `phxsql chaos`: injects faults into a test cluster and checks what its clients saw. */
 import { join, resolve } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
+import { type Summary, summarize, summaryText } from '../../../chaos/report/summary.ts';
 import { runChaos } from '../../../chaos/run/run.ts';
 import { kindsOf } from '../../../chaos/run/schedule.ts';
-import { type Summary, summarize, summaryText } from '../../../chaos/run/summary.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readRootPassword } from '../../../node/config/old-secrets.ts';
 import { version } from '../../../node/entry.ts';

@@ -12,7 +12,7 @@ import { openLog } from '../../../node/files.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
-import { MARK } from '../../../node/process/processes.ts';
+import { MARK } from '../../../node/pids/processes.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';

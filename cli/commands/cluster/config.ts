@@ -5,12 +5,12 @@ import { configWithClusterSettings, readCachedSettings } from '../../../node/con
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { faultsOfFiles } from '../../../node/config/config-files.ts';
-import { environmentOfNode, readConfigOfNode } from '../../../node/config/config-of-node.ts';
 import { shownSettings, strayVariables } from '../../../node/config/config-shown.ts';
 import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
-import { checkMysqldSettings, mysqlOfNode } from '../../../node/config/mysqld/check.ts';
 import { requireNoFaults, type Verdict } from '../../../node/config/mysqld/validate.ts';
+import { checkMysqldSettings, mysqlOfNode } from '../../../node/install/config-check.ts';
+import { environmentOfNode, readConfigOfNode } from '../../../node/process/config-of-node.ts';
 import { absoluteDir, configFileOf, existingCluster } from '../../local/cluster-dir.ts';
 import { exampleConfig } from '../../manual/config-md.ts';
 import { print, printJson, say } from '../../output.ts';

@@ -9,20 +9,20 @@ import { durationText } from '../../../base/text/wording.ts';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
-import { readConfigOfNode } from '../../../node/config/config-of-node.ts';
 import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../../node/config/mysqld/last-good.ts';
 import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import { readStartedFile } from '../../../node/config/started-file.ts';
+import { readLivePids } from '../../../node/pids/pids-file.ts';
+import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../node/pids/processes.ts';
 import {
   APPLY_SIGNAL,
   type ApplyOutcome,
   type RestartScope,
   readApplyState,
 } from '../../../node/process/apply-request.ts';
-import { readLivePids } from '../../../node/process/pids-file.ts';
-import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../node/process/processes.ts';
+import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';

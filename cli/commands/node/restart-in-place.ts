@@ -3,7 +3,7 @@
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { environmentOf } from '../../../node/process/processes.ts';
+import { environmentOf } from '../../../node/pids/processes.ts';
 
 const fileOf = (dataDir: string): string => join(dataDir, 'run', 'restart-wanted');
 

@@ -1,6 +1,6 @@
 /** Opens a session as root on the read-write port, for commands that load data. */
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { ByteSession } from '../../../migrate/import/byte-session.ts';
+import { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';

@@ -7,19 +7,19 @@ import { atLeast, type MysqlInstall, type MysqlVersion, parseMysqlVersion } from
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
+import { accountLabel } from '../../../migrate/accounts/accounts.ts';
+import type { GrantTables } from '../../../migrate/accounts/grant-tables.ts';
+import { copyAccounts, readAccounts } from '../../../migrate/accounts/server-accounts.ts';
+import { likenessOf, TrialServer } from '../../../migrate/copy/trial-server.ts';
+import { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import {
   createDefinitions,
   type Definition,
   labelOf,
   readDefinitions,
   userSchemas,
-} from '../../../migrate/copy/definitions.ts';
-import { copyAccounts, readAccounts } from '../../../migrate/copy/server-accounts.ts';
-import { likenessOf, TrialServer } from '../../../migrate/copy/trial-server.ts';
-import { accountLabel } from '../../../migrate/import/accounts.ts';
-import { ByteSession } from '../../../migrate/import/byte-session.ts';
-import type { GrantTables } from '../../../migrate/import/grant-tables.ts';
-import { Report } from '../../../migrate/import/report.ts';
+} from '../../../migrate/shared/definitions.ts';
+import { Report } from '../../../migrate/shared/report.ts';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { findUnreadable } from '../../../mysqld/objects/unreadable-objects.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';

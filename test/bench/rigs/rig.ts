@@ -1,4 +1,4 @@
-import type { ChaosTarget, PortKind } from '../../../chaos/run/target.ts';
+import type { ChaosTarget, PortKind } from '../../../chaos/target/target.ts';
 import type { Trio } from '../hosts/host.ts';
 
 /** sysbench's tables: how many there are, and the rows of each. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { DockerComposeEnvironment, Wait } from 'testcontainers';
 import { reasonOf } from '../../../base/errors.ts';
-import { NotNow } from '../../../chaos/run/target.ts';
+import { NotNow } from '../../../chaos/target/target.ts';
 import { dockerCompose } from '../../../deploy/docker-compose.ts';
 import { CPU_PERIOD_US } from '../../support/faults/cgroups.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
-import type { Cut } from '../../../chaos/run/target.ts';
+import type { Cut } from '../../../chaos/target/target.ts';
 import type { DelayAnswer, DelayCommand } from './delay-proxy.ts';
 import { type Delay, hasNetem, netemCommand } from './netem.ts';
 import { shell } from './shell.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { NodePids } from '../../../base/messages/ipc.ts';
 import { untilWell } from '../../../chaos/run/run.ts';
-import type { Disk, Means, ProcessKind, Signal } from '../../../chaos/run/target.ts';
+import type { Disk, Means, ProcessKind, Signal } from '../../../chaos/target/target.ts';
 import { pidsOf, RunningTarget } from '../../../cli/running-target.ts';
 import { sourceOf } from '../../../cli/status-source.ts';
 import { eventually } from '../../support/wait.ts';

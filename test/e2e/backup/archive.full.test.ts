@@ -13,7 +13,7 @@ import type { Found } from '../../../backup/archive/search.ts';
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
-import { commandLineOf } from '../../../node/process/processes.ts';
+import { commandLineOf } from '../../../node/pids/processes.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import type { PurgeStatus } from '../../../proto/binlogsvr-types.ts';
 import { TestCluster } from '../../support/cluster.ts';

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { judgeFile } from '../../../chaos/checkers/judge.ts';
 import type { Verdict } from '../../../chaos/checkers/verdict.ts';
 import { HistoryWriter } from '../../../chaos/history/write.ts';
-import type { Consistency } from '../../../chaos/run/target.ts';
+import type { Consistency } from '../../../chaos/target/target.ts';
 import { VisibilityWorkload } from '../../../chaos/workloads/visibility.ts';
 import { DATABASE } from '../../../chaos/workloads/workload.ts';
 import { MachineTarget } from '../../chaos/machine-target.ts';

@@ -7,7 +7,7 @@ import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { shellWord } from '../../../base/text/wording.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
-import { allPids } from '../../../node/process/pids-file.ts';
+import { allPids } from '../../../node/pids/pids-file.ts';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { BIN, type HostPort, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { HOOK_NAMES } from '../../../node/config/hook-names.ts';
-import { allPids } from '../../../node/process/pids-file.ts';
+import { allPids } from '../../../node/pids/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { HAPROXY, Haproxy } from '../../support/haproxy.ts';
 import { FULL } from '../../support/tier.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Cut } from '../../../chaos/run/target.ts';
+import type { Cut } from '../../../chaos/target/target.ts';
 import { ContainerNetwork } from '../../chaos/docker/network.ts';
 import { buildImage, ComposeCluster, dockerMissing, type Published } from '../../support/compose.ts';
 import { slownessNow } from '../../support/mysqld.ts';

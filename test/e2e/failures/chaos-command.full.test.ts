@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Summary } from '../../../chaos/run/summary.ts';
+import type { Summary } from '../../../chaos/report/summary.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 

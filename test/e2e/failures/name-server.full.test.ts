@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { expect, test } from 'vitest';
-import { readLivePids } from '../../../node/process/pids-file.ts';
+import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { bestNetworkKind, Network, networkObstacle } from '../../bench/hosts/network.ts';
 import { kill, program, type Status } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { cutsOf } from '../../../chaos/run/inject.ts';
-import type { Cut } from '../../../chaos/run/target.ts';
+import type { Cut } from '../../../chaos/target/target.ts';
 import { PartitionedCluster } from '../../support/faults/partitioned-cluster.ts';
 import { namespaceObstacle } from '../../support/network-namespace.ts';
 import { FULL } from '../../support/tier.ts';

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import type { MergedEntry } from '../../../node/journal/merge.ts';
-import { allPids } from '../../../node/process/pids-file.ts';
+import { allPids } from '../../../node/pids/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { GreyFaults } from '../../support/faults/grey.ts';
 import { twoSlowTransactions } from '../../support/faults/slow-applier.ts';

@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { allPids } from '../../../node/process/pids-file.ts';
+import { allPids } from '../../../node/pids/pids-file.ts';
 import { kill, type NodeStatus, type Status, TestCluster } from '../../support/cluster.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';

@@ -7,7 +7,7 @@ import type { HistoryPoint } from '../../../node/monitor/history.ts';
 import { HttpServer } from '../../../node/monitor/http-server.ts';
 import { commandFlagsOf } from '../../../node/monitor/page-data.ts';
 import { answer, routesOf } from '../../../node/monitor/routes.ts';
-import { NO_PIDS } from '../../../node/process/pids-file.ts';
+import { NO_PIDS } from '../../../node/pids/pids-file.ts';
 import { type ClusterStatus, FAILURE, type NodeState, WARNINGS } from '../../../node/status/status.ts';
 import { CHROMIUM, launchChromium } from '../../support/chromium.ts';
 import { eventually } from '../../support/wait.ts';

@@ -10,8 +10,8 @@ import { killCluster } from '../../../cli/local/cluster-stop.ts';
 import { endAllOf, managerOf } from '../../../cli/local/manager.ts';
 import { askNodeToStop } from '../../../cli/local/node-start.ts';
 import { findMysqlds } from '../../../mysqld/host/mysqld-process.ts';
-import { NO_PIDS, readLivePids, writePids } from '../../../node/process/pids-file.ts';
-import { identify, isAlive, MARK, type ProcessId, waitGone } from '../../../node/process/processes.ts';
+import { NO_PIDS, readLivePids, writePids } from '../../../node/pids/pids-file.ts';
+import { identify, isAlive, MARK, type ProcessId, waitGone } from '../../../node/pids/processes.ts';
 import { Arena } from '../../unit/node/process/fake/events.ts';
 
 let arena: Arena;

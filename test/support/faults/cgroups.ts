@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, realpathSync, rmdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { NotNow } from '../../../chaos/run/target.ts';
+import { NotNow } from '../../../chaos/target/target.ts';
 import { eventually } from '../wait.ts';
 
 /** Memory that a process has already stays with its old group, so this limits what it may get on top, page cache included. */

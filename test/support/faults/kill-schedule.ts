@@ -1,7 +1,7 @@
 // Picks random processes of a cluster to kill.
 
 import type { Prng } from '../../../base/prng.ts';
-import { allPids } from '../../../node/process/pids-file.ts';
+import { allPids } from '../../../node/pids/pids-file.ts';
 import type { NodeStatus, Status } from '../cluster.ts';
 
 /** `supervisor` kills only the supervisor, and the kernel ends its children. `node` kills all processes at once. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
-import { compareSeries, seriesOf } from '../../../binlogsvr/election/mysql-series.ts';
 import { judgeMysqlSeries } from '../../../cli/doctor/mysql-series.ts';
+import { compareSeries, seriesOf } from '../../../mysql/series.ts';
 import { sameSeries } from '../../../mysqld/clone/clone-donor.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 

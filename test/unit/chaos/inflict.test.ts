@@ -6,7 +6,7 @@ import type { HistoryEvent } from '../../../chaos/history/event.ts';
 import { HistoryWriter } from '../../../chaos/history/write.ts';
 import { inflict } from '../../../chaos/run/inflict.ts';
 import type { Planned } from '../../../chaos/run/schedule.ts';
-import type { Means } from '../../../chaos/run/target.ts';
+import type { Means } from '../../../chaos/target/target.ts';
 import { eventually } from '../../support/wait.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'phx-inflict-'));

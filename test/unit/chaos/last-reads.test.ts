@@ -6,7 +6,7 @@ import { judgeFile } from '../../../chaos/checkers/judge.ts';
 import type { Operation } from '../../../chaos/history/event.ts';
 import { readHistory } from '../../../chaos/history/read.ts';
 import { HistoryWriter } from '../../../chaos/history/write.ts';
-import type { ChaosTarget } from '../../../chaos/run/target.ts';
+import type { ChaosTarget } from '../../../chaos/target/target.ts';
 import { InsertsWorkload } from '../../../chaos/workloads/inserts.ts';
 import { TablesWorkload } from '../../../chaos/workloads/tables.ts';
 import type { Stage, Workload } from '../../../chaos/workloads/workload.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Link } from '../../../chaos/run/link.ts';
-import type { ChaosTarget } from '../../../chaos/run/target.ts';
+import { Link } from '../../../chaos/target/link.ts';
+import type { ChaosTarget } from '../../../chaos/target/target.ts';
 import { FakeMysql } from '../../support/fakes/fake-mysql.ts';
 
 const NOBODY_LISTENS = 1;

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { isRead, isWrite } from '../../../chaos/history/effect.ts';
 import type { Operation } from '../../../chaos/history/event.ts';
 import { reportHtml } from '../../../chaos/report/html.ts';
+import { summaryText } from '../../../chaos/report/summary.ts';
 import { gapsByKind, median, Timeline } from '../../../chaos/report/timeline.ts';
-import { summaryText } from '../../../chaos/run/summary.ts';
 
 const S = 1e9;
 const operation = (

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { FAULT_KINDS, possible } from '../../../chaos/run/fault.ts';
 import { cutsOf, Injector, victimOf } from '../../../chaos/run/inject.ts';
-import { outcomeOf } from '../../../chaos/run/link.ts';
 import { kindsOf, type Planned, planSchedule, QUIET_MS } from '../../../chaos/run/schedule.ts';
-import { type ChaosTarget, type ClusterView, type Cut, type Means, NotNow } from '../../../chaos/run/target.ts';
+import { outcomeOf } from '../../../chaos/target/link.ts';
+import { type ChaosTarget, type ClusterView, type Cut, type Means, NotNow } from '../../../chaos/target/target.ts';
 import { eventually } from '../../support/wait.ts';
 
 const MINUTES = 60_000;

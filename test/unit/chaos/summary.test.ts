@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { HistoryEvent, HistoryHeader } from '../../../chaos/history/event.ts';
 import { HistoryWriter } from '../../../chaos/history/write.ts';
+import { inAWord, type Summary, summarize, summaryText } from '../../../chaos/report/summary.ts';
 import { inflict } from '../../../chaos/run/inflict.ts';
 import { runChaos } from '../../../chaos/run/run.ts';
 import { kindsOf, type Planned } from '../../../chaos/run/schedule.ts';
-import { inAWord, type Summary, summarize, summaryText } from '../../../chaos/run/summary.ts';
-import { type ChaosTarget, type Means, NotNow, type PortKind } from '../../../chaos/run/target.ts';
+import { type ChaosTarget, type Means, NotNow, type PortKind } from '../../../chaos/target/target.ts';
 import { FakeMysql } from '../../support/fakes/fake-mysql.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'phx-summary-'));

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
 import { DEFAULT_LEASE } from '../../../../base/topology.ts';
-import { LeaseClock, leaseKeyOf } from '../../../../binlogsvr/election/lease-clock.ts';
+import { LeaseClock } from '../../../../binlogsvr/election/lease-clock.ts';
+import { leaseKeyOf } from '../../../../binlogsvr/state/lease-key.ts';
 import type { LogValue } from '../../../../binlogsvr/state/values.ts';
 
 const TAKEOVER = DEFAULT_LEASE.takeoverMs;

@@ -1,16 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
-import {
-  compareSeries,
-  OLDER_FIRST_MS,
-  seriesObjection,
-  seriesOf,
-  seriesToFinalize,
-} from '../../../../binlogsvr/election/mysql-series.ts';
+import { OLDER_FIRST_MS, seriesObjection, seriesToFinalize } from '../../../../binlogsvr/election/mysql-series.ts';
 import type { PeerHello } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
 import { decodeValue, encodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import type { Member } from '../../../../binlogsvr/state/values.ts';
+import { compareSeries, seriesOf } from '../../../../mysql/series.ts';
 
 const members: readonly Member[] = [
   { node: nodeId(1), storeId: 's1' },

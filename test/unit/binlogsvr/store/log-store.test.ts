@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { switchOff } from '../../../../base/rules.ts';
-import { CONFIG_STATE } from '../../../../binlogsvr/members/config-state.ts';
 import { acceptorPath, statePath } from '../../../../binlogsvr/store/directory.ts';
 import {
   decodeIdentity,
@@ -20,6 +19,7 @@ import { LogIndex } from '../../../../binlogsvr/store/log-index.ts';
 import { SegmentLogStore } from '../../../../binlogsvr/store/log-store.ts';
 import { listSegments, segmentPath } from '../../../../binlogsvr/store/segment-files.ts';
 import { SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN } from '../../../../binlogsvr/store/segment-writer.ts';
+import { CONFIG_STATE } from '../../../../binlogsvr/store/store-port.ts';
 import { logStoreContract, type StoreHarness } from './log-store-contract.ts';
 import { baseAt, logStorePurgeContract, reclaimAll, retained } from './log-store-purge-contract.ts';
 import {

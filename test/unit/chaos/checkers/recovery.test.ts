@@ -6,7 +6,7 @@ import { recoveryMsMax } from '../../../../base/recovery-time.ts';
 import { type Exception, RecoveryChecker, type RecoveryVerdict } from '../../../../chaos/checkers/recovery/checker.ts';
 import type { Harm, HistoryEvent, HistoryHeader, NodeFacts } from '../../../../chaos/history/event.ts';
 import { parseLine } from '../../../../chaos/history/parse.ts';
-import { type Summary, summarize, summaryText } from '../../../../chaos/run/summary.ts';
+import { type Summary, summarize, summaryText } from '../../../../chaos/report/summary.ts';
 
 type Timed = Exclude<HistoryEvent, HistoryHeader>;
 

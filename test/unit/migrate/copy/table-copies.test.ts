@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { ConstraintNames, renamedTable } from '../../../../migrate/copy/renamed-table.ts';
 import { differingSettings, unusualSettings } from '../../../../migrate/copy/source-settings.ts';
-import { parseTableChoice } from '../../../../migrate/copy/table-choice.ts';
+import { ConstraintNames, renamedTable } from '../../../../migrate/shared/renamed-table.ts';
+import { parseTableChoice } from '../../../../migrate/shared/table-choice.ts';
 
 it.each([
   [['shop.orders'], 'shop.old', { schema: 'shop', tables: ['orders'], into: { schema: 'shop', name: 'old' } }],

@@ -1,9 +1,9 @@
 /** Reads a dump that is in memory, as `phxsql import` does. */
 import { Readable } from 'node:stream';
-import type { Existing } from '../../../../migrate/import/existing.ts';
+import type { Existing } from '../../../../migrate/accounts/existing.ts';
 import { Planner } from '../../../../migrate/import/planner.ts';
-import { Report } from '../../../../migrate/import/report.ts';
 import { statementsOf } from '../../../../migrate/import/statements.ts';
+import { Report } from '../../../../migrate/shared/report.ts';
 
 const NOTHING: Existing = { hasAccount: () => false, hasSchema: () => false, hasTable: () => false };
 

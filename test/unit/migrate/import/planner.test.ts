@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { planAccounts } from '../../../../migrate/import/accounts.ts';
+import { planAccounts } from '../../../../migrate/accounts/accounts.ts';
 import { planned } from './dumps.ts';
 
 describe('planning the statements of a dump', () => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PhxError } from '../../../../base/errors.ts';
-import { planAccounts } from '../../../../migrate/import/accounts.ts';
+import { planAccounts } from '../../../../migrate/accounts/accounts.ts';
 import { statementsOf } from '../../../../migrate/import/statements.ts';
 import { count } from '../../../support/tier.ts';
 import { planned } from './dumps.ts';

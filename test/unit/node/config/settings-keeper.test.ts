@@ -6,10 +6,10 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import type { UserSettings } from '../../../../mysqld/settings/my-cnf.ts';
 import { readCachedSettings } from '../../../../node/config/cluster-wide.ts';
-import { withoutOldUnsafe } from '../../../../node/config/mysqld/check.ts';
 import { writeSettingsRecord } from '../../../../node/config/mysqld/last-good.ts';
 import { type KeeperOptions, SettingsKeeper } from '../../../../node/config/mysqld/settings-keeper.ts';
 import { ReloadedFile } from '../../../../node/config/reloaded-file.ts';
+import { withoutOldUnsafe } from '../../../../node/install/config-check.ts';
 
 let dataDir = '';
 let config: ReturnType<KeeperOptions['config']>;

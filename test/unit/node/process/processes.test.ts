@@ -3,8 +3,6 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
-import { DirLock } from '../../../../node/process/dir-lock.ts';
-import { Launcher } from '../../../../node/process/launcher.ts';
 import {
   belongsTo,
   identify,
@@ -15,7 +13,9 @@ import {
   signalProcess,
   startTicksOf,
   waitGone,
-} from '../../../../node/process/processes.ts';
+} from '../../../../node/pids/processes.ts';
+import { DirLock } from '../../../../node/process/dir-lock.ts';
+import { Launcher } from '../../../../node/process/launcher.ts';
 import { Arena, exitOf, until } from './fake/events.ts';
 
 let arena: Arena;

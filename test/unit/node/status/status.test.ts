@@ -7,7 +7,7 @@ import { warning } from '../../../../cli/doctor/finding.ts';
 import { entryText } from '../../../../cli/event-text.ts';
 import { plain } from '../../../../cli/output.ts';
 import { isReady, statusLine, statusText } from '../../../../cli/status-text.ts';
-import { NO_PIDS } from '../../../../node/process/pids-file.ts';
+import { NO_PIDS } from '../../../../node/pids/pids-file.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
 import type { MemberKind, MemberStatus, View } from '../../../../proto/binlogsvr-types.ts';

@@ -9,7 +9,7 @@
 import { closingIndex, splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type Token, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import { elementsOf } from '../import/columns.ts';
+import { elementsOf } from './columns.ts';
 import { SHOWN_MODE } from './definitions.ts';
 
 /**

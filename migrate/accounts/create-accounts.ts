@@ -1,10 +1,10 @@
 /** Creates the accounts that accounts.ts has planned. */
 
 import { shown } from '../../mysql/sql/token-edits.ts';
+import { type ByteSession, refusalIn } from '../shared/byte-session.ts';
+import type { Report } from '../shared/report.ts';
+import { FIRST_CHARSET } from '../shared/session.ts';
 import { type AccountPlan, IS_UNFINISHED, UNFINISHED } from './accounts.ts';
-import { type ByteSession, refusalIn } from './byte-session.ts';
-import type { Report } from './report.ts';
-import { FIRST_CHARSET } from './session.ts';
 
 /** It creates all accounts before it grants anything, because any of them may be another's role. */
 export async function createAccounts(

@@ -1,18 +1,18 @@
 /** Checks the [mysqld] sections of nodes against their data directories and against mysqld, before anything starts. */
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import type { MysqlInstall } from '../../../base/mysql-install.ts';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
-import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
-import { findMysqld } from '../../install/mysql-provision.ts';
-import { mysqlFileOfNode, readMysqlInstall } from '../../node-dir.ts';
-import type { NodeConfig } from '../config.ts';
-import { withLine } from '../input/lenient-toml.ts';
-import { readText } from '../secret-file.ts';
-import { FIXED_NAMES, fixedSettingFaults, fixedSettingsOf } from './fixed-settings.ts';
-import { readSettingsRecord } from './last-good.ts';
-import { ignoredLine, unsafeSettings } from './unsafe-settings.ts';
-import { type Verdict, validateWithMysqld } from './validate.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { withLine } from '../config/input/lenient-toml.ts';
+import { FIXED_NAMES, fixedSettingFaults, fixedSettingsOf } from '../config/mysqld/fixed-settings.ts';
+import { readSettingsRecord } from '../config/mysqld/last-good.ts';
+import { ignoredLine, unsafeSettings } from '../config/mysqld/unsafe-settings.ts';
+import { type Verdict, validateWithMysqld } from '../config/mysqld/validate.ts';
+import { readText } from '../config/secret-file.ts';
+import { mysqlFileOfNode, readMysqlInstall } from '../node-dir.ts';
+import { findMysqld } from './mysql-provision.ts';
 
 /** The MySQL server that the node runs, or would run if it has never started. */
 export async function mysqlOfNode(config: NodeConfig, progress: (line: string) => void): Promise<MysqlInstall> {

@@ -1,5 +1,5 @@
 /** SHOW CREATE TABLE rounds the default of a FLOAT column to six digits. This puts the other digits back. */
-import type { ByteSession } from '../import/byte-session.ts';
+import type { ByteSession } from './byte-session.ts';
 
 const FLOAT_DEFAULT = /^( {2}(`(?:[^`]|``)+`) float(?: unsigned)?(?: zerofill)?(?: NOT NULL)? DEFAULT ')([^']+)/gm;
 

@@ -1,8 +1,8 @@
 /** What a cluster has before an import. Each character of a name is one byte. */
 
 import { shown } from '../../mysql/sql/token-edits.ts';
+import type { ByteSession } from '../shared/byte-session.ts';
 import { IS_UNFINISHED } from './accounts.ts';
-import type { ByteSession } from './byte-session.ts';
 
 export type Existing = Readonly<{
   hasAccount: (user: string, host: string) => boolean;

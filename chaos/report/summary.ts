@@ -4,7 +4,7 @@ import { recoveryLines, violationText } from '../checkers/recovery/text.ts';
 import type { Verdict } from '../checkers/verdict.ts';
 import type { HistoryHeader } from '../history/event.ts';
 import { readHistory } from '../history/read.ts';
-import { Timeline, type TimelineSummary } from '../report/timeline.ts';
+import { Timeline, type TimelineSummary } from './timeline.ts';
 
 // This file checks a recorded history and summarises the result of the run.
 

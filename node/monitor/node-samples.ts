@@ -1,10 +1,10 @@
 import { isLow } from '../../base/disk-budget.ts';
-import type { HealthFacts } from '../monitor/health.ts';
-import { primary, replica } from '../monitor/health.ts';
-import { residentBytes } from '../process/processes.ts';
-import { flag, type Sample } from './measures.ts';
-import { applierSamples } from './of-applier.ts';
-import { standbySamples } from './of-standby.ts';
+import { flag, type Sample } from '../metrics/measures.ts';
+import { applierSamples } from '../metrics/of-applier.ts';
+import { standbySamples } from '../metrics/of-standby.ts';
+import { residentBytes } from '../pids/processes.ts';
+import type { HealthFacts } from './health.ts';
+import { primary, replica } from './health.ts';
 
 // This file provides the metrics of the node as a whole.
 

@@ -2,12 +2,12 @@
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import { isInternal, planAccounts } from '../import/accounts.ts';
-import type { ByteSession } from '../import/byte-session.ts';
-import { createAccounts } from '../import/create-accounts.ts';
-import { readExisting } from '../import/existing.ts';
-import { type GrantRow, type GrantTable, GrantTables, MYSQL_GRANT_TABLES } from '../import/grant-tables.ts';
-import type { Report } from '../import/report.ts';
+import type { ByteSession } from '../shared/byte-session.ts';
+import type { Report } from '../shared/report.ts';
+import { isInternal, planAccounts } from './accounts.ts';
+import { createAccounts } from './create-accounts.ts';
+import { readExisting } from './existing.ts';
+import { type GrantRow, type GrantTable, GrantTables, MYSQL_GRANT_TABLES } from './grant-tables.ts';
 
 const OBJECT_GRANTS: readonly GrantTable[] = ['tables_priv', 'columns_priv', 'procs_priv', 'proxies_priv'];
 

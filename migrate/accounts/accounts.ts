@@ -6,9 +6,9 @@ import { shown } from '../../mysql/sql/token-edits.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysqld/accounts/accounts.ts';
 import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
+import type { Report } from '../shared/report.ts';
 import type { GrantRow, GrantTable, GrantTables } from './grant-tables.ts';
 import { asMysqlTables } from './mariadb-accounts.ts';
-import type { Report } from './report.ts';
 
 /** An account has this attribute, and is locked, until it is complete. The next import replaces such an account. */
 export const UNFINISHED = 'phxsql_importing';

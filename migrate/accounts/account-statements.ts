@@ -3,9 +3,9 @@
 import { edited, splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { ROOT_PRIVILEGES } from '../../mysqld/accounts/accounts.ts';
+import type { Report } from '../shared/report.ts';
 import { accountLabel, isHarmless, isReservedUser } from './accounts.ts';
 import type { Existing } from './existing.ts';
-import type { Report } from './report.ts';
 
 export class AccountStatements {
   /** The labels of the accounts that the statements create. */

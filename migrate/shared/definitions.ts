@@ -4,9 +4,9 @@ import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { edited, shown } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import { type ByteSession, type Refusal, refusalIn } from '../import/byte-session.ts';
-import { fitTableOptions } from '../import/table-options.ts';
+import { type ByteSession, type Refusal, refusalIn } from './byte-session.ts';
 import { withExactFloats } from './float-defaults.ts';
+import { fitTableOptions } from './table-options.ts';
 
 export type Kind = 'DATABASE' | 'TABLESPACE' | 'TABLE' | 'FUNCTION' | 'PROCEDURE' | 'VIEW' | 'TRIGGER' | 'EVENT';
 

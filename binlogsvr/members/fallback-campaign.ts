@@ -2,7 +2,7 @@
 
 import { reasonOf } from '../../base/errors.ts';
 import type { Random } from '../../base/ports.ts';
-import { type ReplacerPort, waitingStore } from '../members/store-replacer.ts';
+import { type ReplacerPort, waitingStore } from './store-replacer.ts';
 
 /** Campaign after this long without a leader, plus up to 100% jitter. */
 const VACANT_MS = 3000;

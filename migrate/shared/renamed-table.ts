@@ -3,7 +3,7 @@
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { bytesOf, type Edit, edited, shown } from '../../mysql/sql/token-edits.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { elementsOf } from '../import/columns.ts';
+import { elementsOf } from './columns.ts';
 import { qualified, SHOWN_MODE } from './definitions.ts';
 import type { TableName } from './rows.ts';
 import type { Move } from './table-choice.ts';

@@ -4,10 +4,10 @@ import { PhxError } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { shown } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import type { ByteSession, RawRow, Warning } from '../import/byte-session.ts';
-import type { Report } from '../import/report.ts';
+import type { ByteSession, RawRow, Warning } from './byte-session.ts';
 import { type Definition, qualified } from './definitions.ts';
 import { jsonSql, jsonTypesOf } from './json-value.ts';
+import type { Report } from './report.ts';
 import { zoneOf } from './time-zones.ts';
 
 const INSERT_BYTES = 1024 * 1024;

@@ -2,7 +2,7 @@
 
 import { splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf } from '../../mysql/sql/tokenizer.ts';
-import { elementsOf } from './columns.ts';
+import { elementsOf } from '../shared/columns.ts';
 
 export const MYSQL_GRANT_TABLES = [
   ...['user', 'global_grants', 'db', 'tables_priv', 'columns_priv'],
