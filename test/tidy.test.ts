@@ -39,9 +39,23 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   proxy: ['base', 'proto', 'mysql', 'mysqld'],
   chaos: ['base'],
   backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr'],
-  node: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
-  migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'node'],
-  cli: ['base', 'proto', 'mysql', 'mysqld', 'chaos', 'backup', 'node', 'migrate', 'binlogsvr', 'sync', 'proxy'],
+  compare: ['base', 'proto', 'mysql', 'mysqld'],
+  node: ['base', 'proto', 'mysql', 'mysqld', 'compare', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
+  migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'compare', 'node'],
+  cli: [
+    'base',
+    'proto',
+    'mysql',
+    'mysqld',
+    'chaos',
+    'backup',
+    'compare',
+    'node',
+    'migrate',
+    'binlogsvr',
+    'sync',
+    'proxy',
+  ],
 };
 
 type Import = Readonly<{ from: string; typeOnly: boolean }>;

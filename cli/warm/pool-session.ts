@@ -1,10 +1,10 @@
 // A read-only session on a node's mysqld, from any host that has the cluster's secret.
 
 import type { NodeAddress, Security } from '../../base/topology.ts';
+import { logIn } from '../../compare/node-reader.ts';
+import { sessionSql } from '../../compare/session.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
-import { logIn } from '../../node/check/node-reader.ts';
-import { sessionSql } from '../../node/check/session.ts';
 
 export type PoolSession = Disposable & Readonly<{ query: Query }>;
 

@@ -1,8 +1,8 @@
 /** Removes from a table's definition what a correct copy changes, and what MySQL only words differently. */
 import type { Subject } from '../../base/check/check-state.ts';
+import { type Definition, normalised } from '../../compare/definition.ts';
+import { fullName } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { type Definition, normalised } from '../../node/check/definition.ts';
-import { fullName } from '../../node/check/table.ts';
 
 /** What a copy under another name has changed on purpose. */
 export type Renaming = Readonly<{

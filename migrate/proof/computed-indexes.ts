@@ -4,10 +4,10 @@
  * So both servers look up the values of a sample of the rows.
  */
 
+import { fullName, keyOf, keyText, keyTexts, type Table } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { shown } from '../../mysql/sql/token-edits.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { fullName, keyOf, keyText, keyTexts, type Table } from '../../node/check/table.ts';
 import { elementsOf } from '../shared/columns.ts';
 import { SHOWN_MODE } from '../shared/definitions.ts';
 import type { Finding } from './first-difference.ts';

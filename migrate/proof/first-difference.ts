@@ -1,9 +1,9 @@
 /** Narrows a chunk that differs down to its first row that differs, and to the columns of that row. */
 import { countOf } from '../../base/text/wording.ts';
+import { rowDifference } from '../../compare/compare.ts';
+import type { Chunk } from '../../compare/comparison.ts';
+import { keyText } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { rowDifference } from '../../node/check/compare.ts';
-import type { Chunk } from '../../node/check/comparison.ts';
-import { keyText } from '../../node/check/table.ts';
 import { onBoth, type Pair } from './proof-reader.ts';
 
 /** `key` is null if the table has no usable primary key, or if the difference is not in a row. */

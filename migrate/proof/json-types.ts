@@ -1,8 +1,8 @@
 /** Compares the types of the values inside JSON documents, which their text does not show. */
 
+import type { Chunk } from '../../compare/comparison.ts';
+import { type ColumnRow, fullName } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import type { Chunk } from '../../node/check/comparison.ts';
-import { type ColumnRow, fullName } from '../../node/check/table.ts';
 import type { ProofReader } from './proof-reader.ts';
 
 /**

@@ -4,11 +4,11 @@ import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import type { Definition } from '../../compare/definition.ts';
+import { NodeReader, READER_CONNECTION } from '../../compare/node-reader.ts';
+import { fullName, type Table } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { shown } from '../../mysql/sql/token-edits.ts';
-import type { Definition } from '../../node/check/definition.ts';
-import { NodeReader, READER_CONNECTION } from '../../node/check/node-reader.ts';
-import { fullName, type Table } from '../../node/check/table.ts';
 import type { TableName } from '../shared/rows.ts';
 import { type Context, comparableParts, type Renaming, shownParts } from './comparable-parts.ts';
 

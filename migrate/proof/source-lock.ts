@@ -4,8 +4,8 @@ import { unlessAborted } from '../../base/async.ts';
 import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { fullName } from '../../compare/table.ts';
 import { bytesOf } from '../../mysql/sql/token-edits.ts';
-import { fullName } from '../../node/check/table.ts';
 import { ByteSession, Refusal } from '../shared/byte-session.ts';
 import { THE_SOURCE } from './proof.ts';
 

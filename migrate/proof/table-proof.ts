@@ -2,13 +2,13 @@
 import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { type Chunk, Comparison, type Mismatch } from '../../compare/comparison.ts';
+import { type Definition, differingParts } from '../../compare/definition.ts';
+import { Obstacle } from '../../compare/node-reader.ts';
+import type { Table } from '../../compare/table.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { type Chunk, Comparison, type Mismatch } from '../../node/check/comparison.ts';
-import { type Definition, differingParts } from '../../node/check/definition.ts';
-import { Obstacle } from '../../node/check/node-reader.ts';
 import type { Snapshot } from '../../node/check/readers.ts';
-import type { Table } from '../../node/check/table.ts';
 import { compareIndex, computedIndexes } from './computed-indexes.ts';
 import { differs, type Finding, firstDifference } from './first-difference.ts';
 import { isFoundByValues, jsonTypesIn } from './json-types.ts';

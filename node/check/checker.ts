@@ -15,22 +15,22 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
+import { groupsOf } from '../../compare/compare.ts';
+import { Comparison, type Mismatch, type Step } from '../../compare/comparison.ts';
+import { Obstacle } from '../../compare/node-reader.ts';
+import { ReadAhead, TABLES_AT_ONCE } from '../../compare/read-ahead.ts';
+import type { Readability } from '../../compare/readability.ts';
+import type { KeyValue } from '../../compare/table.ts';
 import { sealPassword, unsealPassword } from '../../mysqld/host/sealed-password.ts';
 import type { RecentDdlReply } from '../../proto/binlogsvr-types.ts';
 import type { CheckConfig } from '../config/check-schema.ts';
 import type { Collected, StatusCollector } from '../status/status-collector.ts';
 import { recordAlarms } from './alarm-events.ts';
-import { groupsOf } from './compare.ts';
-import { Comparison, type Mismatch, type Step } from './comparison.ts';
 import { DdlQueue } from './ddl-queue.ts';
 import { withClone, withMembers, withMismatch, withOutcome, withReadability } from './findings.ts';
-import { Obstacle } from './node-reader.ts';
-import { ReadAhead, TABLES_AT_ONCE } from './read-ahead.ts';
-import type { Readability } from './readability.ts';
 import { type Opened, Readers, type Snapshot, withData } from './readers.ts';
 import { type Entry, Schedule } from './schedule.ts';
 import { Survey } from './survey.ts';
-import type { KeyValue } from './table.ts';
 
 /** Commits never wait longer than 50 ms for a snapshot. The master's own timer ends the hold, and may be a little late. */
 export const HOLD_COMMITS_MS = 45;

@@ -9,8 +9,8 @@ import {
   subjectKey,
 } from '../../base/check/check-state.ts';
 import { referenceOf } from '../../base/check/trust.ts';
-import { groupsOf } from './compare.ts';
-import type { Readability } from './readability.ts';
+import { groupsOf } from '../../compare/compare.ts';
+import type { Readability } from '../../compare/readability.ts';
 
 /**
  * The list is part of the replicated state, so it is bounded. Beyond this length it takes only a finding that tells

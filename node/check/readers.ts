@@ -5,14 +5,14 @@ import type { Damage } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
+import { NodeReader } from '../../compare/node-reader.ts';
+import { type HoldLimits, type Holds, takeSnapshots } from '../../compare/snapshot.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { failureOf } from '../status/reply.ts';
 import { membersIn } from '../status/status.ts';
 import type { Collected, StatusCollector, StatusSource } from '../status/status-collector.ts';
-import { NodeReader } from './node-reader.ts';
-import { type HoldLimits, type Holds, takeSnapshots } from './snapshot.ts';
 
 /** A status request can take this long on a busy machine. */
 const LOOK_MS = 3_000;

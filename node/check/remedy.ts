@@ -1,5 +1,5 @@
 /** Tells the operator what to do about the differences that `phxsql verify` has found. */
-import { isDisputed } from './compare.ts';
+import { isDisputed } from '../../compare/compare.ts';
 import type { Difference } from './progress.ts';
 
 /**

@@ -4,14 +4,14 @@ import { delay } from '../../base/async.ts';
 import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { isDisputed, judge } from '../../compare/compare.ts';
+import { Comparison, type Mismatch } from '../../compare/comparison.ts';
+import { Obstacle, workMeter } from '../../compare/node-reader.ts';
+import { ReadAhead } from '../../compare/read-ahead.ts';
+import { fullName } from '../../compare/table.ts';
 import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
-import { isDisputed, judge } from './compare.ts';
-import { Comparison, type Mismatch } from './comparison.ts';
-import { Obstacle, workMeter } from './node-reader.ts';
 import type { Difference, Progress, ProgressFile } from './progress.ts';
-import { ReadAhead } from './read-ahead.ts';
 import type { Opened, Readers, Snapshot } from './readers.ts';
-import { fullName } from './table.ts';
 
 /** A snapshot is renewed after this time, because it keeps InnoDB from purging old row versions. */
 const SNAPSHOT_MS_MAX = 10_000;

@@ -1,8 +1,8 @@
 /** Decides what the background check reads next, and counts what a pass has covered. It does no I/O. */
 
 import { type RunningPass, type Skipped, type Subject, subjectKey, subjectText } from '../../base/check/check-state.ts';
+import type { ChangedTable } from '../../compare/dictionary.ts';
 import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
-import type { ChangedTable } from './dictionary.ts';
 
 /** A larger table would keep the others that have changed waiting for many minutes. */
 export const LARGE_BYTES = 256 * 1024 * 1024;

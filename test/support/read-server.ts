@@ -5,11 +5,11 @@ import { nodeId } from '../../base/brands.ts';
 import type { Subject } from '../../base/check/check-state.ts';
 import { type Clock, silentLogger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { Comparison, type Step } from '../../compare/comparison.ts';
+import { NodeReader } from '../../compare/node-reader.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { makeAccounts, missingAccounts } from '../../mysqld/accounts/accounts.ts';
 import type { MysqldServer } from '../../mysqld/mysqld-server.ts';
-import { Comparison, type Step } from '../../node/check/comparison.ts';
-import { NodeReader } from '../../node/check/node-reader.ts';
 import type { Snapshot } from '../../node/check/readers.ts';
 import { startTestMysqld, type TestMysqld } from './mysqld.ts';
 

@@ -5,11 +5,11 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import type { RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import type { NodeReader } from '../../../node/check/node-reader.ts';
+import type { NodeReader } from '../../../compare/node-reader.ts';
+import type { KeyValue, Table } from '../../../compare/table.ts';
 import { newProgress } from '../../../node/check/progress.ts';
 import type { Readers } from '../../../node/check/readers.ts';
 import { Verification } from '../../../node/check/run.ts';
-import type { KeyValue, Table } from '../../../node/check/table.ts';
 import { compared, ReadServer, snapshotOf } from '../../support/read-server.ts';
 import { count } from '../../support/tier.ts';
 

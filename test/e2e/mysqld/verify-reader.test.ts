@@ -1,10 +1,10 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
+import { differingParts } from '../../../compare/definition.ts';
+import type { NodeReader } from '../../../compare/node-reader.ts';
+import type { KeyRange, KeyValue, Table } from '../../../compare/table.ts';
 import { OBJECT_KINDS } from '../../../mysqld/accounts/describe-procedure.ts';
-import { differingParts } from '../../../node/check/definition.ts';
-import type { NodeReader } from '../../../node/check/node-reader.ts';
-import type { KeyRange, KeyValue, Table } from '../../../node/check/table.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
 import { ReadServer, SECURITY } from '../../support/read-server.ts';
 import { eventually } from '../../support/wait.ts';

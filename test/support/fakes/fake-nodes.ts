@@ -4,10 +4,10 @@ import { delay } from '../../../base/async.ts';
 import { type Subject, subjectText } from '../../../base/check/check-state.ts';
 import type { Damage } from '../../../base/check/damage.ts';
 import { PhxError } from '../../../base/errors.ts';
+import type { NodeReader } from '../../../compare/node-reader.ts';
+import { tableOf } from '../../../compare/table.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { NodeReader } from '../../../node/check/node-reader.ts';
 import type { Opened, Readers, Snapshot } from '../../../node/check/readers.ts';
-import { tableOf } from '../../../node/check/table.ts';
 import type { Collected } from '../../../node/status/status-collector.ts';
 import type { HandClock } from './hand-clock.ts';
 

@@ -5,8 +5,8 @@ import { type CheckState, checkStateOf } from '../../../../base/check/check-stat
 import { PhxError } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { judgeCheck } from '../../../../binlogsvr/state/check-rule.ts';
+import { Obstacle } from '../../../../compare/node-reader.ts';
 import { Checker } from '../../../../node/check/checker.ts';
-import { Obstacle } from '../../../../node/check/node-reader.ts';
 import { checkConfigOf, checkSchema } from '../../../../node/config/check-schema.ts';
 import { FakeNodes } from '../../../support/fakes/fake-nodes.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';

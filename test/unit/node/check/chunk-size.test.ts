@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ChunkSize } from '../../../../node/check/chunk-size.ts';
+import { ChunkSize } from '../../../../compare/chunk-size.ts';
 
 /** The size at which the chunks settle. */
 function settled(workMs: (rows: number) => number, roundTripMs: number, partitions = 1): number {

@@ -3,7 +3,7 @@ import { differingFrom, type Finding, type Groups, NO_CHECK_STATE } from '../../
 import { mayRepairItself } from '../../../../base/check/trust.ts';
 import { Prng } from '../../../../base/prng.ts';
 import { CHECK_CHARS_MAX } from '../../../../binlogsvr/state/check-rule.ts';
-import { groupsOf } from '../../../../node/check/compare.ts';
+import { groupsOf } from '../../../../compare/compare.ts';
 import { FINDINGS_MAX, withClone, withMembers, withMismatch, withOutcome } from '../../../../node/check/findings.ts';
 import { checkJson, findingOf } from '../../../support/fakes/check-states.ts';
 

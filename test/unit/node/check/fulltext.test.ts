@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { wordsOf } from '../../../../node/check/fulltext.ts';
+import { wordsOf } from '../../../../compare/fulltext.ts';
 
 it('the FULLTEXT check picks few words that cover all sampled rows, and none that a search would read as an operator', () => {
   const { common, covering } = wordsOf(['The Green apple', "green pear') -- +über*", 'plums 日本語', 'of a', '']);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { resultText } from '../../../../cli/commands/observe/verify.ts';
-import { Obstacle } from '../../../../node/check/node-reader.ts';
+import { Obstacle } from '../../../../compare/node-reader.ts';
 import { newProgress, ProgressFile } from '../../../../node/check/progress.ts';
 import { remedies } from '../../../../node/check/remedy.ts';
 import { isComplete, Verification, type VerifyResult } from '../../../../node/check/run.ts';

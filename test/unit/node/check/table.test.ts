@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { judge, rowDifference } from '../../../../node/check/compare.ts';
+import { judge, rowDifference } from '../../../../compare/compare.ts';
 import {
   boundSql,
   type ColumnRow,
@@ -9,7 +9,7 @@ import {
   keyText,
   rowsSql,
   tableOf,
-} from '../../../../node/check/table.ts';
+} from '../../../../compare/table.ts';
 
 const column = (name: string, type: string): ColumnRow => ({ name, type, charset: null, virtual: false });
 const whole = (name: string) => ({ name, part: null });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { objectsOf } from '../../../../node/check/definition.ts';
+import { objectsOf } from '../../../../compare/definition.ts';
 
 const factsOf = (query: string): string | undefined =>
   objectsOf([{ name: 'v.x', facts: JSON.stringify([query, 'NONE']) }]).get('v.x');

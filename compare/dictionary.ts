@@ -3,7 +3,7 @@
  * look up a table, so each can ask about many tables of a schema. Its rows name their table in the column `t`.
  */
 import { format } from 'mysql2/promise';
-import type { Subject } from '../../base/check/check-state.ts';
+import type { Subject } from '../base/check/check-state.ts';
 import { type Table, tableOf } from './table.ts';
 
 export type Row = Readonly<Record<string, string | number | null>>;

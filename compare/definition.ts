@@ -6,7 +6,7 @@
  */
 
 import { escape as literal } from 'mysql2/promise';
-import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { quotedName } from '../mysql/sql/quoted-name.ts';
 import { isAmong, type TableGroup } from './dictionary.ts';
 import type { FulltextIndex } from './fulltext.ts';
 

@@ -3,7 +3,7 @@
  * show which stopwords it was built with. So every node searches for the same words, taken from some of the rows.
  */
 
-import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { quotedName } from '../mysql/sql/quoted-name.ts';
 import { checksumSql, fullName, type Table } from './table.ts';
 
 export type FulltextIndex = Readonly<{ name: string; columns: readonly string[] }>;

@@ -1,14 +1,14 @@
 /** Reads one node's data for a comparison, and keeps out of the way of DDL while it does. */
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
-import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
-import { delay, unlessAborted } from '../../base/async.ts';
-import { type Subject, subjectKey } from '../../base/check/check-state.ts';
-import { marked } from '../../base/check/damage.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports.ts';
-import type { NodeAddress, Security } from '../../base/topology.ts';
-import { DESCRIBE_PROCEDURE } from '../../mysqld/accounts/describe-procedure.ts';
-import { logInAsClient, logInAtAdminPort } from '../../mysqld/host/admin-port.ts';
+import { INTERNAL_ACCOUNTS, internalPassword } from '../base/accounts.ts';
+import { delay, unlessAborted } from '../base/async.ts';
+import { type Subject, subjectKey } from '../base/check/check-state.ts';
+import { marked } from '../base/check/damage.ts';
+import { PhxError, reasonOf } from '../base/errors.ts';
+import type { Clock } from '../base/ports.ts';
+import type { NodeAddress, Security } from '../base/topology.ts';
+import { DESCRIBE_PROCEDURE } from '../mysqld/accounts/describe-procedure.ts';
+import { logInAsClient, logInAtAdminPort } from '../mysqld/host/admin-port.ts';
 import type { RowHash } from './compare.ts';
 import { type Definition, definitionOf, definitionSql, fulltextIndexes, objectsOf } from './definition.ts';
 import {

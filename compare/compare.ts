@@ -1,5 +1,5 @@
 /** Decides which nodes are wrong when their data differs, and describes how their rows differ. */
-import type { Groups } from '../../base/check/check-state.ts';
+import type { Groups } from '../base/check/check-state.ts';
 import type { KeyValue } from './table.ts';
 
 /** Puts the nodes that have the same value into one group. */

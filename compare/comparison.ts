@@ -1,15 +1,9 @@
 /** The engine of `phxsql verify` and of the background check. It compares one table, or one kind of stored object. */
-import {
-  ASPECTS,
-  type Aspect,
-  type Groups,
-  groupOf,
-  type Skipped,
-  type Subject,
-} from '../../base/check/check-state.ts';
-import type { Clock } from '../../base/ports.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { ASPECTS, type Aspect, type Groups, groupOf, type Skipped, type Subject } from '../base/check/check-state.ts';
+import type { Clock } from '../base/ports.ts';
+import { GtidSet } from '../mysql/gtid/gtid-set.ts';
+import { quotedName } from '../mysql/sql/quoted-name.ts';
+import type { Snapshot } from '../node/check/readers.ts';
 import { ChunkSize } from './chunk-size.ts';
 import { groupsOf, rowDifference } from './compare.ts';
 import { type Definition, differingParts } from './definition.ts';
@@ -26,7 +20,6 @@ import {
 } from './fulltext.ts';
 import { ER_PACKET_OVERFLOWED, type NodeReader, Obstacle, workMeter } from './node-reader.ts';
 import { Readability } from './readability.ts';
-import type { Snapshot } from './readers.ts';
 import { fullName, isKeyOf, type KeyRange, type KeyValue, keyText, signatureOf, type Table } from './table.ts';
 
 /** A FULLTEXT index is given up for this time if its table was written during so many searches. */

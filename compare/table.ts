@@ -5,7 +5,7 @@
  * the order of the rows, and equal rows do not cancel out as in an XOR.
  */
 
-import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { quotedName } from '../mysql/sql/quoted-name.ts';
 import { rowHash } from './row-hash.ts';
 
 /** A virtual column is computed by the reader, so it is left out. A stored one can differ between nodes. */

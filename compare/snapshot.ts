@@ -1,11 +1,11 @@
 /** Opens a snapshot on every node at exactly the same GTID set. */
-import { delay } from '../../base/async.ts';
-import type { Subject } from '../../base/check/check-state.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports.ts';
-import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { HoldReply, NodeToolClient } from '../../proto/binlogsvr-types.ts';
+import { delay } from '../base/async.ts';
+import type { Subject } from '../base/check/check-state.ts';
+import { PhxError, reasonOf } from '../base/errors.ts';
+import type { Clock } from '../base/ports.ts';
+import { batchHoles } from '../mysql/gtid/batch-gtids.ts';
+import { GtidSet } from '../mysql/gtid/gtid-set.ts';
+import type { HoldReply, NodeToolClient } from '../proto/binlogsvr-types.ts';
 import type { NodeReader } from './node-reader.ts';
 
 const CALL_MS = 3_000;
