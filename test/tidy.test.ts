@@ -260,6 +260,12 @@ describe('every file', () => {
     expect(findCycle(folderGraph(files.filter(isTypeScript), component))).toEqual([]);
   });
 
+  // Elsewhere, the top-level files both assemble the folders and serve them.
+  it.each(Object.keys(MAY_IMPORT))('of %s/ is part of no cycle among sibling folders', (component) => {
+    const inFolders = files.filter((file) => isTypeScript(file) && dirname(file.path) !== component);
+    expect(findCycle(folderGraph(inFolders, component))).toEqual([]);
+  });
+
   it('is where MAY_IMPORT knows its folder', () => {
     const folders = new Set(
       files
