@@ -7,7 +7,7 @@ import { asUnsafe } from './recovery/recovery.ts';
 import { campaignDelayMs } from './roles/campaign-turn.ts';
 import { type Preparation, prepare } from './roles/master-setup.ts';
 import type { AgentContext } from './shared/context.ts';
-import { heed, RPC_MS_MAX } from './shared/log-calls.ts';
+import { logRefusal, RPC_MS_MAX } from './shared/log-calls.ts';
 import { TakeOver } from './take-over.ts';
 
 export class Candidacy {
@@ -66,7 +66,7 @@ export class Candidacy {
     log.info('campaigning to become master', { basedOnEpoch: epoch, mysqld: watch.pid });
     const outcome = await this.#context.options.client.campaign(now.gtidExecuted, epoch, RPC_MS_MAX);
     if (!outcome.accepted) this.#campaignedIn = -1;
-    heed(log, 'campaign', outcome);
+    logRefusal(log, 'campaign', outcome);
     await this.#context.views.push();
   }
 

@@ -194,7 +194,7 @@ export function decide(o: Observation): Action {
     case 'recovering':
       if (o.mysqld.state === 'none') return kill('mysqld does not run');
       if (o.mysqld.condemned) return kill('mysqld has to be killed');
-      return decideSettle(o, o.mysqld);
+      return decideBecomeReplica(o, o.mysqld);
     case 'replica':
       return decideReaders(o, decideReplica(o));
     case 'promoting':
@@ -239,7 +239,7 @@ function decideAdoption(o: Observation): Action {
     if (isDead(o, mysqld)) return kill(`the adopted mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return wait('waiting for an answer from the mysqld that outlived the last agent');
   }
-  if (mysqld.probe.superReadOnly) return decideSettle(o, mysqld);
+  if (mysqld.probe.superReadOnly) return decideBecomeReplica(o, mysqld);
   if (view === null)
     return wait(
       'adopted a mysqld that is open for writes; waiting for binlogsvr to confirm that this node is the master',
@@ -250,7 +250,7 @@ function decideAdoption(o: Observation): Action {
 }
 
 /** Decides whether a recovered or adopted mysqld may become a replica. */
-function decideSettle(o: Observation, mysqld: Running): Action {
+function decideBecomeReplica(o: Observation, mysqld: Running): Action {
   if (mysqld.probe === null) {
     if (isDead(o, mysqld)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return wait('mysqld does not answer yet');

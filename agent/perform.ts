@@ -14,7 +14,7 @@ import { switchOver } from './roles/switchover.ts';
 import { acceptWrites, refuseWrites } from './roles/write-refusal.ts';
 import { isPaused } from './shared/context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from './shared/errors.ts';
-import { heed, RPC_MS_MAX } from './shared/log-calls.ts';
+import { logRefusal, RPC_MS_MAX } from './shared/log-calls.ts';
 
 /** `signal` fires when the action has lost its purpose. */
 export async function perform(
@@ -51,15 +51,19 @@ export async function perform(
       stepDown(parts);
       return context.become('stopped', action.reason);
     case 'baseline':
-      return heed(log, 'bootstrap', await client.baseline(action.gtidSet, RPC_MS_MAX, context.options.bootstrapSource));
+      return logRefusal(
+        log,
+        'bootstrap',
+        await client.baseline(action.gtidSet, RPC_MS_MAX, context.options.bootstrapSource),
+      );
     case 'fence':
       context.timeline.next.mark('expired');
       log.info('fencing', { epoch: action.epoch, reason: action.reason });
-      return heed(log, 'fence', await client.fence(action.epoch, false, RPC_MS_MAX));
+      return logRefusal(log, 'fence', await client.fence(action.epoch, false, RPC_MS_MAX));
     case 'release':
       candidacy.withdraw(); // Whatever the outcome, binlogsvr no longer claims a lease for that epoch.
       log.info('releasing', { epoch: action.epoch, reason: action.reason });
-      return heed(log, 'release', await client.fence(action.epoch, true, RPC_MS_MAX));
+      return logRefusal(log, 'release', await client.fence(action.epoch, true, RPC_MS_MAX));
     case 'campaign':
       return await candidacy.campaign(action.epoch, signal, observe);
     case 'promote':

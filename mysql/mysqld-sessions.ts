@@ -1,7 +1,7 @@
 // Reads from performance_schema what the clients of this node's mysqld are doing.
 
 import { INTERNAL_ACCOUNTS } from '../base/accounts.ts';
-import type { SessionState } from '../base/messages/drain.ts';
+import type { TransactionState } from '../base/messages/drain.ts';
 import { NAMED_LOCK_STAGES, NAMED_LOCK_TYPES } from './lock-waiters.ts';
 
 type Row = readonly unknown[];
@@ -14,7 +14,7 @@ export type MysqldSession = Readonly<{
   /** The kind of the running statement, such as ALTER TABLE, or ''. */
   statement: string;
   statementMs: number;
-  state: SessionState;
+  state: TransactionState;
   /** It runs a statement, or has open work. */
   isBusy: boolean;
   /** It has a transaction of several statements, or a lock that outlasts a statement. */
@@ -84,7 +84,7 @@ type ThreadRows = Partial<
   Record<'thread' | 'transaction' | 'prepared' | 'justPrepared' | 'statement' | 'lock' | 'namedLock', Row>
 >;
 type Snapshot = Readonly<{ threads: readonly ThreadRows[]; enabled: ReadonlySet<unknown> }>;
-type States = ReadonlyMap<number, SessionState>;
+type States = ReadonlyMap<number, TransactionState>;
 
 /** It runs one query at a time. Each answer is from a moment after the call, and callers that wait together share it. */
 export class MysqldSessions {
@@ -119,7 +119,7 @@ export class MysqldSessions {
   }
 
   /** Takes ids of the process list. For a few of them it is much cheaper than `list`. */
-  async statesOf(ids: readonly number[]): Promise<readonly SessionState[]> {
+  async statesOf(ids: readonly number[]): Promise<readonly TransactionState[]> {
     if (ids.length === 0) return [];
     for (const id of ids) this.#askedIds.add(id);
     this.#nextStates ??= this.#enqueue(() => {
@@ -180,7 +180,7 @@ function sessionOf(rows: ThreadRows, showsOpenWork: boolean): MysqldSession | nu
   const hasOpenWork =
     namedLock !== undefined || (command === 'Sleep' ? (transaction ?? lock) !== undefined : autocommit === 'NO');
   const commandMs = Number(elapsedMs ?? Number(seconds) * 1000);
-  const stateOf = (): SessionState => {
+  const stateOf = (): TransactionState => {
     // A login is listed only once its password has been accepted, so it needs nothing more from its client.
     const mayAwaitClient = loadsFile || (command === 'Change user' && commandMs >= CHANGE_USER_MS);
     if (command !== 'Sleep') return mayAwaitClient && !LAST_STAGES.has(stage) ? 'unknown' : 'running';

@@ -3,7 +3,7 @@
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { SettingsChange } from '../base/cluster-settings.ts';
 import { PhxError } from '../base/errors.ts';
-import { FINISH_MS_MAX, NOTICE_MS_MAX, type SessionState } from '../base/messages/drain.ts';
+import { FINISH_MS_MAX, NOTICE_MS_MAX, type TransactionState } from '../base/messages/drain.ts';
 import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import { Newest } from '../base/newest.ts';
 import type { Security } from '../base/topology.ts';
@@ -265,7 +265,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     await this.#ask('drained', report, timeoutMs);
   }
 
-  async sessionStates(ids: readonly number[], timeoutMs: number): Promise<readonly SessionState[]> {
+  async sessionStates(ids: readonly number[], timeoutMs: number): Promise<readonly TransactionState[]> {
     return (await this.#ask('sessionStates', { ids }, timeoutMs)).states;
   }
 

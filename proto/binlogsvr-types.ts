@@ -4,7 +4,7 @@ import type { Damage } from '../base/check/damage.ts';
 import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
 import type { DiskUse, Room } from '../base/disk-budget.ts';
-import type { SessionState } from '../base/messages/drain.ts';
+import type { TransactionState } from '../base/messages/drain.ts';
 import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import type { NodePorts } from '../base/topology.ts';
 import type * as Wire from './binlogsvr.generated.ts';
@@ -414,7 +414,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
   /** A subscriber that has named its node in `proxiesOf` answers each phase of a drain with this. */
   drained?(report: Drained, timeoutMs: number): Promise<void>;
   /** Returns the state of each of these sessions of the node's MySQL. Older releases answer UNAVAILABLE. */
-  sessionStates?(ids: readonly number[], timeoutMs: number): Promise<readonly SessionState[]>;
+  sessionStates?(ids: readonly number[], timeoutMs: number): Promise<readonly TransactionState[]>;
   lease(timeoutMs: number, proxiesOf?: number): Promise<LeaseReply>;
   status(timeoutMs: number): Promise<NodeStatus>;
 }

@@ -1,7 +1,7 @@
 // The client side of the gRPC stream that carries frequent requests to binlogsvr.
 
 import { type ErrorCode, PhxError } from '../base/errors.ts';
-import type { SessionState } from '../base/messages/drain.ts';
+import type { TransactionState } from '../base/messages/drain.ts';
 import type { AgentReport, Drained, LeaseReply, Outcome, View } from './binlogsvr-types.ts';
 import { fromServiceError } from './rpc-errors.ts';
 
@@ -20,7 +20,7 @@ export type Answered = Readonly<{
   lease: LeaseReply;
   position: Readonly<{ gtidSet: string }>;
   drained: object;
-  sessionStates: Readonly<{ states: readonly SessionState[] }>;
+  sessionStates: Readonly<{ states: readonly TransactionState[] }>;
 }>;
 type Numbered = Readonly<{ number: number }>;
 export type Question = Numbered &

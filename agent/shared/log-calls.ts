@@ -6,7 +6,7 @@ import { RetryLaterError } from './errors.ts';
 export const RPC_MS_MAX = 5_000;
 
 /** Logs a refusal by the log, which is an answer and not a failure. @throws RetryLaterError if a retry may succeed */
-export function heed(
+export function logRefusal(
   log: Logger,
   what: string,
   outcome: Readonly<{ accepted: boolean; code: string; reason: string }>,

@@ -21,7 +21,7 @@ export const FINISH_MS_MAX = 45_000;
  * - `running`: it runs a statement, and needs nothing more from its client to finish that.
  * - `unknown`: it is logging in or still receiving a request, or mysqld cannot tell.
  */
-export type SessionState = 'idle' | 'open' | 'running' | 'unknown';
+export type TransactionState = 'idle' | 'open' | 'running' | 'unknown';
 
 /** Recognises what a port sends to the supervisor during a drain. */
 export function isDrainMessage(message: unknown): boolean {

@@ -3,7 +3,7 @@
 import { delay } from '../../base/async.ts';
 import { monoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
-import { LAST_ANSWERS_MS, NOTICE_MS_MAX, type SessionState } from '../../base/messages/drain.ts';
+import { LAST_ANSWERS_MS, NOTICE_MS_MAX, type TransactionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MysqldSession } from '../../mysql/mysqld-sessions.ts';
 import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
@@ -33,7 +33,7 @@ export type Clients = Readonly<{
   count: () => Promise<number>;
   /** Returns how many rows each open transaction has changed, by the id in the process list. */
   rowsChanged: () => Promise<ReadonlyMap<number, number>>;
-  statesOf: (ids: readonly number[]) => Promise<readonly SessionState[]>;
+  statesOf: (ids: readonly number[]) => Promise<readonly TransactionState[]>;
   /** Asks the proxies of these nodes for the real addresses, by the id in the process list. It never rejects. */
   addresses: (nodes: readonly number[]) => Promise<ReadonlyMap<number, string>>;
 }>;
@@ -120,7 +120,7 @@ export class Drainer {
     if (this.#announced !== null || this.#notice !== null) this.#conditions.poke(this.#p.clock.now());
   }
 
-  async statesOf(ids: readonly number[]): Promise<readonly SessionState[]> {
+  async statesOf(ids: readonly number[]): Promise<readonly TransactionState[]> {
     return (await this.#p.clients?.statesOf(ids)) ?? [];
   }
 

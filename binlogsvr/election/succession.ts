@@ -11,7 +11,7 @@ import type { ReplicatedState } from '../state/state-types.ts';
 /** The master asks this often. The successor answers at once, and again whenever its MySQL advances. */
 export const ASK_MS = 20;
 /** Older questions and answers are ignored. */
-const WORD_MS_MAX = 500;
+const MESSAGE_AGE_MS_MAX = 500;
 
 export type SuccessionPort = Readonly<{
   self: NodeId;
@@ -50,7 +50,7 @@ export class Succession {
   get takesOver(): number {
     const { state, clock } = this.#p;
     const asked = this.#asked;
-    if (asked === null || clock.now() - asked.at > WORD_MS_MAX) return 0;
+    if (asked === null || clock.now() - asked.at > MESSAGE_AGE_MS_MAX) return 0;
     const { open, epoch, master } = state();
     return open && epoch === asked.epoch && master === asked.by ? asked.epoch : 0;
   }
@@ -85,7 +85,7 @@ export class Succession {
   /** Returns the recent answer of `node` about taking over `epoch`, or null. */
   wordOf(node: NodeId, epoch: number): SuccessorSays | null {
     const word = this.#words.get(node);
-    if (word === undefined || word.epoch !== epoch || this.#p.clock.now() - word.at > WORD_MS_MAX) return null;
+    if (word === undefined || word.epoch !== epoch || this.#p.clock.now() - word.at > MESSAGE_AGE_MS_MAX) return null;
     return word;
   }
 

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { PhxError } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysqld/accounts/accounts.ts';
 import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
@@ -44,7 +44,7 @@ export type AccountPlan = Readonly<{
   hasSecondFactor: boolean;
 }>;
 
-export const accountLabel = (user: string, host: string): string => shown(`${user}@${host}`);
+export const accountLabel = (user: string, host: string): string => utf8Of(`${user}@${host}`);
 
 export const isInternal = (user: string): boolean =>
   /^(mysql\.(sys|session|infoschema)$|mariadb\.sys$|phxsql_)/.test(user);

@@ -1,6 +1,6 @@
 /** Creates the accounts that accounts.ts has planned. */
 
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type ByteSession, refusalIn } from '../shared/byte-session.ts';
 import type { Report } from '../shared/report.ts';
 import { FIRST_CHARSET } from '../shared/session.ts';
@@ -41,11 +41,11 @@ export async function createAccounts(
   for (const plan of created) {
     for (const sql of plan.grants) {
       const refusal = await refusalOf(sql);
-      if (refusal !== null) report.warn(`${shown(sql)} failed (${refusal}).`);
+      if (refusal !== null) report.warn(`${utf8Of(sql)} failed (${refusal}).`);
     }
     for (const sql of plan.restrictions) {
       const refusal = await refusalOf(sql);
-      if (refusal !== null) lockOut(plan, `${shown(sql)} failed (${refusal}). Check its privileges.`);
+      if (refusal !== null) lockOut(plan, `${utf8Of(sql)} failed (${refusal}). Check its privileges.`);
     }
   }
   for (const plan of created) {

@@ -1,6 +1,6 @@
 /** What a cluster has before an import. Each character of a name is one byte. */
 
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import type { ByteSession } from '../shared/byte-session.ts';
 import { IS_UNFINISHED } from './accounts.ts';
 
@@ -22,7 +22,7 @@ export async function readExisting(session: ByteSession): Promise<Existing> {
   const [[lowerCase] = []] = await session.rows('SELECT @@lower_case_table_names');
   const key = (...names: readonly string[]): string => names.join('\0');
   const tableKey = (...names: readonly string[]): string =>
-    lowerCase === '0' ? key(...names) : shown(key(...names)).toLowerCase();
+    lowerCase === '0' ? key(...names) : utf8Of(key(...names)).toLowerCase();
   const schemas = await session.rows('SELECT schema_name FROM information_schema.schemata');
   const tables = await session.rows('SELECT table_schema, table_name FROM information_schema.tables');
   const accounts = await session.rows(`SELECT user, host FROM mysql.user WHERE NOT ${IS_UNFINISHED}`);

@@ -1,7 +1,7 @@
 /** Translates MariaDB's accounts and roles into the rows that MySQL's grant tables would have. */
 import * as z from 'zod';
 import { PhxError } from '../../base/errors.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import type { GrantRow, GrantTable, GrantTables } from './grant-tables.ts';
 
@@ -53,7 +53,7 @@ function accountIn({ user, host, priv: json = '{}' }: GrantRow): Account {
   try {
     priv = privSchema.parse(JSON.parse(json));
   } catch {
-    throw new PhxError('CONFIG_INVALID', `The account ${shown(`${user}@${host}`)} in mysql.global_priv is damaged.`);
+    throw new PhxError('CONFIG_INVALID', `The account ${utf8Of(`${user}@${host}`)} in mysql.global_priv is damaged.`);
   }
   // The number has up to 64 bits, which JSON.parse would round.
   const access = BigInt(/"access":\s*(\d+)/.exec(json)?.[1] ?? 0);

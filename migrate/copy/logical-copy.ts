@@ -7,7 +7,7 @@ import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { TIME_ZONE_TABLES } from '../../mysqld/accounts/accounts.ts';
 import type { Fault } from '../../mysqld/datadir/adoption.ts';
 import { type InitialiseOptions, initialiseArgs, initialiseDatadir } from '../../mysqld/host/datadir.ts';
@@ -257,13 +257,13 @@ async function copyParts<Table extends TableName>(
         onProgress?.({ stage: 'copying the rows', doneBytes: Math.round(doneBytes), totalBytes });
       };
       const onInsert: RowCopy['onInsert'] = (bytes, warnings) => {
-        report.mysqlWarned(warnings, null, shown(`${part.from.schema}.${part.from.name}`));
+        report.mysqlWarned(warnings, null, utf8Of(`${part.from.schema}.${part.from.name}`));
         advance(bytes);
       };
       await copyRows(reader, writer, { ...part, onInsert }).catch((error: unknown) => {
         if (!(error instanceof PhxError) || error.code === 'UNAVAILABLE') throw error;
         if (error instanceof Refusal && TABLE_HAS_CHANGED.has(error.errno)) throw changed(part.from);
-        throw new PhxError('MYSQL_UNSUITABLE', `Cannot copy ${shown(qualified(part.from))}. ${error.message}`);
+        throw new PhxError('MYSQL_UNSUITABLE', `Cannot copy ${utf8Of(qualified(part.from))}. ${error.message}`);
       });
       await check(part.from);
       await reader.run('ROLLBACK TO SAVEPOINT phxsql');
@@ -295,6 +295,6 @@ const isOfDdl = (error: unknown): boolean =>
     : error instanceof PhxError && error.code === 'MYSQL_UNSUITABLE';
 
 const changed = (table: TableName): PhxError =>
-  new PhxError('MYSQL_UNSUITABLE', `DDL has changed ${shown(qualified(table))} on the source before it was copied.`, {
+  new PhxError('MYSQL_UNSUITABLE', `DDL has changed ${utf8Of(qualified(table))} on the source before it was copied.`, {
     hint: 'Run the command again, and pause DDL on the source until the copy is done.',
   });

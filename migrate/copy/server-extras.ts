@@ -1,7 +1,7 @@
 /** Deals with what a server has outside its users' schemas. The source's later statements may name any of it. */
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ByteSession } from '../shared/byte-session.ts';
 import { qualified } from '../shared/definitions.ts';
@@ -27,10 +27,10 @@ export async function copyServerExtras(source: ByteSession, copy: ByteSession, r
   await copySpatialSystems(source, copy);
   const standIns = [...(await standInForRoutines(source, copy)), ...(await standInForViews(source, copy))];
   if (standIns.length > 0)
-    report.warn(`These have become empty stand-ins, so that grants can name them: ${shown(standIns.join(', '))}.`);
+    report.warn(`These have become empty stand-ins, so that grants can name them: ${utf8Of(standIns.join(', '))}.`);
   for (const [kind, list] of Object.entries(NOT_COPIED)) {
     const names = await lacking(source, copy, list);
-    if (names.length > 0) report.warn(`These ${kind} of the source were not copied: ${shown(names.join(', '))}.`);
+    if (names.length > 0) report.warn(`These ${kind} of the source were not copied: ${utf8Of(names.join(', '))}.`);
   }
 }
 

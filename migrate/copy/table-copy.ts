@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { Watched } from '../../backup/progress.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { readExisting } from '../accounts/existing.ts';
 import { failedProof, hasPassed, type Proof, THE_BACKUP } from '../proof/proof.ts';
@@ -74,7 +74,7 @@ export async function copyTables(
   const moves = movesOf(choice, choice.tables ?? [...tables.keys()]);
   const missing =
     moves.length === 0
-      ? [shown(`${choice.schema}.*`)]
+      ? [utf8Of(`${choice.schema}.*`)]
       : moves.filter(({ from }) => !tables.has(from.name)).map(({ from }) => dotted(from));
   if (missing.length > 0) {
     throw new PhxError('CONFIG_INVALID', `At the stop point there was no table ${missing.join(', ')}.`, {
@@ -128,7 +128,7 @@ export async function copyTables(
   if (!acceptsDifferences && !hasPassed(comparison)) {
     if (leftOut.length > 0) watched.say?.(`Left out: ${leftOut.join(', ')}.`);
     for (const warning of warned.warnings) watched.say?.(`warning: ${warning}`);
-    const hint = `The tables are kept under temporary names. Accept them with the first statement, as --accept-differences would have done, or remove them with the second:\n  ${shown(rename)};\n  ${shown(drop)};`;
+    const hint = `The tables are kept under temporary names. Accept them with the first statement, as --accept-differences would have done, or remove them with the second:\n  ${utf8Of(rename)};\n  ${utf8Of(drop)};`;
     throw failedProof(comparison, THE_BACKUP, hint);
   }
   return {
@@ -174,7 +174,7 @@ async function fill(
 async function triggersOf(past: ByteSession, { schema, tables }: TableChoice): Promise<readonly string[]> {
   const rows = await past.rows(`SELECT TRIGGER_NAME, EVENT_OBJECT_TABLE FROM information_schema.TRIGGERS
     WHERE TRIGGER_SCHEMA = ${sqlText(schema)} ORDER BY 1`);
-  return rows.filter(([, table = '']) => tables?.includes(table)).map(([name]) => shown(`trigger ${schema}.${name}`));
+  return rows.filter(([, table = '']) => tables?.includes(table)).map(([name]) => utf8Of(`trigger ${schema}.${name}`));
 }
 
 /** It opens a new session, because the old one may have ended with its master. */
@@ -183,6 +183,6 @@ async function dropAll(openCluster: OpenSession, sql: string, watched: Watched):
     using cluster = await openCluster();
     await cluster.run(sql);
   } catch (error) {
-    watched.say?.(`warning: cannot remove the unfinished tables (${reasonOf(error)}). Run: ${shown(sql)}`);
+    watched.say?.(`warning: cannot remove the unfinished tables (${reasonOf(error)}). Run: ${utf8Of(sql)}`);
   }
 }

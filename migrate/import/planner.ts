@@ -4,7 +4,7 @@
  */
 import { PhxError } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { type Edit, edited, shown } from '../../mysql/sql/token-edits.ts';
+import { type Edit, edited, utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { AccountStatements } from '../accounts/account-statements.ts';
 import { accountLabel } from '../accounts/accounts.ts';
@@ -150,7 +150,7 @@ export class Planner {
     if (/^(CREATE|ALTER|DROP) (DATABASE|SCHEMA)\b/.test(words)) {
       const [, database] = this.#nameAt(sql, head, 2);
       if (this.#isSystem(database)) return null;
-      this.subject = shown(database);
+      this.subject = utf8Of(database);
       if (sql.includes('/* READ ONLY = 1 */'))
         this.#report.warn(
           `${this.subject} was read-only, and is writable now. ALTER DATABASE … READ ONLY = 1 changes that.`,
@@ -178,7 +178,7 @@ export class Planner {
     }
     const object = this.#objectOf(sql, head, words);
     if (object !== null) {
-      this.subject = shown(`${object[1]}.${object[2]}`);
+      this.subject = utf8Of(`${object[1]}.${object[2]}`);
       if (words.startsWith('DROP')) this.#tables.withoutCharset.delete(this.subject);
       if (!words.startsWith('CREATE TEMPORARY')) this.#makeRoom(line, object, words);
     }
@@ -225,7 +225,7 @@ export class Planner {
       throw new PhxError('CONFIG_INVALID', `Line ${line} of the dump would change the system schema ${database}.`);
     }
     if (this.#options.replace || !this.#options.existing.hasTable(database, table)) return;
-    const name = shown(table === undefined ? `the database ${database}` : `${database}.${table}`);
+    const name = utf8Of(table === undefined ? `the database ${database}` : `${database}.${table}`);
     const problem = `Line ${line} of the dump would drop ${name}, which exists in the cluster, or overwrite it.`;
     throw new PhxError('CONFIG_INVALID', problem, {
       hint: 'Add --replace to let the dump replace the tables that it holds.',
@@ -348,7 +348,7 @@ export class Planner {
         ? 'The time zone tables were left out. Load them with mysql_tzinfo_to_sql if the cluster lacks them.'
         : table === 'proc' || table === 'event'
           ? `The rows of mysql.${table} were left out. Only a dump with --routines and --events carries those over.`
-          : `The rows of mysql.${shown(table)} were left out.`,
+          : `The rows of mysql.${utf8Of(table)} were left out.`,
     );
   }
 }

@@ -1,6 +1,6 @@
 /** Makes the CREATE TABLE and INSERT statements of a dump fit the cluster. */
 
-import { type Edit, shown } from '../../mysql/sql/token-edits.ts';
+import { type Edit, utf8Of } from '../../mysql/sql/token-edits.ts';
 import type { TextMode, Token } from '../../mysql/sql/tokenizer.ts';
 import { type Column, fitColumns, withoutGeneratedValues } from '../shared/columns.ts';
 import type { Report } from '../shared/report.ts';
@@ -36,7 +36,7 @@ export class TableStatements {
     if (otherEngine !== null) this.#report.note('converted', `${name} (${otherEngine})`);
     if (namesDirectory) this.#report.note('directoryRemoved', name);
     const fitted = fitColumns(sql, tokens, mode);
-    for (const column of fitted.uuids) this.#report.note('uuidColumns', `${name}.${shown(column)}`);
+    for (const column of fitted.uuids) this.#report.note('uuidColumns', `${name}.${utf8Of(column)}`);
     this.#tables.set(name, { columns: fitted.columns, charsets: new Set(charsetsIn(tokens)) });
     const hasText = tokens.some(({ key }) => /^(\w*CHAR|\w*TEXT|ENUM)$/.test(key));
     if (hasText && !tokens.some(({ key }) => key === 'ENGINE')) this.withoutCharset.add(name);

@@ -6,7 +6,7 @@
 
 import { fullName, keyOf, keyText, keyTexts, type Table } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { elementsOf } from '../shared/columns.ts';
 import { SHOWN_MODE } from '../shared/definitions.ts';
@@ -27,7 +27,7 @@ export function computedIndexes(createTable: string): readonly ComputedIndex[] {
   const sql = Buffer.from(createTable);
   const elements = elementsOf([...tokensOf(sql, SHOWN_MODE)]);
   const has = (tokens: readonly Token[], word: string): boolean => tokens.some(({ key }) => key === word);
-  const nameOf = (token?: Token): string => shown(textOf(sql, token, SHOWN_MODE));
+  const nameOf = (token?: Token): string => utf8Of(textOf(sql, token, SHOWN_MODE));
   const sqlOf = (tokens: readonly Token[]): string => sql.toString('utf8', tokens[0]?.from, tokens.at(-1)?.to);
   const virtual = elements.filter((element) => has(element, 'VIRTUAL')).map(([name]) => nameOf(name));
   const partOf = (tokens: readonly Token[]): KeyPart => {

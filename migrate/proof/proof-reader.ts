@@ -8,7 +8,7 @@ import type { Definition } from '../../compare/definition.ts';
 import { NodeReader, READER_CONNECTION } from '../../compare/node-reader.ts';
 import { fullName, type Table } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import type { TableName } from '../shared/rows.ts';
 import { type Context, comparableParts, type Renaming, shownParts } from './comparable-parts.ts';
 
@@ -34,7 +34,7 @@ export type Side = Readonly<{
 }>;
 
 /** The copiers hold a name as bytes, and the engine holds it as text. */
-export const subjectOf = ({ schema, name }: TableName): Subject => ({ schema: shown(schema), name: shown(name) });
+export const subjectOf = ({ schema, name }: TableName): Subject => ({ schema: utf8Of(schema), name: utf8Of(name) });
 
 export const connectWith =
   (login: ConnectionOptions): Side['connect'] =>

@@ -4,7 +4,7 @@ import type { Connection as CoreConnection } from 'mysql2';
 import type { Connection, ConnectionOptions, ResultSetHeader } from 'mysql2/promise';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { FIRST_CHARSET } from './session.ts';
 
 /**
@@ -87,7 +87,7 @@ export class ByteSession implements Disposable {
       .filter(([level, code]) =>
         level === 'Note' ? Number(code) === ER_DATA_TRUNCATED : !DEPRECATIONS.has(Number(code)),
       )
-      .map(([, code, message = '']) => ({ code: Number(code), message: shown(message) }));
+      .map(([, code, message = '']) => ({ code: Number(code), message: utf8Of(message) }));
   }
 
   /** NULL becomes ''. */
@@ -136,7 +136,7 @@ export class ByteSession implements Disposable {
 
   /** The error itself is left out, because it holds the statement, which may hold rows or password hashes. */
   #errorOf(error: unknown): PhxError {
-    if (isRefusal(error)) return new Refusal((error as { errno: number }).errno, shown(reasonOf(error)));
+    if (isRefusal(error)) return new Refusal((error as { errno: number }).errno, utf8Of(reasonOf(error)));
     return new PhxError('UNAVAILABLE', `The connection to ${this.#server} was lost: ${reasonOf(error)}`);
   }
 

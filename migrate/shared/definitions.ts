@@ -1,7 +1,7 @@
 /** Reads the definitions of a server's objects, and creates them on another server. Each character is one byte. */
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { edited, shown } from '../../mysql/sql/token-edits.ts';
+import { edited, utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, type Refusal, refusalIn } from './byte-session.ts';
@@ -66,7 +66,7 @@ export const qualified = ({ schema, name }: Pick<Definition, 'schema' | 'name'>)
 
 /** Such as `table shop.orders`. */
 export const labelOf = ({ kind, schema, name }: ObjectName): string =>
-  shown(`${kind.toLowerCase()} ${kind === 'DATABASE' || kind === 'TABLESPACE' ? name : `${schema}.${name}`}`);
+  utf8Of(`${kind.toLowerCase()} ${kind === 'DATABASE' || kind === 'TABLESPACE' ? name : `${schema}.${name}`}`);
 
 export async function userSchemas(session: ByteSession): Promise<readonly string[]> {
   const rows = await session.rows(`SELECT SCHEMA_NAME FROM information_schema.SCHEMATA

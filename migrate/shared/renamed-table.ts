@@ -1,7 +1,7 @@
 /** Rewrites what SHOW CREATE TABLE says for a copy of the table under another name. */
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { bytesOf, type Edit, edited, shown } from '../../mysql/sql/token-edits.ts';
+import { bytesOf, type Edit, edited, utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { elementsOf } from './columns.ts';
 import { qualified, SHOWN_MODE } from './definitions.ts';
@@ -35,14 +35,14 @@ export class ConstraintNames {
   /** A name that MySQL has generated follows the table's name, as it does in RENAME TABLE. Any other stays if it can. */
   choose(kind: 'chk' | 'ibfk', name: string, { from, to }: Move): string {
     let chosen = name.startsWith(`${from.name}_${kind}_`) ? to.name + name.slice(from.name.length) : name;
-    const stem = bytesOf(shown(to.name).slice(0, STEM_CHARS_MAX));
+    const stem = bytesOf(utf8Of(to.name).slice(0, STEM_CHARS_MAX));
     for (let n = 1; !this.#take(kind, chosen); n += 1) chosen = `${stem}_${kind}_${n}`;
     return chosen;
   }
 
   #take(kind: string, name: string): boolean {
-    const key = `${kind} ${shown(name).toLowerCase()}`;
-    if (this.#taken.has(key) || shown(name).length > NAME_CHARS_MAX) return false;
+    const key = `${kind} ${utf8Of(name).toLowerCase()}`;
+    if (this.#taken.has(key) || utf8Of(name).length > NAME_CHARS_MAX) return false;
     this.#taken.add(key);
     return true;
   }
@@ -74,14 +74,14 @@ export function renamedTable(
       if (parent === undefined) {
         // A version comment may close after the last token of the element before, so only the comma is removed there.
         edits.push({ from: sql.indexOf(',', elements[i - 1]?.at(-1)?.to), to: element.at(-1)?.to ?? 0, text: '' });
-        leftOut.push(shown(name));
+        leftOut.push(utf8Of(name));
         continue;
       }
       edits.push({ ...(parentToken as Token), text: qualified(parent.temporary) });
     }
     const chosen = names.choose(kind?.key === 'FOREIGN' ? 'ibfk' : 'chk', name, move);
     edits.push({ ...nameToken, text: quotedName(chosen) });
-    if (chosen !== name) renamed.push({ from: shown(name), to: shown(chosen) });
+    if (chosen !== name) renamed.push({ from: utf8Of(name), to: utf8Of(chosen) });
   }
   return { sql: edited(sql, edits).toString('latin1'), leftOut, renamed };
 }

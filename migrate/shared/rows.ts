@@ -2,7 +2,7 @@
 
 import { PhxError } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { shown } from '../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ByteSession, RawRow, Warning } from './byte-session.ts';
 import { type Definition, qualified } from './definitions.ts';
@@ -97,7 +97,7 @@ export async function requireLabels(session: ByteSession, table: Definition, rep
   for (const [, column] of table.sql.matchAll(
     /^ {2}(`(?:[^`]|``)+`) (?:enum|set)\((?:'(?:[^']|'')*',)*?'(?:[^']|'')*\?/gm,
   )) {
-    const name = shown(`${qualified(table)}.${column}`);
+    const name = utf8Of(`${qualified(table)}.${column}`);
     const text = `CONVERT(${column} USING utf8mb4)`;
     const lost = await session.rows(
       `SELECT 1 FROM ${qualified(table)} WHERE LENGTH(${text}) <> LENGTH(CONVERT(${text} USING utf8mb3)) LIMIT 1`,

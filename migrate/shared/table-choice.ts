@@ -1,6 +1,6 @@
 /** Reads --table and --into of `phxsql restore`. Each character of a name in the results is one byte. */
 import { PhxError } from '../../base/errors.ts';
-import { bytesOf, shown } from '../../mysql/sql/token-edits.ts';
+import { bytesOf, utf8Of } from '../../mysql/sql/token-edits.ts';
 import type { TableName } from './rows.ts';
 
 const PART = '(?:`((?:[^`]|``)+)`|([^`.]+))';
@@ -15,7 +15,7 @@ export type TableChoice = Readonly<{
 
 export type Move = Readonly<{ from: TableName; to: TableName }>;
 
-export const dotted = ({ schema, name }: TableName): string => shown(`${schema}.${name}`);
+export const dotted = ({ schema, name }: TableName): string => utf8Of(`${schema}.${name}`);
 
 /** The name is null for SCHEMA and SCHEMA.* */
 function parseName(text: string): TableChoice['into'] {

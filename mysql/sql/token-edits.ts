@@ -3,7 +3,7 @@
 import type { Token } from './tokenizer.ts';
 
 /** Turns a result of `textOf` into text for people. */
-export const shown = (bytes: string): string => Buffer.from(bytes, 'latin1').toString();
+export const utf8Of = (bytes: string): string => Buffer.from(bytes, 'latin1').toString();
 
 /** The opposite of `shown`. */
 export const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');

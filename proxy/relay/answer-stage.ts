@@ -1,6 +1,6 @@
 // This file follows a relayed session's packets to tell whether its client is waiting for an answer.
 
-import type { SessionState } from '../../base/messages/drain.ts';
+import type { TransactionState } from '../../base/messages/drain.ts';
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 
@@ -55,7 +55,7 @@ export class AnswerStage {
   #hasLongData = false;
 
   /** Null if only mysqld knows the state. An open cursor and long data count as open work. */
-  get state(): SessionState | null {
+  get state(): TransactionState | null {
     if (this.#stage === 'unclear') return null;
     if (this.#stage === 'login' || this.takesFile) return 'unknown';
     if (!this.idle) return 'running';

@@ -1,6 +1,6 @@
 // Finds the moment at which a relayed session has no open work, and can be closed.
 
-import type { SessionState } from '../../base/messages/drain.ts';
+import type { TransactionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { PacketTracker } from './packet-tracker.ts';
 
@@ -26,7 +26,7 @@ export type GatedSession = Readonly<{
 export type GateOptions = Readonly<{
   clock: Clock;
   /** Returns what mysqld says about the session at some moment after the call. It never rejects. */
-  ask: () => Promise<SessionState>;
+  ask: () => Promise<TransactionState>;
   /** Says whether a drain has to wait for the session. */
   setBusy: (isBusy: boolean) => void;
 }>;
@@ -50,7 +50,7 @@ export class Gate {
   #state: 'watching' | 'closing' | 'removed' = 'watching';
   #isOverdue = false;
   /** What mysqld has said since the last bytes were passed in either direction. */
-  #reported: SessionState | null = null;
+  #reported: TransactionState | null = null;
   /** Counts the chunks that were passed, because each one outdates a question that is under way. */
   #chunks = 0;
   #answeredAt = 0;
@@ -133,7 +133,7 @@ export class Gate {
   }
 
   /** Returns null if mysqld has to be asked. */
-  #knownState(): SessionState | null {
+  #knownState(): TransactionState | null {
     const { state } = this.#session.tracker;
     return state === null || state === 'idle' ? this.#reported : state;
   }

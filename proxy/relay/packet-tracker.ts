@@ -1,6 +1,6 @@
 // This file follows the state of a relayed session from the packets in both directions.
 
-import type { SessionState } from '../../base/messages/drain.ts';
+import type { TransactionState } from '../../base/messages/drain.ts';
 import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts';
 import { AnswerStage, SEEN_BYTES } from './answer-stage.ts';
 import { PacketWalk } from './packet-walk.ts';
@@ -52,7 +52,7 @@ export class PacketTracker {
   });
 
   /** The session's state as its packets show it, or null if they do not. An 'idle' one may still hold locks. */
-  get state(): SessionState | null {
+  get state(): TransactionState | null {
     if (!this.#loggedIn) return 'unknown';
     if (this.#opaque) return null;
     if (!this.#client.between) return 'unknown';

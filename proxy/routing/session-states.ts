@@ -1,6 +1,6 @@
 // Lets a worker ask a mysqld which of its sessions have open work.
 
-import type { SessionState } from '../../base/messages/drain.ts';
+import type { TransactionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { StatesQuestion } from './view.ts';
 
@@ -12,7 +12,7 @@ const ATTEMPTS_MAX = 3;
 /** A question about a whole pool gets this much more time. If it failed, the pool would leave while writes are paused. */
 export const extraMsFor = (sessions: number): number => 3 * (sessions - 1);
 
-type Asker = Readonly<{ id: number; resolve: (state: SessionState | null) => void }>;
+type Asker = Readonly<{ id: number; resolve: (state: TransactionState | null) => void }>;
 
 /**
  * A question goes through the supervisor to the binlogsvr next to that mysqld. The sessions that ask in one turn of the
@@ -32,7 +32,7 @@ export class SessionStates {
   }
 
   /** Never rejects. */
-  async of(node: number, id: number): Promise<SessionState> {
+  async of(node: number, id: number): Promise<TransactionState> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX && !this.#isClosed; attempt += 1) {
       const state = await this.#attempt(node, id);
       if (state !== null) return state;
@@ -41,14 +41,14 @@ export class SessionStates {
   }
 
   /** Resolves with null if the node has not answered. */
-  #attempt(node: number, id: number): Promise<SessionState | null> {
+  #attempt(node: number, id: number): Promise<TransactionState | null> {
     if (this.#byNode.size === 0) this.#clock.soon(() => this.#ask());
     const askers = this.#byNode.get(node) ?? [];
     this.#byNode.set(node, askers);
     return new Promise((resolve) => askers.push({ id, resolve }));
   }
 
-  answered(ticket: number, states: readonly SessionState[]): void {
+  answered(ticket: number, states: readonly TransactionState[]): void {
     const question = this.#byTicket.get(ticket);
     if (question === undefined) return;
     this.#byTicket.delete(ticket);

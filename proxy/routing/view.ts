@@ -1,7 +1,7 @@
 // This file defines the view of the cluster by which the proxy workers route connections.
 
 import type { MonoMs } from '../../base/brands.ts';
-import type { SessionState } from '../../base/messages/drain.ts';
+import type { TransactionState } from '../../base/messages/drain.ts';
 import type { DrainPhase } from '../../proto/binlogsvr-types.ts';
 
 /** The address at which the proxy connects to a node's mysqld. */
@@ -73,7 +73,7 @@ export type ToProxy =
   /** The GTID set of the log, or null if no majority answered. */
   | Readonly<{ kind: 'position'; ticket: number; gtidSet: string | null }>
   /** The list is empty if the node did not answer. */
-  | Readonly<{ kind: 'sessionStates'; ticket: number; states: readonly SessionState[] }>;
+  | Readonly<{ kind: 'sessionStates'; ticket: number; states: readonly TransactionState[] }>;
 
 export type StatesQuestion = Readonly<{ kind: 'sessionStates'; ticket: number; node: number; ids: readonly number[] }>;
 

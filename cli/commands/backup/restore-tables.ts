@@ -11,7 +11,7 @@ import { copyTables, requireFree } from '../../../migrate/copy/table-copy.ts';
 import { proofLines, THE_BACKUP } from '../../../migrate/proof/proof.ts';
 import { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { movesOf, parseTableChoice } from '../../../migrate/shared/table-choice.ts';
-import { shown } from '../../../mysql/sql/token-edits.ts';
+import { utf8Of } from '../../../mysql/sql/token-edits.ts';
 import { mysqlOfNode } from '../../../node/install/config-check.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { localConfig } from '../../local/local-config.ts';
@@ -53,7 +53,7 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
       : mysqlOfNode(config, say));
     return await withScratchTables(
       plan,
-      (choice.tables ?? ['*']).map((name) => ({ schema: shown(choice.schema), table: shown(name) })),
+      (choice.tables ?? ['*']).map((name) => ({ schema: utf8Of(choice.schema), table: utf8Of(name) })),
       install,
       flags.scratch ?? scratchFolder(),
       watched,
