@@ -3,7 +3,6 @@ import { ASPECTS, type Aspect, type Groups, groupOf, type Skipped, type Subject 
 import type { Clock } from '../base/ports.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import { quotedName } from '../mysql/sql/quoted-name.ts';
-import type { Snapshot } from '../node/check/readers.ts';
 import { ChunkSize } from './chunk-size.ts';
 import { groupsOf, rowDifference } from './compare.ts';
 import { type Definition, differingParts } from './definition.ts';
@@ -20,6 +19,7 @@ import {
 } from './fulltext.ts';
 import { ER_PACKET_OVERFLOWED, type NodeReader, Obstacle, workMeter } from './node-reader.ts';
 import { Readability } from './readability.ts';
+import type { Snapshot } from './snapshot.ts';
 import { fullName, isKeyOf, type KeyRange, type KeyValue, keyText, signatureOf, type Table } from './table.ts';
 
 /** A FULLTEXT index is given up for this time if its table was written during so many searches. */

@@ -1,9 +1,9 @@
 /** Asks the nodes about several tables at once, because a small table costs far more to ask about than to read. */
 import { type Subject, subjectKey } from '../base/check/check-state.ts';
 import { PhxError } from '../base/errors.ts';
-import type { Snapshot } from '../node/check/readers.ts';
 import { ChunkSize } from './chunk-size.ts';
 import { type NodeReader, Obstacle } from './node-reader.ts';
+import type { Snapshot } from './snapshot.ts';
 
 const DISTANT_MS = 3;
 export const TABLES_AT_ONCE = 32;

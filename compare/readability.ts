@@ -1,7 +1,7 @@
 /** Finds out which nodes cannot read a table that others can, and keeps a comparison away from known damage. */
 import { type Skipped, type Subject, subjectKey } from '../base/check/check-state.ts';
-import type { Snapshot } from '../node/check/readers.ts';
 import { Obstacle } from './node-reader.ts';
+import type { Snapshot } from './snapshot.ts';
 
 /** These errors come from our account, a limit on our session or concurrent DDL, and say nothing about the table. */
 const NOT_OF_THE_TABLE: ReadonlySet<number> = new Set([1028, 1038, 1044, 1142, 1143, 1153, 1301, 1305, 1684]);

@@ -1,6 +1,8 @@
 /** Opens a snapshot on every node at exactly the same GTID set. */
+
 import { delay } from '../base/async.ts';
 import type { Subject } from '../base/check/check-state.ts';
+import type { Damage } from '../base/check/damage.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import { batchHoles } from '../mysql/gtid/batch-gtids.ts';
@@ -104,3 +106,37 @@ export async function takeSnapshots(
     await Promise.allSettled([...ids].map(([{ client }, id]) => client.endHold(id, CALL_MS)));
   }
 }
+
+export type Limits = HoldLimits &
+  Readonly<{
+    /** The time limit of a statement that reads a table. */
+    chunkMs: number;
+    /** A node that is down, behind or hard to hold is waited for this long. Then the others are compared without it. */
+    patienceMs: number;
+    /** Whether nodes of an older build take part. Only an administrator may hold them. */
+    withOlderBuilds: boolean;
+    /** Only a command may set it. Such sessions count against max_connections, and could keep the agent and sync out. */
+    triesAdminPort?: boolean;
+  }>;
+
+/** The limits of `phxsql verify`, which may run far from the master and reads a table without a key in one piece. */
+export const COMMAND_LIMITS: Limits = {
+  masterMs: 800,
+  replicaMs: 12_000,
+  chunkMs: 3_600_000,
+  patienceMs: 60_000,
+  withOlderBuilds: true,
+  triesAdminPort: true,
+};
+
+/** The sessions on the nodes that take part, with the master's first, and the reason for each node that does not. */
+export type Opened = Readonly<{
+  epoch: number;
+  readers: readonly [NodeReader, ...NodeReader[]];
+  leftOut: ReadonlyMap<number, string>;
+  /** What each node reports that it cannot read. Reading that again could crash its mysqld. */
+  damage?: ReadonlyMap<number, readonly Damage[]>;
+}>;
+
+/** All readers see the data after `gtids`. `beganAt` is a moment before any of them opened its snapshot. */
+export type Snapshot = Opened & Readonly<{ gtids: GtidSet; beganAt: number; masterHeldMs: number }>;

@@ -20,6 +20,7 @@ import { Comparison, type Mismatch, type Step } from '../../compare/comparison.t
 import { Obstacle } from '../../compare/node-reader.ts';
 import { ReadAhead, TABLES_AT_ONCE } from '../../compare/read-ahead.ts';
 import type { Readability } from '../../compare/readability.ts';
+import type { Opened, Snapshot } from '../../compare/snapshot.ts';
 import type { KeyValue } from '../../compare/table.ts';
 import { sealPassword, unsealPassword } from '../../mysqld/host/sealed-password.ts';
 import type { RecentDdlReply } from '../../proto/binlogsvr-types.ts';
@@ -28,7 +29,7 @@ import type { Collected, StatusCollector } from '../status/status-collector.ts';
 import { recordAlarms } from './alarm-events.ts';
 import { DdlQueue } from './ddl-queue.ts';
 import { withClone, withMembers, withMismatch, withOutcome, withReadability } from './findings.ts';
-import { type Opened, Readers, type Snapshot, withData } from './readers.ts';
+import { Readers, withData } from './readers.ts';
 import { type Entry, Schedule } from './schedule.ts';
 import { Survey } from './survey.ts';
 

@@ -1,13 +1,19 @@
 /** Finds the nodes that can be compared, keeps a session on each, and opens snapshots on them. */
+
 import type { NodeId } from '../../base/brands.ts';
 import type { Subject } from '../../base/check/check-state.ts';
-import type { Damage } from '../../base/check/damage.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
 import { NodeReader } from '../../compare/node-reader.ts';
-import { type HoldLimits, type Holds, takeSnapshots } from '../../compare/snapshot.ts';
-import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import {
+  COMMAND_LIMITS,
+  type Holds,
+  type Limits,
+  type Opened,
+  type Snapshot,
+  takeSnapshots,
+} from '../../compare/snapshot.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { failureOf } from '../status/reply.ts';
@@ -17,40 +23,6 @@ import type { Collected, StatusCollector, StatusSource } from '../status/status-
 /** A status request can take this long on a busy machine. */
 const LOOK_MS = 3_000;
 const LAG_MS_MAX = 1_000;
-
-export type Limits = HoldLimits &
-  Readonly<{
-    /** The time limit of a statement that reads a table. */
-    chunkMs: number;
-    /** A node that is down, behind or hard to hold is waited for this long. Then the others are compared without it. */
-    patienceMs: number;
-    /** Whether nodes of an older build take part. Only an administrator may hold them. */
-    withOlderBuilds: boolean;
-    /** Only a command may set it. Such sessions count against max_connections, and could keep the agent and sync out. */
-    triesAdminPort?: boolean;
-  }>;
-
-/** The limits of `phxsql verify`, which may run far from the master and reads a table without a key in one piece. */
-export const COMMAND_LIMITS: Limits = {
-  masterMs: 800,
-  replicaMs: 12_000,
-  chunkMs: 3_600_000,
-  patienceMs: 60_000,
-  withOlderBuilds: true,
-  triesAdminPort: true,
-};
-
-/** The sessions on the nodes that take part, with the master's first, and the reason for each node that does not. */
-export type Opened = Readonly<{
-  epoch: number;
-  readers: readonly [NodeReader, ...NodeReader[]];
-  leftOut: ReadonlyMap<number, string>;
-  /** What each node reports that it cannot read. Reading that again could crash its mysqld. */
-  damage?: ReadonlyMap<number, readonly Damage[]>;
-}>;
-
-/** All readers see the data after `gtids`. `beganAt` is a moment before any of them opened its snapshot. */
-export type Snapshot = Opened & Readonly<{ gtids: GtidSet; beganAt: number; masterHeldMs: number }>;
 
 type Client = ReturnType<typeof createBinlogsvrClient>;
 

@@ -8,10 +8,11 @@ import { isDisputed, judge } from '../../compare/compare.ts';
 import { Comparison, type Mismatch } from '../../compare/comparison.ts';
 import { Obstacle, workMeter } from '../../compare/node-reader.ts';
 import { ReadAhead } from '../../compare/read-ahead.ts';
+import type { Opened, Snapshot } from '../../compare/snapshot.ts';
 import { fullName } from '../../compare/table.ts';
 import { OBJECT_KINDS } from '../../mysqld/accounts/describe-procedure.ts';
 import type { Difference, Progress, ProgressFile } from './progress.ts';
-import type { Opened, Readers, Snapshot } from './readers.ts';
+import type { Readers } from './readers.ts';
 
 /** A snapshot is renewed after this time, because it keeps InnoDB from purging old row versions. */
 const SNAPSHOT_MS_MAX = 10_000;

@@ -7,10 +7,10 @@ import { type Clock, silentLogger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { Comparison, type Step } from '../../compare/comparison.ts';
 import { NodeReader } from '../../compare/node-reader.ts';
+import type { Snapshot } from '../../compare/snapshot.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { makeAccounts, missingAccounts } from '../../mysqld/accounts/accounts.ts';
 import type { MysqldServer } from '../../mysqld/mysqld-server.ts';
-import type { Snapshot } from '../../node/check/readers.ts';
 import { startTestMysqld, type TestMysqld } from './mysqld.ts';
 
 export const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };

@@ -5,9 +5,10 @@ import { type Subject, subjectText } from '../../../base/check/check-state.ts';
 import type { Damage } from '../../../base/check/damage.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { NodeReader } from '../../../compare/node-reader.ts';
+import type { Opened, Snapshot } from '../../../compare/snapshot.ts';
 import { tableOf } from '../../../compare/table.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { Opened, Readers, Snapshot } from '../../../node/check/readers.ts';
+import type { Readers } from '../../../node/check/readers.ts';
 import type { Collected } from '../../../node/status/status-collector.ts';
 import type { HandClock } from './hand-clock.ts';
 
