@@ -1,5 +1,4 @@
 import type { HistoryEvent, HistoryHeader, Operation } from '../history/event.ts';
-import { readHistory } from '../history/read.ts';
 import { AppendChecker } from './append/checker.ts';
 import { BankChecker } from './bank.ts';
 import type { Checker } from './checker.ts';
@@ -66,11 +65,4 @@ export class Judge {
       ...[...this.#unknown].map(([name, count]) => notJudged(name, count, 'there is no checker for it')),
     ].sort((a, b) => (a.workload < b.workload ? -1 : 1));
   }
-}
-
-/** Judges a recorded history. Throws CONFIG_INVALID if the file is not one. */
-export async function judgeFile(file: string): Promise<Verdict[]> {
-  const judge = new Judge();
-  await readHistory(file, { event: (event) => judge.event(event), operation: (operation) => judge.add(operation) });
-  return judge.finish();
 }

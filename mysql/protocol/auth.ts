@@ -54,10 +54,6 @@ export function verifyCachingSha2(password: string, nonce: Uint8Array, response:
   return sameBytes(scrambleCachingSha2(password, nonce), response);
 }
 
-export function verifyNative(password: string, nonce: Uint8Array, response: Uint8Array): boolean {
-  return sameBytes(scrambleNative(password, nonce), response);
-}
-
 /**
  * Extracts SHA256(password) from a response, given the SHA256(SHA256(password)) that a server keeps. Returns null if
  * the response does not fit. The result is secret, because it can answer any other nonce.

@@ -63,25 +63,6 @@ function readerOf(payload: Uint8Array, command: number, what: string): ByteReade
   return reader;
 }
 
-const shortText = (text: string): Buffer => {
-  const bytes = Buffer.from(text).subarray(0, 255);
-  return Buffer.concat([Buffer.from([bytes.length]), bytes]);
-};
-
-/** 15 | server id u32 | host, user, password (u8 length each) | port u16 | rank u32 | source id u32 */
-export function encodeRegisterReplica(replica: RegisterReplica): Buffer {
-  return Buffer.concat([
-    Buffer.from([COMMAND.REGISTER_REPLICA]),
-    u32le(replica.serverId),
-    shortText(replica.host),
-    shortText(replica.user),
-    shortText(replica.password),
-    u16le(replica.port),
-    u32le(0),
-    u32le(0),
-  ]);
-}
-
 export function parseRegisterReplica(payload: Uint8Array): RegisterReplica {
   const reader = readerOf(payload, COMMAND.REGISTER_REPLICA, 'COM_REGISTER_REPLICA');
   const serverId = reader.u32();
@@ -91,17 +72,6 @@ export function parseRegisterReplica(payload: Uint8Array): RegisterReplica {
   const port = reader.u16();
   reader.skip(8);
   return { serverId, host, user, password, port };
-}
-
-/** 12 | position u32 | flags u16 | server id u32 | file */
-export function encodeBinlogDump(dump: BinlogDump): Buffer {
-  return Buffer.concat([
-    Buffer.from([COMMAND.BINLOG_DUMP]),
-    u32le(dump.position),
-    u16le(dump.flags),
-    u32le(dump.serverId),
-    Buffer.from(dump.file),
-  ]);
 }
 
 export function parseBinlogDump(payload: Uint8Array): BinlogDump {

@@ -5,7 +5,7 @@
 
 import { PhxError } from '../../base/errors.ts';
 import { EVENT_HEADER_BYTES } from '../binlog/binlog-event.ts';
-import { asBuffer, ByteReader } from '../byte-reader.ts';
+import { asBuffer } from '../byte-reader.ts';
 
 const MAGIC = 0xef;
 const ACK_WANTED = 0x1;
@@ -67,13 +67,4 @@ export function encodeAck(file: string, position: number): Buffer {
   ack.writeUInt32LE(Math.floor(position / 2 ** 32), 5);
   ack.write(file, 9);
   return ack;
-}
-
-export function parseAck(payload: Uint8Array): Ack {
-  const reader = new ByteReader(payload, 'semi-sync ack');
-  const magic = reader.u8();
-  if (magic !== MAGIC) throw reader.bad(`begins with ${magic}`);
-  const position = reader.u64();
-  if (reader.remaining === 0) throw reader.bad('no file name');
-  return { position, file: reader.text(reader.remaining) };
 }

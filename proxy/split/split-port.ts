@@ -50,18 +50,6 @@ export type SplitSettings = Readonly<{
   reads: 'replicas' | 'master';
 }>;
 
-export const DEFAULT_SPLIT_SETTINGS: SplitSettings = {
-  certificate: null,
-  requireTls: false,
-  serverCa: null,
-  serverNames: false,
-  ownPasswords: () => [],
-  access: [],
-  rates: [],
-  functions: new Set(),
-  reads: 'replicas',
-};
-
 export type SplitStats = Readonly<{
   /** Clients that have logged in. */
   sessions: number;

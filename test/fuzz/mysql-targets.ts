@@ -34,7 +34,8 @@ import {
 import { PacketReader } from '../../mysql/protocol/packet.ts';
 import { isErr, isOk, parseErr, parseOk, parseTextRow } from '../../mysql/protocol/result.ts';
 import { ResultReader } from '../../mysql/protocol/result-reader.ts';
-import { encodeAck, parseAck, parseDumpPacket } from '../../mysql/protocol/semi-sync.ts';
+import { encodeAck, parseDumpPacket } from '../../mysql/protocol/semi-sync.ts';
+import { parseAck } from '../support/fakes/other-side.ts';
 import type { FuzzTarget } from './target.ts';
 
 /** The samples for the targets. The caller reads them from the recordings in mysql/testdata. */

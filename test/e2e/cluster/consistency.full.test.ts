@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { judgeFile } from '../../../chaos/checkers/judge.ts';
 import type { Verdict } from '../../../chaos/checkers/verdict.ts';
 import { HistoryWriter } from '../../../chaos/history/write.ts';
 import type { Consistency } from '../../../chaos/target/target.ts';
@@ -15,6 +14,7 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 import { violations } from '../../unit/chaos/checkers/build.ts';
+import { judgeFile } from '../../unit/chaos/judge-file.ts';
 
 const OPERATIONS = 3000;
 

@@ -4,10 +4,11 @@ import type { Connection } from 'mysql2/promise';
 import { CDC_ROLE } from '../../../base/accounts.ts';
 import { EVENT_TYPE, parseEventHeader, parseRotate } from '../../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { BINLOG_DUMP_NON_BLOCK, encodeBinlogDump, encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
+import { BINLOG_DUMP_NON_BLOCK, encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
 import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { isEof, isErr, parseErr } from '../../../mysql/protocol/result.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
+import { encodeBinlogDump } from '../../support/fakes/other-side.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { eventually } from '../../support/wait.ts';
 

@@ -3,7 +3,7 @@ import { type Connection, createConnection, type RowDataPacket } from 'mysql2/pr
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';

@@ -10,7 +10,7 @@ import { LogPosition } from '../../../proxy/split/consistency/log-position.ts';
 import { type Consistency, readFloorFor } from '../../../proxy/split/consistency/read-floor.ts';
 import { createSharedFile } from '../../../proxy/split/consistency/shared-writes.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { switchOff } from '../../../base/rules.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { leaseFor, TestWorker } from '../../unit/proxy/fakes.ts';

@@ -15,7 +15,8 @@ import { dumpVariablesOn, grantsOn, mayReadLog, untilExecuted } from '../../../p
 import { BackendSession } from '../../../proxy/split/connections/backend-session.ts';
 import { ServerConnection } from '../../../proxy/split/connections/server-connection.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
-import { backendHostOf, DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
+import { backendHostOf } from '../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';

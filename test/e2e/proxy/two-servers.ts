@@ -2,7 +2,8 @@
 
 import { type Connection, type ConnectionOptions, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS, type SplitSettings } from '../../../proxy/split/split-port.ts';
+import type { SplitSettings } from '../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';
 

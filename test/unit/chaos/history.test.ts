@@ -5,10 +5,11 @@ import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import { PhxError } from '../../../base/errors.ts';
-import { Judge, judgeFile } from '../../../chaos/checkers/judge.ts';
+import { Judge } from '../../../chaos/checkers/judge.ts';
 import type { Operation } from '../../../chaos/history/event.ts';
 import { listenTo, readHistory } from '../../../chaos/history/read.ts';
 import { HistoryWriter } from '../../../chaos/history/write.ts';
+import { judgeFile } from './judge-file.ts';
 
 const HEADER = '{"type":"history","version":1,"seed":1,"target":"test","startedAt":"2026-11-30T00:00:00Z"}';
 const event = (type: string, process: number, time: number, more: object = {}): string =>

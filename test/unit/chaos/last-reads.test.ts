@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { judgeFile } from '../../../chaos/checkers/judge.ts';
 import type { Operation } from '../../../chaos/history/event.ts';
 import { readHistory } from '../../../chaos/history/read.ts';
 import { HistoryWriter } from '../../../chaos/history/write.ts';
@@ -11,6 +10,7 @@ import { InsertsWorkload } from '../../../chaos/workloads/inserts.ts';
 import { TablesWorkload } from '../../../chaos/workloads/tables.ts';
 import type { Stage, Workload } from '../../../chaos/workloads/workload.ts';
 import { FakeMysql } from '../../support/fakes/fake-mysql.ts';
+import { judgeFile } from './judge-file.ts';
 
 const ROWS = [{ client: 0, first: 1, last: 1 }];
 const servers: FakeMysql[] = [];

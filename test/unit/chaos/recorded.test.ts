@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { Judge, judgeFile } from '../../../chaos/checkers/judge.ts';
+import { Judge } from '../../../chaos/checkers/judge.ts';
 import type { Verdict } from '../../../chaos/checkers/verdict.ts';
 import type { Operation } from '../../../chaos/history/event.ts';
 import { listenTo } from '../../../chaos/history/read.ts';
+import { judgeFile } from './judge-file.ts';
 
 /**
  * The first 22 seconds of `npm run chaos -- --seed 2` on a real cluster. They include a switchover and the kill of a

@@ -1,9 +1,9 @@
 // Tests the parsers of mysql/ with damaged input.
 
 import { expect, it } from 'vitest';
-import { encodeBinlogDump } from '../../../mysql/protocol/command.ts';
 import { mysqlTargets } from '../../fuzz/mysql-targets.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';
+import { encodeBinlogDump } from '../../support/fakes/other-side.ts';
 import { BINLOGS, DUMPS, eventsOf, expected, fixture, packetsOf, STREAMS } from './fixtures.ts';
 
 const targets = mysqlTargets({

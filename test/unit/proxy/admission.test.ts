@@ -10,7 +10,7 @@ import { parseErr } from '../../../mysql/protocol/result.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../../proxy/net/limits.ts';
 import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/net/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { freePort } from '../../support/mysqld.ts';
 import { Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from './fakes.ts';
 import { FakeMysqld } from './split/fake-mysqld.ts';

@@ -5,8 +5,8 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../../proxy/net/limits.ts';
 import type { ToProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
 import { startProxyWorker } from '../../../proxy/worker.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { nodes } from './fakes.ts';
 
 /**

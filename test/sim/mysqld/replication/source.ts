@@ -12,8 +12,8 @@ import {
 } from '../../../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { encodeErr } from '../../../../mysql/protocol/result.ts';
-import { parseAck } from '../../../../mysql/protocol/semi-sync.ts';
 import type { DumpRequest, SourceConnection } from '../../../../sync/source-connection.ts';
+import { parseAck } from '../../../support/fakes/other-side.ts';
 import type { Connection } from '../connection.ts';
 import type { ScriptedMysqld } from '../mysqld.ts';
 

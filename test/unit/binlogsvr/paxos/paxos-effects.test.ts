@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { NO_BALLOT, nodeId } from '../../../../base/brands.ts';
-import { mergeEffects, noEffects } from '../../../../binlogsvr/paxos/effects.ts';
+import { noEffects } from '../../../../binlogsvr/paxos/effects.ts';
 import type { Effects, Envelope, Message } from '../../../../binlogsvr/paxos/types.ts';
+import { mergeEffects } from './merge-effects.ts';
 import { at, ballot, entry } from './paxos-script.ts';
 
 const B = ballot(1, 1);

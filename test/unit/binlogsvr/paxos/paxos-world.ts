@@ -10,9 +10,10 @@ import {
 import { Prng } from '../../../../base/prng.ts';
 import { ruleHolds } from '../../../../base/rules.ts';
 import { DEFAULT_BOUNDS, type PaxosBounds } from '../../../../binlogsvr/paxos/bounds.ts';
-import { bytesOf, mergeEffects, noEffects } from '../../../../binlogsvr/paxos/effects.ts';
+import { bytesOf, noEffects } from '../../../../binlogsvr/paxos/effects.ts';
 import { PaxosNode } from '../../../../binlogsvr/paxos/node.ts';
 import type { AcceptorRecord, Effects, Entry, Envelope, Input, Message } from '../../../../binlogsvr/paxos/types.ts';
+import { mergeEffects } from './merge-effects.ts';
 
 export type WorldOptions = Readonly<{
   seed: number;

@@ -8,10 +8,10 @@ import {
   scrambleCachingSha2,
   scrambleNative,
   verifyCachingSha2,
-  verifyNative,
 } from '../../../../mysql/protocol/auth.ts';
 import { parseAuthMoreData, parseHandshake, parseHandshakeResponse } from '../../../../mysql/protocol/handshake.ts';
 import { isOk } from '../../../../mysql/protocol/result.ts';
+import { verifyNative } from '../../../support/fakes/other-side.ts';
 import { expected, fixture, packetsOf } from '../fixtures.ts';
 
 describe('caching_sha2_password', () => {

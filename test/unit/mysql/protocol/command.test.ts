@@ -4,14 +4,13 @@ import { describe, expect, it } from 'vitest';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import {
   COMMAND,
-  encodeBinlogDump,
   encodeBinlogDumpGtid,
   encodeQuery,
-  encodeRegisterReplica,
   parseBinlogDump,
   parseBinlogDumpGtid,
   parseRegisterReplica,
 } from '../../../../mysql/protocol/command.ts';
+import { encodeBinlogDump, encodeRegisterReplica } from '../../../support/fakes/other-side.ts';
 import { expected, fixture, packetsOf, phxError, truncate } from '../fixtures.ts';
 
 describe('what a real replica sends', () => {

@@ -2,7 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { EVENT_TYPE, encodeEvent, parseEventHeader } from '../../../../mysql/binlog/binlog-event.ts';
-import { encodeAck, parseAck, parseDumpPacket } from '../../../../mysql/protocol/semi-sync.ts';
+import { encodeAck, parseDumpPacket } from '../../../../mysql/protocol/semi-sync.ts';
+import { parseAck } from '../../../support/fakes/other-side.ts';
 import { fixture, packetsOf, phxError, truncate } from '../fixtures.ts';
 
 const semiSync = packetsOf(fixture('dump-semi-sync.bin'));

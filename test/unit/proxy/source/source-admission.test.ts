@@ -12,8 +12,8 @@ import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 import { SourceRelay } from '../../../../proxy/source/source-relay.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 
 const HOST = '127.0.0.1';
 const account = { user: 'phxsql_repl', password: 'p' };

@@ -5,8 +5,9 @@ import { parseErr } from '../../../../mysql/protocol/result.ts';
 import { encodeQueryFor } from '../../../../mysql/protocol/statement.ts';
 import { encodeProxyHeader, parseProxyHeader } from '../../../../proxy/net/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS, type SplitSettings } from '../../../../proxy/split/split-port.ts';
+import type { SplitSettings } from '../../../../proxy/split/split-port.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { Client, FakeBackend, TestWorker, until } from '../fakes.ts';
 import { FakeMysqld } from './fake-mysqld.ts';
 

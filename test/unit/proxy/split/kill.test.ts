@@ -5,8 +5,8 @@ import { describe, expect, it } from 'vitest';
 import { u32le } from '../../../../mysql/lenenc.ts';
 import { COMMAND } from '../../../../mysql/protocol/command.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { TestWorker } from '../fakes.ts';
 import { FakeMysqld, FIRST_ID } from './fake-mysqld.ts';
 

@@ -7,9 +7,9 @@ import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import { encodeResultSet } from '../../../../mysql/protocol/result.ts';
 import { encodeQueryFor, encodeStatementCommand } from '../../../../mysql/protocol/statement.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, ok } from './fake-mysqld.ts';
 

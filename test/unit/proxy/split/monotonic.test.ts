@@ -6,7 +6,7 @@ import { switchOff } from '../../../../base/rules.ts';
 import { noFloor } from '../../../../proxy/split/consistency/read-floor.ts';
 import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, LOG } from './fake-mysqld.ts';
 

@@ -12,10 +12,10 @@ import { encodePacket, encodePackets } from '../../../../mysql/protocol/packet.t
 import { encodeEof, parseErr } from '../../../../mysql/protocol/result.ts';
 import { encodeQueryFor } from '../../../../mysql/protocol/statement.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import { LONG_READ_MS } from '../../../../proxy/split/statement/lost-servers.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { Client, leaseFor, TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, ok, type Script } from './fake-mysqld.ts';
 

@@ -7,7 +7,7 @@ import type { NodeConfig } from '../../../../node/config/config.ts';
 import { LiveConfig } from '../../../../node/config/live-config.ts';
 import { fallbackOptions } from '../../../../node/main/proxy.ts';
 import { LogPosition } from '../../../../proxy/split/consistency/log-position.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { TestWorker } from '../fakes.ts';
 import { FakeMysqld, LOG } from './fake-mysqld.ts';
 

@@ -7,10 +7,10 @@ import { systemClock } from '../../../../base/system/system-clock.ts';
 import { encodeErr } from '../../../../mysql/protocol/result.ts';
 import { COMMAND_BYTES_MAX } from '../../../../proxy/split/connections/client-channel.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import { TOKENS_MAX } from '../../../../proxy/split/sql/lexer.ts';
 import { STATEMENT_TEXT_BYTES_MAX } from '../../../../proxy/split/state/prepared.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, type Script } from './fake-mysqld.ts';
 

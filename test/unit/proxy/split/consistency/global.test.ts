@@ -6,7 +6,7 @@ import { systemClock } from '../../../../../base/system/system-clock.ts';
 import { LogPosition } from '../../../../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../../../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../../proxy/split/host.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../../support/fakes/split-settings.ts';
 import { TestWorker, until } from '../../fakes.ts';
 import { FakeMysqld } from '../fake-mysqld.ts';
 

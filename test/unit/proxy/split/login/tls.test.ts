@@ -15,7 +15,7 @@ import { mysqlRequest } from '../../../../../node/pki/certificates.ts';
 import { CertificateFiles } from '../../../../../proto/tls-files.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../../proxy/split/host.ts';
 import { makeSelfSigned } from '../../../../../proxy/split/login/port-keys.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../../../../proxy/split/split-port.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../../support/fakes/split-settings.ts';
 import { TestWorker } from '../../fakes.ts';
 import { FakeMysqld } from '../fake-mysqld.ts';
 
