@@ -1,5 +1,6 @@
 // Remembers which tables the log has created or altered, so that the background check can compare them first.
 
+import { setBounded } from '../base/bounded-map.ts';
 import { type Subject, subjectKey } from '../base/check/check-state.ts';
 import { tablesDefinedIn } from '../mysql/binlog/defined-tables.ts';
 import type { RecentDdlReply } from '../proto/binlogsvr-types.ts';
@@ -31,7 +32,6 @@ export class RecentDdl {
 
   #remember(table: Subject, instance: number): void {
     this.#tables.delete(subjectKey(table));
-    this.#tables.set(subjectKey(table), { table, instance });
-    if (this.#tables.size > TABLES_MAX) this.#tables.delete(this.#tables.keys().next().value as string);
+    setBounded(this.#tables, subjectKey(table), { table, instance }, TABLES_MAX);
   }
 }

@@ -1,5 +1,6 @@
 // Computes on the master how long its lease still lasts.
 
+import { setBounded } from '../../base/bounded-map.ts';
 import type { MonoMs, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -46,8 +47,7 @@ export class HolderLease {
     if (key === null) return;
     const name = nameOf(key);
     if (this.#proposed.has(name)) return;
-    if (this.#proposed.size >= PROPOSALS_MAX) this.#proposed.delete(this.#proposed.keys().next().value as string);
-    this.#proposed.set(name, times);
+    setBounded(this.#proposed, name, times, PROPOSALS_MAX);
   }
 
   /** `state` is the state after `value` was applied, `applied` when that was. */

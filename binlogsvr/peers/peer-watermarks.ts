@@ -1,5 +1,6 @@
 // Detects stores that were rolled back, for example by restoring a disk snapshot.
 
+import { setBounded } from '../../base/bounded-map.ts';
 import type { MonoMs, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -163,8 +164,7 @@ export class PeerWatermarks implements Floors {
       before !== undefined && before.seq >= durableSeq
         ? before
         : { seq: durableSeq, writer: writerOf(lives ?? [], durableSeq) };
-    stores.set(storeId, { seq, writer, incarnation, writes });
-    if (stores.size > STORES_PER_NODE_MAX) stores.delete(stores.keys().next().value as string);
+    setBounded(stores, storeId, { seq, writer, incarnation, writes }, STORES_PER_NODE_MAX);
     this.#dirty = true;
   }
 }

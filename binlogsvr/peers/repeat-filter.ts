@@ -1,5 +1,6 @@
 // Keeps large messages from being sent again while their first copy is still on its way.
 
+import { setBounded } from '../../base/bounded-map.ts';
 import type { NodeId } from '../../base/brands.ts';
 import { type PeerMessage, type PeerTransport, valueBytesOf } from './peer-transport.ts';
 
@@ -46,7 +47,7 @@ export class RepeatFilter {
     if (rest !== null) this.#send(to, rest);
     if (rest === message) return;
     const id = this.#nextQueryId();
-    remember(link.queries, id, link.serial, QUERIES_MAX);
+    setBounded(link.queries, id, link.serial, QUERIES_MAX);
     this.#send(to, { kind: 'query', id, behindBulk: true });
   }
 
@@ -74,7 +75,7 @@ function withoutRepeats(link: Link, message: PeerMessage): PeerMessage | null {
     const key = `${message.kind} ${names.join(' ')}`;
     if (link.sent.has(key)) return false;
     link.serial += 1;
-    remember(link.sent, key, link.serial, REMEMBERED_MAX);
+    setBounded(link.sent, key, link.serial, REMEMBERED_MAX);
     return true;
   };
   switch (message.kind) {
@@ -95,9 +96,4 @@ function withoutRepeats(link: Link, message: PeerMessage): PeerMessage | null {
     default:
       return message;
   }
-}
-
-function remember<Key>(map: Map<Key, number>, key: Key, serial: number, sizeMax: number): void {
-  if (map.size >= sizeMax) map.delete(map.keys().next().value as Key);
-  map.set(key, serial);
 }

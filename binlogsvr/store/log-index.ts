@@ -1,5 +1,6 @@
 // Reads and writes the index from instances to offsets in the segment files.
 
+import { setBounded } from '../../base/bounded-map.ts';
 import type { InstanceId } from '../../base/brands.ts';
 import { decodeJson, encodeJson } from './bytes.ts';
 import {
@@ -42,8 +43,7 @@ export class LogIndex {
     const record = await readRecord(this.#db, blockKey(last));
     const block = record === undefined ? null : decodeBlock(last, record);
     if (block === null) return null;
-    if (this.#blocks.size >= CACHED_BLOCKS_MAX) this.#blocks.delete(this.#blocks.keys().next().value as InstanceId);
-    this.#blocks.set(last, block);
+    setBounded(this.#blocks, last, block, CACHED_BLOCKS_MAX);
     return block;
   }
 

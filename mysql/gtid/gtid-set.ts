@@ -1,5 +1,6 @@
 // This file implements GTID sets: their text form, their binary encoding and the set operations.
 
+import { setBounded } from '../../base/bounded-map.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ByteReader } from '../byte-reader.ts';
 import { u64le } from '../lenenc.ts';
@@ -57,8 +58,7 @@ export class GtidSet {
     const known = GtidSet.#parsed.get(text);
     if (known !== undefined) return known;
     const set = GtidSet.#read(text);
-    if (GtidSet.#parsed.size >= PARSED_MAX) GtidSet.#parsed.delete(GtidSet.#parsed.keys().next().value as string);
-    GtidSet.#parsed.set(text, set);
+    setBounded(GtidSet.#parsed, text, set, PARSED_MAX);
     return set;
   }
 

@@ -10,6 +10,7 @@
 import { createHmac, hash, pbkdf2, randomBytes } from 'node:crypto';
 import { setImmediate as loopTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { setBounded } from '../../../base/bounded-map.ts';
 import { ruleHolds } from '../../../base/rules.ts';
 import { AUTH_PLUGIN } from '../../../mysql/protocol/auth.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
@@ -61,7 +62,7 @@ export class SavedLogins {
     if (known !== undefined) return known;
     const result = login().then((refused) => {
       if (refused !== null && WRONG_PASSWORD.has(parseErr(refused).errno)) {
-        setBounded(this.#refusals, key, (this.#refusals.get(key) ?? new Map()).set(node, refused));
+        setBounded(this.#refusals, key, (this.#refusals.get(key) ?? new Map()).set(node, refused), ENTRIES_MAX);
       }
       return refused;
     });
@@ -101,18 +102,13 @@ export class SavedLogins {
     // The session may end and erase its password while other sessions wait for this result.
     const password = Buffer.from(credentials.password);
     const result = matchesHash(plugin, hash, { ...credentials, password }).finally(() => password.fill(0));
-    setBounded(this.#comparisons, key, result);
+    setBounded(this.#comparisons, key, result, ENTRIES_MAX);
     return result;
   }
 
   #key({ user, password }: Credentials): string {
     return createHmac('sha256', this.#secret).update(`${user}\0`).update(password).digest('base64');
   }
-}
-
-function setBounded<T>(map: Map<string, T>, key: string, value: T): void {
-  map.set(key, value);
-  if (map.size > ENTRIES_MAX) map.delete(map.keys().next().value as string);
 }
 
 /** `$A$` is SHA-crypt and `$B$` is PBKDF2. The rounds are given in thousands, as hex. The salt is 20 raw bytes. */

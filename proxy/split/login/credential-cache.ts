@@ -1,6 +1,7 @@
 /** Lets a returning client log in without sending its password. */
 
 import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from 'node:crypto';
+import { setBounded } from '../../../base/bounded-map.ts';
 import { recoverCachingSha2 } from '../../../mysql/protocol/auth.ts';
 import type { Credentials } from '../connections/server-connection.ts';
 
@@ -30,8 +31,7 @@ export class CredentialCache {
     const entries = [{ stage2: sha256(stage1), iv, sealed, tag: cipher.getAuthTag() }, ...this.#others(credentials)];
     stage1.fill(0);
     this.#entries.delete(user);
-    this.#entries.set(user, entries.slice(0, PASSWORDS_PER_USER));
-    if (this.#entries.size > USERS_MAX) this.#entries.delete(this.#entries.keys().next().value as string);
+    setBounded(this.#entries, user, entries.slice(0, PASSWORDS_PER_USER), USERS_MAX);
   }
 
   /** Returns the password if `response` proves that the client knows it. After null, ask the client for it. */
