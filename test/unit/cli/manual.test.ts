@@ -111,8 +111,10 @@ describe('the example', () => {
       table = /^#?\[+([a-z]+)\]+$/.exec(line)?.[1] ?? table;
       // These two tables mean something by being there.
       if (!/^#[a-z_]+ = /.test(line) || ['join', 'tls'].includes(table)) continue;
-      // A certificate and its key go together.
-      const pair = (other: string): boolean => /^#tls_(cert|key)/.test(line) && /^#tls_(cert|key)/.test(other);
+      // A certificate and its key go together, and a second number for the statement-aware port needs the first.
+      const pair = (other: string): boolean =>
+        (/^#tls_(cert|key)/.test(line) && /^#tls_(cert|key)/.test(other)) ||
+        (line.startsWith('#extra_split_port') && other.startsWith('#split ='));
       const text = lines.map((other, at) => (at === i || pair(other) ? other.slice(1) : other)).join('\n');
       const config = parseNodeConfig(text, '/etc/phxsql/node.toml', files);
       if (!['listen', 'workers'].some((key) => line.startsWith(`#${key}`))) expect(config.lease).toEqual(without.lease);
