@@ -3,11 +3,11 @@
 import { delay } from '../base/async.ts';
 import { adviceOf, reasonOf } from '../base/errors.ts';
 import { InvariantError } from '../base/invariant.ts';
+import { ALERT_BEAT_MS } from '../base/timing.ts';
 import { describeExit, type MysqldExit } from '../mysqld/mysqld-host.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { decide, type Observation } from './decide.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
-import { ALERT_BEAT_MS } from './mysqld/beat.ts';
 import { Observer } from './observer.ts';
 import { type AgentParts, assemble } from './parts.ts';
 import { handleFailure, perform } from './perform.ts';

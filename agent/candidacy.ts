@@ -1,7 +1,8 @@
 // Offers this node as the next master, in an election or in a switchover.
 
 import { delay } from '../base/async.ts';
-import { decide, type Observation, SILENT_MS_MAX } from './decide.ts';
+import { SILENT_MS_MAX } from '../base/timing.ts';
+import { decide, type Observation } from './decide.ts';
 import { relate } from './mysqld/mysqld-watch.ts';
 import { asUnsafe } from './recovery/recovery.ts';
 import { campaignDelayMs } from './roles/campaign-turn.ts';

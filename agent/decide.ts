@@ -6,12 +6,18 @@
 
 import { unreachable } from '../base/invariant.ts';
 import { ruleHolds } from '../base/rules.ts';
+import {
+  BLOCKED_MS_MAX,
+  HEALTH_AGE_MS_MAX,
+  PROBE_AGE_MS_MAX,
+  SERVING_SILENT_MS_MAX,
+  SILENT_MS_MAX,
+} from '../base/timing.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { RecloneFacts } from '../mysqld/clone/reclone-plan.ts';
 import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
 import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
-import { HEALTH_AGE_MS_MAX, SERVING_SILENT_MS_MAX } from './health/health.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import { SOURCE_CHANNEL } from './mysqld/source-channel.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './mysqld/xa.ts';
@@ -19,16 +25,9 @@ import type { RecloneCause, RecloneNeed } from './shared/reclone-cause.ts';
 import { syncAttached } from './shared/view-keeper.ts';
 import { unloggedAsMaster } from './standby/candidate.ts';
 
-/**
- * A mysqld that has not even answered a ping for this long is killed. Clients do not wait for that: a master has lost
- * its lease long before, and a replica is out of service.
- */
-export const SILENT_MS_MAX = 10_000;
 /** If logins hang and commits wait for this long while sync is away, it is the ACL lock of docs/SCHEDULES.md 13. */
 export const LOGIN_BLOCKED_MS_MAX = 1_000;
-/** While there is no master, readers are killed once the appliers have waited this long for a lock. */
-export const BLOCKED_MS_MAX = 2_000;
-/** The same limit when no lock is visible. The cause is then a large transaction, or a reader's row lock. */
+/** This replaces BLOCKED_MS_MAX when no lock is visible. The cause is then a large transaction, or a reader's row lock. */
 export const STALLED_MS_MAX = 10_000;
 /** A stopped applier or receiver is attached again at most this often. */
 export const REATTACH_MS = 5_000;
@@ -38,8 +37,6 @@ const UNBATCH_MS = 500;
 export const REFUSALS_MAX = 6;
 /** Each node waits its index times this before it proposes the first value of an empty log. */
 export const BASELINE_STAGGER_MS = 200;
-/** A node does not campaign if its last probe is older than this. */
-export const PROBE_AGE_MS_MAX = 1_000;
 /** A mysqld that takes this long over a probe is short of processor time, and would apply the log just as slowly. */
 const STARVED_PROBE_MS = 250;
 /** Readers that were shed may return after this time, even if there is still no master. */

@@ -2,7 +2,7 @@
 
 import { atEveryBeat } from '../base/heartbeat.ts';
 import type { Clock } from '../base/ports.ts';
-import { AGENT_BEAT_MS } from './mysqld/beat.ts';
+import { AGENT_BEAT_MS } from '../base/timing.ts';
 
 /** The first pause after a failure. It doubles up to a limit. */
 const RETRY_MS = 250;

@@ -1,7 +1,7 @@
 // Builds the report that the agent sends to its binlogsvr.
 
+import { SERVING_SILENT_MS_MAX } from '../base/timing.ts';
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
-import { SERVING_SILENT_MS_MAX } from './health/health.ts';
 import type { AgentContext, Exposure } from './shared/context.ts';
 
 /** The parts of the report that reporter.ts collects. */

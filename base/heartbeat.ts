@@ -1,7 +1,8 @@
 /**
  * The heartbeat of a process. Waking a process costs more than most of its periodic work does, so all such work runs on
  * the same beats: work with an interval of 1,000 ms runs together with every second run of work with 500 ms.
- * Intervals should therefore be multiples of BEAT_MS. A deadline is not periodic work, and uses Clock.after.
+ * The intervals of one process should therefore be multiples of one beat. That is ALERT_BEAT_MS (timing.ts) in the agent,
+ * and BEAT_MS elsewhere. A deadline is not periodic work, and uses Clock.after.
  */
 import { delay } from './async.ts';
 import type { Clock } from './ports.ts';

@@ -36,8 +36,6 @@ export type NodePorts = Pick<NodeAddress, 'rw' | 'ro' | 'dump' | 'mysql' | 'http
  */
 export type LeaseTimes = Readonly<{ leaseMs: number; renewMs: number; takeoverMs: number }>;
 
-export const DEFAULT_LEASE: LeaseTimes = { leaseMs: 3000, renewMs: 500, takeoverMs: 3400 };
-
 /** How the processes of a cluster authenticate each other. Without `tls`, all addresses must be loopback addresses. */
 export type Security = Readonly<{
   /** The secret that all nodes share. It is the bearer token of every RPC, and internal passwords derive from it. */

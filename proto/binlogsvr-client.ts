@@ -3,9 +3,10 @@
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { SettingsChange } from '../base/cluster-settings.ts';
 import { PhxError } from '../base/errors.ts';
-import { FINISH_MS_MAX, NOTICE_MS_MAX, type TransactionState } from '../base/messages/drain.ts';
+import type { TransactionState } from '../base/messages/drain.ts';
 import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import { Newest } from '../base/newest.ts';
+import { FINISH_MS_MAX, NOTICE_MS_MAX } from '../base/timing.ts';
 import type { Security } from '../base/topology.ts';
 import type {
   AgentReport,

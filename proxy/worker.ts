@@ -2,9 +2,9 @@
 
 import { delay, withDeadline } from '../base/async.ts';
 import { atEveryBeat, BEAT_MS } from '../base/heartbeat.ts';
-import { LAST_ANSWERS_MS } from '../base/messages/drain.ts';
 import type { ProxySession } from '../base/messages/proxy-session.ts';
 import type { Clock, Logger } from '../base/ports.ts';
+import { LAST_ANSWERS_MS } from '../base/timing.ts';
 import type { NodeAddress } from '../base/topology.ts';
 import { ConnectionIds } from './net/connection-ids.ts';
 import type { ProxyLimits } from './net/limits.ts';

@@ -4,7 +4,7 @@ import type { MonoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
-import { AGENT_BEAT_MS, CALM_BEAT_MS } from '../mysqld/beat.ts';
+import { AGENT_BEAT_MS, CALM_BEAT_MS } from '../../base/timing.ts';
 
 /** The health check needs an answer within a second (health.ts), which leaves the disk 600 ms. */
 const EVERY_MS = CALM_BEAT_MS;

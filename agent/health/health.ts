@@ -1,23 +1,12 @@
 // Decides whether the master is healthy enough to renew its lease.
 
+import { COMMIT_STALL_MS_MAX, DISK_BUSY_MS_MAX, HEALTH_AGE_MS_MAX } from '../../base/timing.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { MysqldWatch } from '../mysqld/mysqld-watch.ts';
 import type { DiskProbe } from './disk-probe.ts';
 
-/** A renewal needs an answer from mysqld and its disk within this time, or since the last renewal. */
-export const HEALTH_AGE_MS_MAX = 1_000;
-/**
- * A disk that is busy writing may take this long for the probe's block, which queues behind a large transaction (1 GiB
- * takes 5 s at 200 MB/s). If the master gave up its lease for that, the transaction could never commit.
- */
-export const DISK_BUSY_MS_MAX = 10_000;
-/** While there is a majority, waiting commits must make progress within this time (docs/SCHEDULES.md 13). */
-export const PROGRESS_MS_MAX = 3_000;
-
 /** A renewal that is asked for this long after commits began to wait comes after their appends in the log. */
 const APPENDED_MS = 1_000;
-/** A replica whose mysqld has answered nothing for this long serves no reads, and cannot become master. */
-export const SERVING_SILENT_MS_MAX = 3_000;
 
 export type Health = Readonly<{
   /** The time since mysqld last answered a read. */
@@ -56,7 +45,7 @@ export function objection(health: Health, renewal: RenewalAges): Objection | nul
   }
   // If renewals do not get through either, the commits wait for the network or the voters, and mysqld is not at fault.
   const logWorks = health.quorum && health.stuckMs - renewal.acceptedMs > APPENDED_MS;
-  if (health.waiting && logWorks && health.stuckMs > PROGRESS_MS_MAX) {
+  if (health.waiting && logWorks && health.stuckMs > COMMIT_STALL_MS_MAX) {
     const reason = `commits have been waiting for ${Math.round(health.stuckMs)} ms without any progress`;
     return { reason, isSlow: false };
   }

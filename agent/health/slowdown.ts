@@ -2,7 +2,7 @@
 
 import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
-import { AGENT_BEAT_MS, ALERT_BEAT_MS } from '../mysqld/beat.ts';
+import { AGENT_BEAT_MS, ALERT_BEAT_MS } from '../../base/timing.ts';
 
 const WINDOW_MS = 5_000;
 /** The share of lost time at which an overload begins, and below which it ends. An ordinary busy host stays below it. */

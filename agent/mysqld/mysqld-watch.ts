@@ -5,11 +5,11 @@ import { reasonOf } from '../../base/errors.ts';
 import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { AGENT_BEAT_MS, ALERT_BEAT_MS, CALM_BEAT_MS, PROBE_OVERDUE_MS } from '../../base/timing.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { XaView } from '../../proto/binlogsvr-types.ts';
-import { AGENT_BEAT_MS, ALERT_BEAT_MS, CALM_BEAT_MS } from './beat.ts';
 import { XaJudge, type XaVerdict, xaDifference } from './xa.ts';
 
 /** How mysqld's executed GTIDs compare with those in the local store. */
@@ -68,8 +68,6 @@ const SHUTDOWN_SUSPECTED_MS = 400;
  * transactions, its applier evidently works, so the channel is read only this often.
  */
 export const CHANNEL_EVERY_MS = 750;
-/** A mysqld whose probe is this late is pinged, before a master's renewals would stop (health.ts). */
-const OVERDUE_MS = 600;
 /**
  * Pings stand in for probes for at most this long. A probe needs locks that sessions hold briefly, and with hundreds of
  * them waiting for a core it can take longer than a lease although every client is served. The next master would have
@@ -415,7 +413,7 @@ export class MysqldWatch {
       watched.channel = channel;
       watched.lastAnswer = this.#clock.now();
       watched.lastHeard = watched.lastAnswer;
-      this.#pingIn(OVERDUE_MS, watched);
+      this.#pingIn(PROBE_OVERDUE_MS, watched);
       watched.waitingSince = probe.semiSync.waiting > 0 ? (watched.waitingSince ?? probe.answeredAt) : null;
       this.#quiet = false;
       if (this.#mode.logins && probe.semiSync.waiting > 0) void this.#tryLogin(watched);

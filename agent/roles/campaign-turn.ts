@@ -1,11 +1,10 @@
 // Decides in which order candidates campaign.
 
 import type { Random } from '../../base/ports.ts';
+import { CAMPAIGN_TURN_MS } from '../../base/timing.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 
-/** Candidates campaign in their configured order, each this long after the one before, so they seldom collide. */
-export const CAMPAIGN_TURN_MS = 50;
 /** Jitter keeps two candidates that see different masters from colliding again and again. */
 const CAMPAIGN_JITTER_MS = 10;
 

@@ -1,9 +1,7 @@
 // Decides whether the node is steady, which lets the agent do the least work.
 
+import { VIEW_LATE_MS } from '../../base/timing.ts';
 import type { AgentContext } from './context.ts';
-
-/** binlogsvr sends a view every 500 ms. */
-const VIEW_LATE_MS = 700;
 
 /**
  * A steady node serves in its role, hears from mysqld and binlogsvr on time, and waits for nothing. No short time limit

@@ -4,11 +4,9 @@ import { delay, untilSilent } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { AGENT_BEAT_MS, VIEW_AGE_MS_MAX } from '../../base/timing.ts';
 import type { AgentReport, BinlogsvrClient, View } from '../../proto/binlogsvr-types.ts';
-import { AGENT_BEAT_MS } from '../mysqld/beat.ts';
 
-/** binlogsvr sends a view at least every 500 ms. An older view than this is ignored. */
-export const VIEW_AGE_MS_MAX = 2_000;
 const CALM_AFTER_MS = 2_000;
 const REPORT_MS_MAX = 1_000;
 const RESUBSCRIBE_MS = 100;

@@ -1,8 +1,8 @@
 // Decides whether the master's commits are stalled, and why.
 
+import { HEALTH_AGE_MS_MAX } from '../../base/timing.ts';
 import type { BusyWriter } from '../../mysqld/stalls/busy-writers.ts';
 import type { Stall, StallKind } from '../../mysqld/stalls/stall-news.ts';
-import { HEALTH_AGE_MS_MAX } from '../health/health.ts';
 
 /** A commit must be seen waiting for this long, while no other completes, before that counts as a stall. */
 export const STALL_MS = 500;

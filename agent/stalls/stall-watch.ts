@@ -1,12 +1,12 @@
 // Feeds the stall detector while this node is master, and reports what it finds.
 
 import { atNextBeat } from '../../base/heartbeat.ts';
+import { AGENT_BEAT_MS, ALERT_BEAT_MS } from '../../base/timing.ts';
 import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import type { Stall, StallOptions } from '../../mysqld/stalls/stall-news.ts';
 import type { SyncStatus } from '../../proto/binlogsvr-types.ts';
 import type { DiskProbe } from '../health/disk-probe.ts';
 import { type Absence, PAUSE_MS_MIN, type Slowdown } from '../health/slowdown.ts';
-import { AGENT_BEAT_MS, ALERT_BEAT_MS } from '../mysqld/beat.ts';
 import type { TaskContext } from '../shared/context.ts';
 import { isSteady } from '../shared/steady.ts';
 import { STALL_MS, StallDetector, type StallFacts } from './stall-detector.ts';

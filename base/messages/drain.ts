@@ -1,14 +1,5 @@
 // What the proxies, binlogsvr and the commands share about the drain of a switchover.
 
-export const DEFAULT_DRAIN_MS = 1000;
-export const DRAIN_MS_MAX = 60_000;
-/** After the limit of a drain, the statements that are under way get this long for their answers. */
-export const LAST_ANSWERS_MS = 250;
-/** The master waits at most this long for idle sessions to leave before a drain. Clients go on writing meanwhile. */
-export const NOTICE_MS_MAX = 50_000;
-/** After the limit of a drain, a switchover succeeds or is undone within this time, however many sessions it ends. */
-export const FINISH_MS_MAX = 45_000;
-
 /**
  * What mysqld says about a session (mysql/mysqld-sessions.ts). Every port and every kind of drain goes by this.
  *

@@ -2,16 +2,11 @@
 
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock } from '../../base/ports.ts';
+import { VIEW_EVERY_MS } from '../../base/timing.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { updateFor, type ViewUpdate } from '../../proto/view-progress.ts';
 import { differsUrgently } from './view.ts';
 
-/**
- * A subscriber gets a view at least this often, and learns only then how far the log has grown. The position changes
- * with every append, every node's supervisor subscribes to every node, and a view costs both ends more than an append
- * does. A subscriber that needs the position during a change of master gets it with that change, or asks for it.
- */
-export const HEARTBEAT_MS = 500;
 /** The most view streams that may be open at once. */
 export const SUBSCRIBERS_MAX = 256;
 /** A view that the proxies do not need during a switchover reaches them this much later. */
@@ -56,7 +51,7 @@ type Subscription = { readonly subscriber: Subscriber; blocked: boolean; pending
 
 /**
  * Sends the current view to subscribers whenever it changes. A change that a subscriber may be waiting for is sent in
- * the same turn of the event loop. Every HEARTBEAT_MS a view is sent in any case, which refreshes the log's position and
+ * the same turn of the event loop. Every VIEW_EVERY_MS a view is sent in any case, which refreshes the log's position and
  * times such as the lag. A slow subscriber skips to the newest view.
  */
 export class ViewFeed {
@@ -103,7 +98,7 @@ export class ViewFeed {
     this.#subscriptions.add(subscription);
     const view = this.#build();
     this.#push(subscription, view);
-    this.#stopBeats ??= atEveryBeat(this.#clock, HEARTBEAT_MS, () => this.#beat());
+    this.#stopBeats ??= atEveryBeat(this.#clock, VIEW_EVERY_MS, () => this.#beat());
     return {
       ready: () => {
         subscription.blocked = false;

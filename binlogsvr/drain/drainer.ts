@@ -3,8 +3,9 @@
 import { delay } from '../../base/async.ts';
 import { monoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
-import { LAST_ANSWERS_MS, NOTICE_MS_MAX, type TransactionState } from '../../base/messages/drain.ts';
+import type { TransactionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
+import { LAST_ANSWERS_MS, NOTICE_MS_MAX } from '../../base/timing.ts';
 import type { MysqldSession } from '../../mysql/mysqld-sessions.ts';
 import type { BusySession, BusySessionsReply, Drain, Drained, DrainResult } from '../../proto/binlogsvr-types.ts';
 import { Conditions } from '../conditions.ts';

@@ -4,14 +4,13 @@ import type { NodeId } from '../../base/brands.ts';
 import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { PREFER_MS } from '../../base/timing.ts';
 import type { MembershipView } from '../../proto/binlogsvr-types.ts';
 import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../state/membership.ts';
 import { pauseAt } from '../state/pause.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member } from '../state/values.ts';
 
-/** The other nodes give a connected, preferred node this long to campaign first. */
-export const PREFER_MS = 1000;
 /**
  * A suspect node gives the trusted ones this long to campaign. That is enough for one to catch up, or for the master's
  * node to restart.

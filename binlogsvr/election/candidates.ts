@@ -3,6 +3,7 @@
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
 import type { Clock } from '../../base/ports.ts';
+import { PROMOTION_MS } from '../../base/timing.ts';
 import type { FlowStatus, PeerStatus, View } from '../../proto/binlogsvr-types.ts';
 import type { Progress } from '../peers/peer-transport.ts';
 import { isElectable, votersOf } from '../state/membership.ts';
@@ -20,11 +21,6 @@ const STORE_LAG_MS_MAX = 2_000;
 const LONG_TRANSACTION_MS = 1_000;
 /** The time that a larger transaction takes to apply cannot be predicted either. */
 const LARGE_TRANSACTION_BYTES = 1024 * 1024;
-/**
- * The time from the end of the takeover, with everything executed, until clients write again: the fence, the election,
- * attaching sync and opening mysqld. It allows for a busy machine.
- */
-export const PROMOTION_MS = 1_500;
 
 /** The fence, the election, sync's first append, the proxy's question for the lease, a login and a commit take these. */
 const PROMOTION_ROUND_TRIPS = 10;

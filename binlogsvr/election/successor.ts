@@ -3,6 +3,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { SUCCESSOR_LAG_MS_MAX } from '../../base/timing.ts';
 import type { SuccessorSays } from '../peers/peer-transport.ts';
 import { electionOf, isElectable, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -20,8 +21,6 @@ export type SuccessorFacts = Readonly<{
 
 /** A successor may lack this many log entries when it is chosen. It gets them before it becomes master. */
 export const SUCCESSOR_LAG_MAX = 64;
-/** The most that its MySQL may lag when the master begins to close. Nobody can write for at least that long. */
-export const SUCCESSOR_LAG_MS_MAX = 250;
 
 /** Returns why the cluster may not choose that node as a successor by itself, or ''. */
 export function trustObjection(suspects: readonly Suspect[], node: number): string {

@@ -4,16 +4,16 @@ import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import type { Suspect } from '../../base/check/trust.ts';
 import { PhxError } from '../../base/errors.ts';
-import { DRAIN_MS_MAX, NOTICE_MS_MAX } from '../../base/messages/drain.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { DRAIN_MS_MAX, NOTICE_MS_MAX, SUCCESSOR_LAG_MS_MAX } from '../../base/timing.ts';
 import type { AgentReport, DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
 import type { Drainer } from '../drain/drainer.ts';
 import { recordEnded } from '../drain/ended-sessions.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Succession } from './succession.ts';
-import { chooseSuccessor, SUCCESSOR_LAG_MS_MAX, trustObjection } from './successor.ts';
+import { chooseSuccessor, trustObjection } from './successor.ts';
 
 /** Replicas get this long to answer before the successor is chosen from those that did. */
 const CHOICE_MS = 500;

@@ -2,7 +2,8 @@
 import { isIPv6 } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
-import { DEFAULT_LEASE, isLoopback } from '../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../base/timing.ts';
+import { isLoopback } from '../../base/topology.ts';
 import type { ConfigFile } from './config-schema.ts';
 
 /** The shortest safe wait before a takeover, under the worst clock drift that is allowed. */

@@ -1,10 +1,10 @@
 /** Connects the node's mysqld with the keeper of its settings, in the agent's process. */
 
 import { LocalMysqld, type LocalMysqldOptions } from '../../agent/host/local-mysqld.ts';
-import { CALM_BEAT_MS } from '../../agent/mysqld/beat.ts';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
+import { CALM_BEAT_MS } from '../../base/timing.ts';
 import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
 import { IS_DECIDED_SQL } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';

@@ -1,6 +1,6 @@
 // Tells binlogsvr who the clients of the node's mysqld are, for the drain of a switchover.
 
-import { DEFAULT_DRAIN_MS } from '../../base/messages/drain.ts';
+import { DEFAULT_DRAIN_MS } from '../../base/timing.ts';
 import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import type { Clients } from '../../binlogsvr/drain/drainer.ts';
 import { MysqldSessions } from '../../mysql/mysqld-sessions.ts';

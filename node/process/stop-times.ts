@@ -1,5 +1,5 @@
-import { FINISH_MS_MAX, NOTICE_MS_MAX } from '../../base/messages/drain.ts';
 import { MYSQLD_STOP_MS_MAX } from '../../base/messages/shutdown.ts';
+import { FINISH_MS_MAX, NOTICE_MS_MAX } from '../../base/timing.ts';
 
 /** How many milliseconds the clients of a node that stops are given. */
 export const CLIENTS_MS = {

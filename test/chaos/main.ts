@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { reasonOf } from '../../base/errors.ts';
-import { DEFAULT_LEASE } from '../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../base/timing.ts';
 import { summarize, summaryText } from '../../chaos/report/summary.ts';
 import { FAULT_GROUPS, FAULT_KINDS } from '../../chaos/run/fault.ts';
 import { runChaos } from '../../chaos/run/run.ts';

@@ -5,7 +5,7 @@ import type { AgentContext } from '../../agent/shared/context.ts';
 import { MysqldUnsafeError } from '../../agent/shared/errors.ts';
 import { epochOf, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
-import { DEFAULT_LEASE } from '../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../base/timing.ts';
 import type { Outcome } from '../../proto/binlogsvr-types.ts';
 import { agentOf } from './scripted-agent.ts';
 import { T } from './scripted-mysqld.ts';

@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
-import { DEFAULT_LEASE } from '../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../base/timing.ts';
 import { valueBytesOf } from '../../binlogsvr/peers/peer-transport.ts';
 import { encodeValue } from '../../binlogsvr/state/value-codec.ts';
 import type { AppendValue } from '../../binlogsvr/state/values.ts';

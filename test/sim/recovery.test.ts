@@ -1,7 +1,7 @@
 // Checks the recovery time in chosen situations, with the production lease. The seeds draw many more.
 
 import { expect, test } from 'vitest';
-import { DEFAULT_LEASE } from '../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../base/timing.ts';
 import { type Links, NEAR_LINKS } from './machine/network.ts';
 import type { SimNode } from './node.ts';
 import type { LastingPlan } from './plans/lasting-faults.ts';

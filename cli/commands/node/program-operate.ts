@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { DRAIN_MS_MAX } from '../../../base/messages/drain.ts';
+import { DRAIN_MS_MAX } from '../../../base/timing.ts';
 import { parseDuration } from '../../../node/config/input/units.ts';
 import { DEFAULT_DIR, integer, nodeNumber, withWhere } from '../../program-flags.ts';
 import type { ForceOptions } from '../member/force-quorum.ts';

@@ -2,7 +2,7 @@ import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { durationText } from '../../../base/text/wording.ts';
-import { SUCCESSOR_LAG_MS_MAX } from '../../../binlogsvr/election/successor.ts';
+import { SUCCESSOR_LAG_MS_MAX } from '../../../base/timing.ts';
 import { lastFailoverText } from '../../../node/status/last-failover.ts';
 import { requestSwitchover, type SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';

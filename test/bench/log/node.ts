@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { type BinlogsvrOptions, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import type { AppendValue } from '../../../binlogsvr/state/values.ts';
 

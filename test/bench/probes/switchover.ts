@@ -13,7 +13,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.ts';
 import { type LastFailover, lastFailover } from '../../../node/status/last-failover.ts';
 import { requestSwitchover } from '../../../node/status/request-switchover.ts';

@@ -1,7 +1,7 @@
 // The situations that the recovery benchmark measures, and their limits.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { NodeStatus } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { longestGap } from '../../support/workloads/writers.ts';

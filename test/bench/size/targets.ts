@@ -1,7 +1,7 @@
 // Lists the figures of `npm run bench:size`, and their limits at the large size.
 
 import { recoveryMsMax } from '../../../base/recovery-time.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { Size } from '../../support/reference/shape.ts';
 
 /** A limit is a number, or a multiple of the same figure at another size. */

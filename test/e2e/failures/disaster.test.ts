@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { recoveryMsMax } from '../../../base/recovery-time.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';

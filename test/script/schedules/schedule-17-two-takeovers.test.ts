@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { fate, mastered, takeOver, without } from '../steps.ts';
 
 /*

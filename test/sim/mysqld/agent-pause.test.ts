@@ -4,7 +4,7 @@ import type { AgentStore } from '../../../agent/shared/context.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { MysqldAdmin } from '../../../mysqld/mysqld-admin.ts';
 import { view } from '../../unit/proxy/fakes.ts';
 import { addressOf } from '../machine/addresses.ts';

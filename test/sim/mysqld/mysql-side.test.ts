@@ -3,7 +3,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import { type Rule, switchOff } from '../../../base/rules.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { batchHoles } from '../../../mysql/gtid/batch-gtids.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';

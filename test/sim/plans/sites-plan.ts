@@ -1,7 +1,8 @@
 // Decides how far apart the nodes of a world are, how much their links carry, and which lease they use.
 
 import { Prng } from '../../../base/prng.ts';
-import { DEFAULT_LEASE, type LeaseTimes } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
+import type { LeaseTimes } from '../../../base/topology.ts';
 import { type Links, NEAR_LINKS } from '../machine/network.ts';
 
 export type SitesPlan = Readonly<{

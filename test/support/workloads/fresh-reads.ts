@@ -2,7 +2,7 @@
 
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { expect } from 'vitest';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { eventually } from '../wait.ts';
 
 const READERS_PER_DOOR = 6;

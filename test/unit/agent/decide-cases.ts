@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { type Action, decide, type Observation } from '../../../agent/decide.ts';
 import type { MysqldFacts } from '../../../agent/mysqld/mysqld-watch.ts';
 import { monoMs } from '../../../base/brands.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { Channel, Probe } from '../../../mysqld/mysqld-admin.ts';
 import type { MembershipView, SyncStatus, View } from '../../../proto/binlogsvr-types.ts';
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { type Action, decide, type Observation, REFUSALS_MAX } from '../../../agent/decide.ts';
 import { attach } from '../../../agent/recovery/recovery.ts';
 import { composeReport } from '../../../agent/report.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { kindOfApplierError } from '../../../mysqld/applier/applier-errors.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { agentOf } from '../../script/scripted-agent.ts';

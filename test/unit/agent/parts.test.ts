@@ -15,7 +15,7 @@ import { ViewKeeper } from '../../../agent/shared/view-keeper.ts';
 import { internalPassword } from '../../../base/accounts.ts';
 import type { FromAgent, ToAgent } from '../../../base/messages/ipc.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysqld/accounts/accounts.ts';
 import { findMysqlds, lockHolders, parseLocks, runsWith, startTicks } from '../../../mysqld/host/mysqld-process.ts';
 import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';

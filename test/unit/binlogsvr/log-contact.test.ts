@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { instanceId, monoMs } from '../../../base/brands.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { LogContact } from '../../../binlogsvr/log-contact.ts';
 
 const CURRENT = { cutOff: false, ms: 0, unbounded: false };

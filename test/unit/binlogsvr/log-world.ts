@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import { type InstanceId, type MonoMs, monoMs, type NodeId, nodeId } from '../../../base/brands.ts';
 import { type Clock, silentLogger } from '../../../base/ports.ts';
 import { Prng } from '../../../base/prng.ts';
-import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
 import { DEFAULT_PURGE, type PurgePolicy } from '../../../binlogsvr/log/purge-policy.ts';
 import type {

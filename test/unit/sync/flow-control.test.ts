@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { PROGRESS_MS_MAX } from '../../../agent/health/health.ts';
 import type { FlowPolicy } from '../../../base/flow-policy.ts';
 import { DELAY_MS_MAX } from '../../../base/flow-policy.ts';
+import { COMMIT_STALL_MS_MAX } from '../../../base/timing.ts';
 import { FlowControl, STEP_MS, STEPS } from '../../../sync/flow-control.ts';
 
 const policy: FlowPolicy = { maxCandidateLagMs: 1000, maxDelayMs: 400, killBlockersAfterMs: 0 };
@@ -60,6 +60,6 @@ describe('flow control', () => {
   });
 
   test('never delays commits for so long that the master looks stuck', () => {
-    expect(2 * DELAY_MS_MAX).toBeLessThan(PROGRESS_MS_MAX);
+    expect(2 * DELAY_MS_MAX).toBeLessThan(COMMIT_STALL_MS_MAX);
   });
 });

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { HEALTH_AGE_MS_MAX } from '../../../../agent/health/health.ts';
 import { BUSY_MS_MAX, CHANNEL_EVERY_MS, MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
 import { watchMode } from '../../../../agent/watch-mode.ts';
 import { monoMs } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
+import { HEALTH_AGE_MS_MAX } from '../../../../base/timing.ts';
 import type { MysqldAdmin } from '../../../../mysqld/mysqld-admin.ts';
 import type { AgentRole } from '../../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
-import { CAMPAIGN_TURN_MS, campaignDelayMs } from '../../../../agent/roles/campaign-turn.ts';
+import { campaignDelayMs } from '../../../../agent/roles/campaign-turn.ts';
 import { nodeId } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
+import { CAMPAIGN_TURN_MS } from '../../../../base/timing.ts';
 
 test('candidates campaign one after the other, and the former master is left out of the order', () => {
   const random = new Prng(1);

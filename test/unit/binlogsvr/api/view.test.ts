@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { epochOf, monoMs, nodeId } from '../../../../base/brands.ts';
 import type { Clock } from '../../../../base/ports.ts';
+import { VIEW_EVERY_MS } from '../../../../base/timing.ts';
 import { buildView, differsUrgently, type ViewFacts } from '../../../../binlogsvr/api/view.ts';
-import { DEFERRED_MS, HEARTBEAT_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
+import { DEFERRED_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
@@ -136,12 +137,12 @@ test('a subscriber gets the view at once and urgent changes without delay, and a
   feed.touch();
   await turn();
   const before = quick.length;
-  advance(HEARTBEAT_MS - 1);
+  advance(VIEW_EVERY_MS - 1);
   expect(quick.length).toBe(before);
   advance(1);
   expect(quick.length).toBe(before + 1);
   expect(quick.at(-1)).toMatchObject({ appendSeq: 1, lagMs: facts.lagMs });
-  advance(HEARTBEAT_MS);
+  advance(VIEW_EVERY_MS);
   expect(quick.length).toBe(before + 2);
   feed.sendSoon();
   await turn();
@@ -176,7 +177,7 @@ test('steady writes send only the progress, from which a subscriber gets exactly
     const state = { ...open, appendSeq: n, renewal: n, gtidSet };
     const report = { report: { ...REPORT, gtidExecuted: gtidSet.toString() }, atMs: 1000 };
     facts = { ...facts, state, report, sync: { ...SYNC, appends: n }, lagMs: n % 2, takeoverInMs: n, ...change };
-    await clock.pass(HEARTBEAT_MS);
+    await clock.pass(VIEW_EVERY_MS);
   };
   const kinds = (updates: ViewUpdate[]): string => updates.map(({ progress }) => (progress ? '.' : 'V')).join('');
   const first = subscribe();
@@ -185,7 +186,7 @@ test('steady writes send only the progress, from which a subscriber gets exactly
   for (let i = 0; i < 2; i += 1) await write();
   // This change is not urgent, and is no part of the progress either.
   await write({ purged: GtidSet.parse(`${UUID}:1`) });
-  await clock.pass(2 * HEARTBEAT_MS);
+  await clock.pass(2 * VIEW_EVERY_MS);
   expect([kinds(first), kinds(second)]).toEqual(['VV.....V..', 'VV.V..']);
   expect(first.at(-1)).toBe(second.at(-1));
 });
@@ -207,7 +208,7 @@ test.each<[string, string, Partial<ViewFacts>]>([
   const [agent, proxies]: [View[], View[]] = [[], []];
   feed.add({ push: (view) => agent.push(view) > 0 });
   feed.add({ push: (view) => proxies.push(view) > 0, drains: true });
-  await clock.pass(HEARTBEAT_MS);
+  await clock.pass(VIEW_EVERY_MS);
   const before = buildView(facts);
   facts = { ...facts, ...change };
   feed.touch();

@@ -1,12 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
-import {
-  Candidacy,
-  type CandidacyFacts,
-  PREFER_MS,
-  TRUSTED_FIRST_MS,
-} from '../../../../binlogsvr/election/candidacy.ts';
-import { chooseSuccessor, SUCCESSOR_LAG_MAX, SUCCESSOR_LAG_MS_MAX } from '../../../../binlogsvr/election/successor.ts';
+import { PREFER_MS, SUCCESSOR_LAG_MS_MAX } from '../../../../base/timing.ts';
+import { Candidacy, type CandidacyFacts, TRUSTED_FIRST_MS } from '../../../../binlogsvr/election/candidacy.ts';
+import { chooseSuccessor, SUCCESSOR_LAG_MAX } from '../../../../binlogsvr/election/successor.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { Member } from '../../../../binlogsvr/state/values.ts';

@@ -1,13 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, type MonoMs, monoMs, nodeId } from '../../../../base/brands.ts';
+import { PROMOTION_MS } from '../../../../base/timing.ts';
 import { AppendTimes, MARKS_MAX } from '../../../../binlogsvr/election/append-times.ts';
-import {
-  Candidates,
-  candidacy,
-  flowStatus,
-  PROGRESS_MS_MAX,
-  PROMOTION_MS,
-} from '../../../../binlogsvr/election/candidates.ts';
+import { Candidates, candidacy, flowStatus, PROGRESS_MS_MAX } from '../../../../binlogsvr/election/candidates.ts';
 import type { Progress } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
-import { DEFAULT_LEASE } from '../../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../../base/timing.ts';
 import { LeaseClock } from '../../../../binlogsvr/election/lease-clock.ts';
 import { leaseKeyOf } from '../../../../binlogsvr/state/lease-key.ts';
 import type { LogValue } from '../../../../binlogsvr/state/values.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { switchOff } from '../../../../base/rules.ts';
-import { DEFAULT_LEASE } from '../../../../base/topology.ts';
+import { DEFAULT_LEASE } from '../../../../base/timing.ts';
 import { votersOf } from '../../../../binlogsvr/state/membership.ts';
 import type { MemberOutcome } from '../../../../proto/binlogsvr-types.ts';
 import { World } from '../log-world.ts';
