@@ -136,7 +136,7 @@ class AgentRunner implements Agent {
   #close(): void {
     const { context, mastership, slowdown } = this.#parts;
     mastership.close();
-    slowdown?.stop();
+    slowdown.stop();
     this.#stopExits();
     context.watch.close();
     context.views.close();
@@ -184,7 +184,7 @@ class AgentRunner implements Agent {
     data.probed();
     if (!state.stopping) tasks.update();
     context.events.update();
-    mastership.stalls?.probed();
+    mastership.stalls.probed();
     context.views.probed();
     this.#rest.wake();
     if (candidacy.hasUrgentNews) void context.views.push().then(() => this.#rest.wake());

@@ -45,7 +45,7 @@ const SHED_MS_MAX = 10_000;
 export type Observation = Readonly<{
   self: number;
   /** The node is configured to log what it replicates at all times (recovery/logging-replica.ts). */
-  logReplicaUpdates?: boolean;
+  logReplicaUpdates: boolean;
   role: AgentRole;
   /** What binlogsvr last said; null while it does not answer. */
   view: View | null;
@@ -56,43 +56,43 @@ export type Observation = Readonly<{
    */
   campaignedIn: number;
   /** See TakeOver.hasAgreed. */
-  hasAgreedToTakeOver?: boolean;
+  hasAgreedToTakeOver: boolean;
   /** The epoch mysqld is open in (role master) or being opened for. */
   masterEpoch: number;
   /** The last switchover order that was carried out or undone. */
   lastSwitchoverId: number;
   /** The event scheduler was stopped for a drain. */
-  eventsAreStopped?: boolean;
+  eventsAreStopped: boolean;
   /** This master has set read_only, because disks are nearly full. `writesWhenFull` turns that off. */
-  refusesWrites?: boolean;
-  writesWhenFull?: boolean;
+  refusesWrites: boolean;
+  writesWhenFull: boolean;
   /** Why the lease keeper is not renewing the lease, and since when; null while it is. */
   unhealthy: Readonly<{ reason: string; sinceMs: number; isSlow?: boolean }> | null;
   /** Set when the log has accepted none of the lease keeper's renewals for a whole lease. */
-  unanswered?: Readonly<{ reason: string; sinceMs: number }> | null;
+  unanswered: Readonly<{ reason: string; sinceMs: number }> | null;
   /** The machine was suspended since the last observation, so any lease from before is over. */
   suspended: boolean;
   /** Why the role is 'failed'. `recloneCause` is set if a clone can end that. */
   failure: string;
-  recloneCause?: RecloneCause | null;
-  /** The GTID at which the applier has stopped for good; '' or absent: there is none. */
-  blockedAt?: string;
+  recloneCause: RecloneCause | null;
+  /** The GTID at which the applier has stopped for good, or ''. */
+  blockedAt: string;
   /** The applier's error may be one that applier/replica-repair.ts can get past. */
-  mayRepairRows?: boolean;
+  mayRepairRows: boolean;
   /** The applier needs another number of workers (mysqld/applier/serial-fallback.ts). */
-  applierNeedsRestart?: boolean;
+  applierNeedsRestart: boolean;
   /** Somebody has deleted files of the relay log (applier/relay-log-watch.ts). */
-  relayLogIsDeleted?: boolean;
+  relayLogIsDeleted: boolean;
   /** An operator has skipped a transaction, and this node has not followed that yet (recovery/skips.ts). */
-  newSkips?: boolean;
+  newSkips: boolean;
   /** The master of a standby cluster has to look after its source (standby/follower.ts). */
-  followerIsDue?: boolean;
+  followerIsDue: boolean;
   /** An order to replace this replica's data, which has not been taken up yet (repair-orders.ts). */
-  repair?: RepairOrder | null;
+  repair: RepairOrder | null;
   /** It is time for an attempt to replace this replica's damaged data (recovery/damaged-data.ts). */
-  replacesDamaged?: boolean;
-  /** Absent: this agent does not replace its node's data. */
-  reclone?: RecloneFacts | undefined;
+  replacesDamaged: boolean;
+  /** It is undefined if this agent does not replace its node's data. */
+  reclone: RecloneFacts | undefined;
   /**
    * How much longer a proxy with old news may take this node for the master. That lasts for one takeover time after the
    * node left the role, or after this agent started, because it does not know the role of the agent before it.
@@ -102,24 +102,24 @@ export type Observation = Readonly<{
   attachedMs: number;
   emptyLogMs: number;
   /** How long there has been no open epoch, or how long this node has been asked to take over. */
-  wantedMs?: number;
+  wantedMs: number;
   /** How long no node has held a lease. */
-  masterlessMs?: number;
+  masterlessMs: number;
   /** How long ago this node last shed its readers. */
-  shedMs?: number;
-  /** How many nodes campaign before this one (campaign-turn.ts); absent: none. */
-  turn?: number;
+  shedMs: number;
+  /** How many nodes campaign before this one (campaign-turn.ts). */
+  turn: number;
   /** What a cluster bootstrapped by this node begins with: '', or what an adopted server had executed. */
   bootstrapSet: string;
   /** This node's place among the configured ones, from 0. */
   index: number;
   lease: LeaseTimes;
   /** The factor by which an overloaded host postpones the killing of mysqld (health/slowdown.ts). */
-  slowdown?: number;
+  slowdown: number;
   /** How long the disk has left a write unanswered that this node began as master. */
-  diskPendingMs?: number;
+  diskPendingMs: number;
   /** An operator has paused automatic failover, by the last view. */
-  paused?: boolean;
+  paused: boolean;
 }>;
 
 export type Action =
@@ -216,7 +216,7 @@ const NO_DIFFERENCE: XaVerdict = { difference: null, sure: false };
 
 const ownsOpenEpoch = (o: Observation): boolean => o.view?.open === true && o.view.master === o.self;
 
-const slowed = ({ slowdown = 1 }: Observation, ms: number): number => ms * slowdown;
+const slowed = ({ slowdown }: Observation, ms: number): number => ms * slowdown;
 
 /** While automatic failover is paused, an operator decides what happens to a silent mysqld. */
 function isDead(o: Observation, { silentMs }: Running): boolean {
@@ -272,13 +272,12 @@ function decideReaders(o: Observation, otherwise: Action): Action {
   if (o.trustedMs > 0 && ruleHolds('former-master-stays-offline')) return otherwise;
   // With semi-sync off, a client's statement that writes to the binlog would commit at once.
   if (o.mysqld.probe.logsReplicated === true && !o.logReplicaUpdates) return otherwise;
-  if (hasShedReaders(o) && (o.shedMs ?? 0) < SHED_MS_MAX) return otherwise;
+  if (hasShedReaders(o) && o.shedMs < SHED_MS_MAX) return otherwise;
   return { do: 'openForReads' };
 }
 
 /** A node sheds its readers at most once in each period without a master. */
-const hasShedReaders = ({ shedMs = Number.POSITIVE_INFINITY, masterlessMs = 0 }: Observation): boolean =>
-  shedMs <= masterlessMs;
+const hasShedReaders = ({ shedMs, masterlessMs }: Observation): boolean => shedMs <= masterlessMs;
 
 /** The appliers and the agent's sessions are threads of mysqld, so no priority puts them before the readers. */
 function decideShedding(o: Observation, mysqld: Running, probe: Probe, view: View): Action | null {
@@ -374,7 +373,7 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
  * master of a standby cluster needs the same setting for its source's transactions.
  */
 function restartToLog(o: Observation, why: string, turnMs: number, when: string): Action {
-  const leftMs = (o.turn ?? 0) * turnMs - (o.wantedMs ?? 0);
+  const leftMs = o.turn * turnMs - o.wantedMs;
   if (leftMs > 0) return wait(`${why}: waiting ${seconds(leftMs)} for another node to restart its mysqld instead`);
   const reason = `${why}: restarting mysqld once with log_replica_updates=ON ${when}`;
   return { do: 'recover', reason, suspects: false, logsReplicated: true };
@@ -472,7 +471,7 @@ export function electable(o: Observation, mysqld: Running, view: View): string |
   const { probeAgeMs = mysqld.silentMs } = mysqld;
   if (probeAgeMs > Math.min(slowed(o, PROBE_AGE_MS_MAX), SERVING_SILENT_MS_MAX))
     return `mysqld has not answered for ${seconds(probeAgeMs)}`;
-  if ((o.diskPendingMs ?? 0) > HEALTH_AGE_MS_MAX) return 'a write to its data directory still hangs';
+  if (o.diskPendingMs > HEALTH_AGE_MS_MAX) return 'a write to its data directory still hangs';
   if (mysqld.waitingMs > 0) return 'commits wait on the local mysqld';
   if (o.suspended) return 'the machine was suspended a moment ago';
   if (mysqld.xa?.difference && ruleHolds('xa-prepared-as-logged')) return mysqld.xa.difference.words;

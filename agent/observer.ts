@@ -49,7 +49,7 @@ export class Observer {
     const mysqld = watch.facts(view === null ? null : storeSetOf(options, view), views.asOf, view?.xa);
     watch.tune(watchMode(state.role, view, mastership.epoch, views.calm));
     return {
-      slowdown: slowdown?.factor ?? 1,
+      slowdown: slowdown.factor,
       diskPendingMs: mastership.disk.pendingMs,
       paused: isPaused(context),
       self: options.self.id,

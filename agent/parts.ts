@@ -24,7 +24,7 @@ export type AgentParts = Readonly<{
   data: DataKeeper;
   tasks: TaskRunner;
   follower: SourceFollower;
-  slowdown: Slowdown | null;
+  slowdown: Slowdown;
   suspend: SuspendDetector;
 }>;
 
@@ -35,9 +35,9 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
   const { clock, log, client, server } = options;
   const { admin } = server;
   const state = new AgentState(log);
-  const slowdown = options.waitedMs === undefined ? null : new Slowdown(clock, options.waitedMs);
+  const slowdown = new Slowdown(clock, options.waitedMs);
   // A deposed master is closed or killed within the usual time, however slow its host is.
-  admin.allowFor?.(() => (state.role === 'demoting' ? 1 : (slowdown?.factor ?? 1)));
+  admin.allowFor(() => (state.role === 'demoting' ? 1 : slowdown.factor));
   const views = new ViewKeeper({
     client,
     clock,

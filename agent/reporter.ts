@@ -55,7 +55,7 @@ export class Reporter {
       skipped: context.server.skipped.gtids,
       refusesWrites: mastership.refusesWrites,
       stopping: state.stopping,
-      slow: (slowdown?.factor ?? 1) > 1 || mastership.lease.unhealthy?.isSlow === true,
+      slow: slowdown.factor > 1 || mastership.lease.unhealthy?.isSlow === true,
       readersWait: tasks.batchedApply.readersWait,
     });
   }

@@ -81,14 +81,14 @@ export interface MysqldAdmin {
   /** Opens every connection; rejects while mysqld does not take logins yet. */
   connect(): Promise<void>;
   /** From now on every deadline is multiplied by `slowdown`. */
-  allowFor?(slowdown: () => number): void;
+  allowFor(slowdown: () => number): void;
   /** Drops all connections after mysqld has ended. */
   reset(): void;
   probe(): Promise<Probe>;
   /** Does the work of `probe` and `channel` in one round trip. It returns `known` if the channel was not read. */
-  regularProbe?(withChannel: boolean, known: Channel | null): Promise<readonly [Probe, Channel | null]>;
+  regularProbe(withChannel: boolean, known: Channel | null): Promise<readonly [Probe, Channel | null]>;
   /** Calls `listener` when mysqld seems to have stopped listening. Returns a function that unsubscribes. */
-  onStopsListening?(listener: () => void): () => void;
+  onStopsListening(listener: () => void): () => void;
   /** Runs the cheapest possible read on its own connection. Unlike a probe, it never waits for another session. */
   ping(): Promise<void>;
   /**

@@ -198,8 +198,7 @@ export interface MysqldServer {
 
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedNote;
-  /** It is absent if mysqld has no error log, as in the simulator. */
-  readonly damage?: DamageNotes;
+  readonly damage: DamageNotes;
 
   readonly unlogged: UnloggedNotes;
 

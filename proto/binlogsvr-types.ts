@@ -394,7 +394,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
   transfer(epoch: number, to: number, timeoutMs: number): Promise<Outcome>;
   barrier(timeoutMs: number): Promise<View>;
   /** Returns the `gtidSet` of `barrier` at a fraction of its cost. A node of release 0.1.0 answers UNAVAILABLE. */
-  logPosition?(timeoutMs: number): Promise<string>;
+  logPosition(timeoutMs: number): Promise<string>;
   /** Returns how many leading transactions the store holds with the same checksum. The rest are not in the store. */
   compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply>;
   /**
@@ -408,13 +408,13 @@ export interface BinlogsvrClient extends AsyncDisposable {
    * Says that this client's last report still holds, apart from its GTIDs. Usually no answer comes. `wantsReport` is
    * called if binlogsvr lacks that report, or if the agent needs the view with which a report is answered.
    */
-  signOfLife?(gtidExecuted: string, wantsReport: () => void): void;
+  signOfLife(gtidExecuted: string, wantsReport: () => void): void;
   /** Yields views until `signal` fires. If the stream breaks, it throws and the caller subscribes again. */
   subscribe(signal: AbortSignal, proxiesOf?: number): AsyncIterable<View>;
   /** A subscriber that has named its node in `proxiesOf` answers each phase of a drain with this. */
-  drained?(report: Drained, timeoutMs: number): Promise<void>;
+  drained(report: Drained, timeoutMs: number): Promise<void>;
   /** Returns the state of each of these sessions of the node's MySQL. Older releases answer UNAVAILABLE. */
-  sessionStates?(ids: readonly number[], timeoutMs: number): Promise<readonly TransactionState[]>;
+  sessionStates(ids: readonly number[], timeoutMs: number): Promise<readonly TransactionState[]>;
   lease(timeoutMs: number, proxiesOf?: number): Promise<LeaseReply>;
   status(timeoutMs: number): Promise<NodeStatus>;
 }

@@ -25,7 +25,7 @@ export class DamageWatch {
 
   /** Reads what the last agent has noted. */
   async load(): Promise<void> {
-    this.damage = damageIn((await this.#context.server.damage?.update()) ?? []);
+    this.damage = damageIn(await this.#context.server.damage.update());
   }
 
   /** Called after each answered probe. */
@@ -42,7 +42,7 @@ export class DamageWatch {
   async #refresh(): Promise<void> {
     const { server, clock, log } = this.#context;
     this.#readDue = Number.POSITIVE_INFINITY;
-    const damage = damageIn((await server.damage?.update((notes) => this.#lookedUp(notes))) ?? []);
+    const damage = damageIn(await server.damage.update((notes) => this.#lookedUp(notes)));
     this.#readDue = clock.now() + READ_LOG_EVERY_MS;
     const known = new Set(this.damage.map(subjectKey));
     for (const each of damage.filter((found) => !known.has(subjectKey(found)))) {

@@ -23,11 +23,11 @@ import { CHANNEL_SQL, channelIn } from './channel-sql.ts';
 import { type ProbeAnswer, probeIn, probeSql, WITH_CHANNEL, WITH_WRITERS } from './probe-sql.ts';
 
 /** A probe usually answers within a few ms. A busy replica takes much longer, and must still be able to campaign. */
-const PROBE_MS_MAX = 3_000;
+export const PROBE_MS_MAX = 3_000;
 /** A probe goes on with the channel's last known state after this long. */
-const CHANNEL_MS_MAX = 800;
+export const CHANNEL_MS_MAX = 800;
 /** A ping may be slow, because even a late answer shows that mysqld is alive. */
-const PING_MS_MAX = 10_000;
+export const PING_MS_MAX = 10_000;
 /** How often to check whether a busy connection is free, when no other can be opened. */
 const BORROW_POLL_MS = 5;
 /** Each refused client briefly holds the connection that is reserved for administrators, so the agent retries fast. */
@@ -36,7 +36,7 @@ const FIRST_IN_POLL_MS = 10;
 const SPARE_AGAIN_MS = 5_000;
 const ER_SERVER_SHUTDOWN = 1053;
 /** After a slower probe, the next one does not share the channel's statement, whose deadline it might miss. */
-const QUICK_PROBE_MS = 200;
+export const QUICK_PROBE_MS = 200;
 
 /**
  * It asks for hex, because XIDs need not be text. The statement checks a privilege, so it hangs behind an account

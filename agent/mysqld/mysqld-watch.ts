@@ -173,7 +173,7 @@ export class MysqldWatch {
     };
     this.#quiet = false;
     this.#unsubscribe?.();
-    this.#unsubscribe = this.#admin.onStopsListening?.(() => this.#pollForShutdown());
+    this.#unsubscribe = this.#admin.onStopsListening(() => this.#pollForShutdown());
     this.#schedule(0);
   }
 
@@ -433,7 +433,7 @@ export class MysqldWatch {
 
   #read(withChannel: boolean, known: Channel | null, isRegular: boolean): Promise<readonly [Probe, Channel | null]> {
     const admin = this.#admin;
-    if (isRegular && admin.regularProbe !== undefined) return admin.regularProbe(withChannel, known);
+    if (isRegular) return admin.regularProbe(withChannel, known);
     return Promise.all([admin.probe(), withChannel ? admin.channel().catch(() => known) : known]);
   }
 

@@ -10,7 +10,7 @@ import { LeaseKeeper } from './lease-keeper.ts';
 export class Mastership {
   readonly lease: LeaseKeeper;
   readonly disk: DiskProbe;
-  readonly stalls: StallWatch | null;
+  readonly stalls: StallWatch;
   /** The last switchover order, and the reason if it was undone. */
   lastSwitchover = { id: 0, undone: '' };
   eventsAreStopped = false;
@@ -20,7 +20,7 @@ export class Mastership {
   #epoch = 0;
   #trustedUntil: number;
 
-  constructor(context: AgentContext, slowdown: Slowdown | null) {
+  constructor(context: AgentContext, slowdown: Slowdown) {
     const { server, watch, views, clock, log } = context;
     const { client, lease, stalls } = context.options;
     this.#context = context;
@@ -29,7 +29,7 @@ export class Mastership {
       clock,
       () => server.diskWrites(),
     );
-    this.stalls = stalls && slowdown ? new StallWatch(context, this.disk, slowdown, stalls) : null;
+    this.stalls = new StallWatch(context, this.disk, slowdown, stalls);
     this.lease = new LeaseKeeper({
       client,
       clock,
@@ -77,14 +77,14 @@ export class Mastership {
   }
 
   roleChanged(): void {
-    if (this.#context.role() === 'master') this.stalls?.start(this.#epoch);
-    else this.stalls?.stop();
+    if (this.#context.role() === 'master') this.stalls.start(this.#epoch);
+    else this.stalls.stop();
   }
 
   close(): void {
     this.lease.drop();
     this.disk.stop();
-    this.stalls?.stop();
+    this.stalls.stop();
   }
 
   #onLost(epoch: number, reason: string): void {

@@ -69,14 +69,13 @@ export type AgentOptions = Readonly<{
   writesWhenFull?: () => boolean;
   /** If absent, a node that needs new data reports that and waits. */
   reclone?: RecloneOptions;
-  /** Returns how long this process has waited for a processor. If absent, no limit allows for an overloaded host. */
-  waitedMs?: () => number;
+  /** Returns how long this process has waited for a processor. */
+  waitedMs: () => number;
   /** If absent, planned work cannot see that mysqld makes progress, and waits only for a fixed time. */
   workOf?: (pid: number) => ProcessWork;
   /** The number of processors. If absent, the master does not report what its mysqld is doing. */
   cores?: number;
-  /** If this or `waitedMs` is absent, the master does not watch for stalled commits. */
-  stalls?: StallOptions;
+  stalls: StallOptions;
   /** What the node has made of its settings. It goes into every report. */
   settings?: () => Readonly<{ report: SettingsReport; warnings: readonly string[] }>;
 }>;

@@ -68,7 +68,7 @@ export class ViewKeeper {
     if (draft === null || this.#stop.signal.aborted) return;
     if (draft.gtidExecuted !== this.#executed) this.#movedAt = clock.now();
     this.#executed = draft.gtidExecuted;
-    if (client.signOfLife === undefined || this.#delivered === null || !saysTheSame(draft, this.#delivered)) {
+    if (this.#delivered === null || !saysTheSame(draft, this.#delivered)) {
       void this.#begin();
     } else client.signOfLife(draft.gtidExecuted, () => void this.#begin());
   }

@@ -41,7 +41,7 @@ export type Clients = Readonly<{
 
 export type DrainerPort = Readonly<{
   clock: Clock;
-  /** Without it, as in the simulator, there is nobody to wait for. */
+  /** A binlogsvr that runs without a node around it has no clients to wait for. */
   clients: Clients | undefined;
   isUp: (node: number) => boolean;
   /** This node's view changed. */

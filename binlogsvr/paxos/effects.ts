@@ -1,3 +1,5 @@
+/** Creates the Effects that the Paxos core returns from each step, and measures their entries. */
+
 import type { Effects, Entry } from './types.ts';
 
 export function noEffects(): Effects {

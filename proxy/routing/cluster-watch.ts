@@ -134,11 +134,9 @@ export class ClusterWatch implements AsyncDisposable {
 
   async #sessionStates({ kind, ticket, node, ids }: StatesQuestion): Promise<ToProxy> {
     const client = this.#watches.get(node)?.client;
-    const states = await client
-      ?.sessionStates?.(ids, DRAIN_CALL_MS + extraMsFor(ids.length))
-      .catch((error: unknown) => {
-        this.#log.debug('a node did not tell the state of its sessions', { node, reason: reasonOf(error) });
-      });
+    const states = await client?.sessionStates(ids, DRAIN_CALL_MS + extraMsFor(ids.length)).catch((error: unknown) => {
+      this.#log.debug('a node did not tell the state of its sessions', { node, reason: reasonOf(error) });
+    });
     return { kind, ticket, states: states ?? [] };
   }
 
@@ -148,7 +146,7 @@ export class ClusterWatch implements AsyncDisposable {
     this.#drainedWorkers += 1;
     if (this.#drainedWorkers < this.#workers) return;
     const client = this.#watches.get(drain.from)?.client;
-    await client?.drained?.({ ...phase, node: this.#known.self }, DRAIN_CALL_MS).catch((error: unknown) => {
+    await client?.drained({ ...phase, node: this.#known.self }, DRAIN_CALL_MS).catch((error: unknown) => {
       this.#log.warn('the master was not told that the proxies have drained', { reason: reasonOf(error) });
     });
   }
@@ -169,8 +167,7 @@ export class ClusterWatch implements AsyncDisposable {
         const client = this.#watches.get(id)?.client;
         if (client === undefined) continue;
         // Another node may still run a release that only knows the barrier.
-        const cheap = id === self ? client.logPosition?.(timeoutMs) : undefined;
-        return cheap === undefined ? (await client.barrier(timeoutMs)).gtidSet : await cheap;
+        return id === self ? await client.logPosition(timeoutMs) : (await client.barrier(timeoutMs)).gtidSet;
       } catch (error) {
         this.#log.debug('a node did not pass a read barrier', { node: id, reason: reasonOf(error) });
       }

@@ -16,6 +16,7 @@ import { TailComparison } from '../../binlogsvr/api/tail-compare.ts';
 import { buildView } from '../../binlogsvr/api/view.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport, AgentRole, View } from '../../proto/binlogsvr-types.ts';
+import { NOTHING_UNUSUAL, QUIET_HOST } from '../support/fakes/agent-defaults.ts';
 import type { World } from '../unit/binlogsvr/log-world.ts';
 import { ScriptedMysqld } from './scripted-mysqld.ts';
 
@@ -77,6 +78,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     },
     prefixHoles: async (executed) => (await prefixHoles(world.at(node), GtidSet.parse(executed))).toString(),
     report: async () => view(),
+    signOfLife: (_, wantsReport) => wantsReport(),
     subscribe: async function* (signal) {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
       yield view();
@@ -110,6 +112,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
   };
   const context: AgentContext = {
     options: {
+      ...QUIET_HOST,
       self,
       nodes: [self],
       client,
@@ -137,6 +140,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     expose: async (_: Partial<Exposure>) => {},
   };
   const observe = (more: Partial<Observation>): Observation => ({
+    ...NOTHING_UNUSUAL,
     self: node,
     role,
     view: view(),

@@ -146,6 +146,9 @@ export class ScriptedMysqld extends PlainServer implements MysqldServer {
       prepared: [...this.prepared.keys()],
       logsReplicated: this.logsReplicated,
     }),
+    regularProbe: async () => [await this.admin.probe(), null],
+    allowFor: () => {},
+    onStopsListening: () => () => {},
     channel: async () => null,
     channelForWork: async () => null,
     work: async (statements) => {

@@ -7,6 +7,7 @@ import { levelOf } from '../../base/journal.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
+import type { Clients } from '../../binlogsvr/drain/drainer.ts';
 import { NodeServices } from '../../binlogsvr/node-services.ts';
 import { DEFAULT_BOUNDS } from '../../binlogsvr/paxos/bounds.ts';
 import { type PeerMessage, valueBytesOf } from '../../binlogsvr/peers/peer-transport.ts';
@@ -91,6 +92,8 @@ export class SimNode {
   onEmptied: (() => void) | null = null;
   /** Called in the process of a new binlogsvr once it is ready. */
   onServer: ((server: Server) => void) | null = null;
+  /** A node without a mysqld has no clients. */
+  clients: ((process: SimProcess) => Clients) | null = null;
 
   /** A node that is not an initial member is a spare. It starts only when startEmpty() is called. */
   constructor(context: NodeContext, id: NodeId) {
@@ -248,7 +251,7 @@ export class SimNode {
           : { freeBytes: async () => Math.max(0, diskBytes - (await store.bytesFrom(instanceId(1)))) }),
         onFatal: () => process.kill('its store failed'),
       },
-      { pid: this.#life, version: 'sim' },
+      { pid: this.#life, version: 'sim', clients: this.clients?.(process) },
     );
     let services: NodeServices;
     try {

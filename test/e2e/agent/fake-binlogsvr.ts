@@ -27,7 +27,7 @@ import { MemoryLog } from '../../support/fakes/memory-log.ts';
  * A binlogsvr without peers around the agent under test: the production state machine and sync, an in-memory log, and
  * switches for what the rest of a cluster would do.
  */
-export class FakeBinlogsvr implements BinlogsvrClient {
+export class FakeBinlogsvr implements Omit<BinlogsvrClient, 'logPosition' | 'drained' | 'sessionStates'> {
   readonly address = 'fake';
   readonly log = new MemoryLog();
   readonly reports: AgentReport[] = [];
@@ -192,6 +192,10 @@ export class FakeBinlogsvr implements BinlogsvrClient {
     this.reports.push(report);
     this.#sync.setTarget({ epoch: report.attachEpoch, socketPath: report.mysqlSocket });
     return this.view();
+  }
+
+  signOfLife(_: string, wantsReport: () => void): void {
+    wantsReport();
   }
 
   async *subscribe(signal: AbortSignal): AsyncIterable<View> {

@@ -57,6 +57,7 @@ export class MortalLife {
       compareTail: this.#step('compareTail', false, real.compareTail.bind(real)),
       prefixHoles: this.#step('prefixHoles', false, real.prefixHoles.bind(real)),
       report: this.#still(real.report.bind(real)),
+      signOfLife: (executed, wantsReport) => this.#dead || real.signOfLife(executed, wantsReport),
       async *subscribe(signal) {
         for await (const view of real.subscribe(signal)) {
           if (life.#dead) await never();
@@ -108,6 +109,7 @@ export class MortalLife {
       probeDisk: this.#still(() => real.probeDisk()),
       ignoredSettings: this.#step('ignoredSettings', false, () => real.ignoredSettings()),
       rootPassword: this.#still(() => real.rootPassword()),
+      damage: { update: this.#still((change) => real.damage.update(change)) },
       startup: real.startup,
       standby: real.standby,
       lastCommit: real.lastCommit,
@@ -151,6 +153,9 @@ export class MortalLife {
         if (!this.#dead) real.reset();
       },
       probe: this.#still(() => real.probe()),
+      regularProbe: this.#still((withChannel, known) => real.regularProbe(withChannel, known)),
+      allowFor: (slowdown) => real.allowFor(slowdown),
+      onStopsListening: (listener) => real.onStopsListening(() => this.#dead || listener()),
       channel: this.#still(() => real.channel()),
       channelForWork: this.#still((deadlineMs) => real.channelForWork(deadlineMs)),
       work: this.#still((statements, deadlineMs) => real.work(statements, deadlineMs)),

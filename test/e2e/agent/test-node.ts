@@ -18,6 +18,7 @@ import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type NodePaths, nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
+import { QUIET_HOST } from '../../support/fakes/agent-defaults.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
 import { nodeLogs } from '../../support/node-logs.ts';
 import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
@@ -122,6 +123,7 @@ export class TestNode implements AsyncDisposable {
     });
     const { truncationPlan: plan, truncatedGtids: removed } = this.paths;
     this.#agent = await startAgent({
+      ...QUIET_HOST,
       self: this.address,
       nodes: [this.address, { ...this.address, id: nodeId(2) }],
       client: life?.client(this.store) ?? this.store,

@@ -98,6 +98,18 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
     return this.#call('barrier', timeoutMs, (services, ms) => services.barrier(ms));
   }
 
+  async logPosition(timeoutMs: number): Promise<string> {
+    return (await this.barrier(timeoutMs)).gtidSet;
+  }
+
+  drained(report: Parameters<BinlogsvrClient['drained']>[0], timeoutMs: number): Promise<void> {
+    return this.#call('drained', timeoutMs, ({ drainer }) => drainer.reported(report));
+  }
+
+  sessionStates(ids: readonly number[], timeoutMs: number): ReturnType<BinlogsvrClient['sessionStates']> {
+    return this.#call('sessionStates', timeoutMs, ({ drainer }) => drainer.statesOf(ids));
+  }
+
   report(report: AgentReport, timeoutMs: number): Promise<View> {
     this.#lastReport = report;
     return this.#call('report', timeoutMs, (services) => services.report(report));

@@ -1,4 +1,5 @@
 import { stretched } from '../../../agent/health/slowdown.ts';
+import { CHANNEL_MS_MAX, PING_MS_MAX, PROBE_MS_MAX, QUICK_PROBE_MS } from '../../../agent/host/sql-admin.ts';
 import { BATCH_USER } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
@@ -8,6 +9,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { ADMIN_PROCEDURES } from '../../../mysqld/accounts/admin-procedures.ts';
 import { KILL_PROCEDURES } from '../../../mysqld/accounts/kill-procedures.ts';
 import type { Channel, MysqldAdmin, OwnConnection, Probe, Row, Waiter } from '../../../mysqld/mysqld-admin.ts';
+import type { BusyWriter } from '../../../mysqld/stalls/busy-writers.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
@@ -17,8 +19,6 @@ import { nameOf } from './storage/disk.ts';
 import { BYTE_SCALE } from './storage/space.ts';
 
 const CONNECT_MS_MAX = 2_000;
-const PROBE_MS_MAX = 800;
-const PING_MS_MAX = 3_000;
 /**
  * The accounts with host '%' that the model knows. The engine's `mysql.user` records whether each is locked ('Y' or
  * 'N'). An account without an entry does not exist.
@@ -41,6 +41,7 @@ export class SimAdmin implements MysqldAdmin {
   readonly #work: Lane;
   readonly #aside: Lane;
   readonly #clock: Clock;
+  #isQuick = false;
   #slowdown: () => number = () => 1;
 
   constructor(agent: SimProcess, find: () => ScriptedMysqld | null) {
@@ -70,11 +71,41 @@ export class SimAdmin implements MysqldAdmin {
   async probe(): Promise<Probe> {
     const lane = this.#probes.find((each) => !each.busy && each.open) ?? this.#probes.find((each) => !each.busy);
     if (lane === undefined) throw new PhxError('TIMEOUT', 'probe mysqld: two probes have not been answered');
+    return (await this.#probeOn(lane))[0];
+  }
+
+  /** As in the real class, a quick mysqld gets both questions in one round trip on the channel's connection. */
+  async regularProbe(withChannel: boolean, known: Channel | null): Promise<readonly [Probe, Channel | null]> {
+    const separately = () => Promise.all([this.probe(), withChannel ? this.channel().catch(() => known) : known]);
+    if (!this.#isQuick || this.#channel.busy || !this.#channel.open) return await separately();
+    return await this.#probeOn(this.#channel).then(
+      ([probe, channel]) => [probe, withChannel ? channel : known] as const,
+      separately,
+    );
+  }
+
+  async #probeOn(lane: Lane): Promise<readonly [Probe, Channel | null]> {
     const spare = this.#probes.find((each) => each !== lane && !each.busy && !each.open);
     spare?.connect().catch(() => {});
+    this.#isQuick = false;
     const askedAt = this.#agent.clock.now();
-    const found = await lane.run(PROBE_MS_MAX, ({ mysqld }) => stateOf(mysqld));
-    return { askedAt, answeredAt: this.#agent.clock.now(), ...found };
+    const deadlineMs = lane === this.#channel ? CHANNEL_MS_MAX : PROBE_MS_MAX;
+    const [found, channel] = await lane.run(deadlineMs, ({ mysqld }) => [stateOf(mysqld), channelOf(mysqld)] as const);
+    const answeredAt = this.#agent.clock.now();
+    this.#isQuick = answeredAt - askedAt < QUICK_PROBE_MS;
+    return [{ askedAt, answeredAt, ...found }, channel];
+  }
+
+  onStopsListening(listener: () => void): () => void {
+    const listeners = this.#find()?.shutdownListeners;
+    const tell = (): void => this.#agent.deliver(listener);
+    listeners?.add(tell);
+    return () => listeners?.delete(tell);
+  }
+
+  busyWriters(): Promise<readonly BusyWriter[]> | null {
+    if (this.#probes.some((lane) => lane.busy || !lane.open)) return null;
+    return this.#probes[1].run(PROBE_MS_MAX, ({ mysqld }) => [...mysqld.writers]);
   }
 
   ping(): Promise<void> {
@@ -82,7 +113,7 @@ export class SimAdmin implements MysqldAdmin {
   }
 
   channel(): Promise<Channel | null> {
-    return this.#channel.run(PROBE_MS_MAX, ({ mysqld }) => channelOf(mysqld));
+    return this.#channel.run(CHANNEL_MS_MAX, ({ mysqld }) => channelOf(mysqld));
   }
 
   async channelForWork(deadlineMs: number): Promise<Channel | null> {

@@ -6,6 +6,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { MysqldAdmin } from '../../../mysqld/mysqld-admin.ts';
+import { QUIET_HOST } from '../../support/fakes/agent-defaults.ts';
 import { view } from '../../unit/proxy/fakes.ts';
 import { addressOf } from '../machine/addresses.ts';
 import { Bench } from './bench.ts';
@@ -16,6 +17,7 @@ const away = (): never => {
 
 /** A stub binlogsvr, which reports that node 2 is master and fails every other request. */
 const store: AgentStore = {
+  signOfLife: (_, wantsReport) => wantsReport(),
   report: async (agent) => view({ node: 1, epoch: 1, master: 2, agent }),
   subscribe: async function* () {
     await new Promise(() => {});
@@ -38,7 +40,8 @@ it('an agent whose mysqld has stopped answering pauses between its attempts', as
   const bench = new Bench();
   const server = bench.server;
   let probes = 0;
-  const refusing: Partial<MysqldAdmin> = {
+  const refusing: Pick<MysqldAdmin, 'probe' | 'regularProbe'> = {
+    regularProbe: async (_, known) => [await refusing.probe(), known],
     probe: () => {
       probes += 1;
       if (probes === 1) return server.admin.probe();
@@ -53,6 +56,7 @@ it('an agent whose mysqld has stopped answering pauses between its attempts', as
       },
     });
   const agent = startAgent({
+    ...QUIET_HOST,
     self: addressOf(nodeId(1)),
     nodes: [addressOf(nodeId(1)), addressOf(nodeId(2))],
     client: store,

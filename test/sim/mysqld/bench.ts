@@ -110,6 +110,7 @@ export class Bench {
   async open(): Promise<ClientSession> {
     const { mysqld } = this;
     mysqld.superReadOnly = false;
+    mysqld.readOnly = false;
     mysqld.offlineMode = false;
     return await this.done(this.node.connect(this.client));
   }

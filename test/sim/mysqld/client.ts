@@ -35,7 +35,9 @@ export class ClientSession {
   /** Runs one transaction and resolves when its COMMIT returns. */
   write(writes: Writes): Promise<void> {
     const connection = this.#connection;
-    return connection.ask(() => connection.mysqld.write(writes, { alive: () => connection.known }));
+    return connection.ask(() =>
+      connection.mysqld.write(writes, { alive: () => connection.known, session: connection.id }),
+    );
   }
 
   /** Reads the committed value. Transactions that wait for an ack are invisible. */

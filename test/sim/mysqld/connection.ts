@@ -56,6 +56,10 @@ export class Connection {
     }
   }
 
+  get id(): number {
+    return this.#session?.id ?? 0;
+  }
+
   get closed(): boolean {
     return this.#closed !== null;
   }

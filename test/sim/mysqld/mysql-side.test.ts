@@ -430,13 +430,15 @@ describe('a steady cluster', () => {
       }
     };
     await run(1_000);
-    const probes = vi.spyOn(SimAdmin.prototype, 'probe');
+    const probes = vi.spyOn(SimAdmin.prototype, 'regularProbe');
+    const otherProbes = vi.spyOn(SimAdmin.prototype, 'probe');
     const signs = vi.spyOn(SimBinlogsvrClient.prototype, 'signOfLife');
     const reports = vi.spyOn(SimBinlogsvrClient.prototype, 'report');
     onTestFinished(() => void vi.restoreAllMocks());
     await run(20 * beatMs);
     const inEachBeat = [probes, signs].map(({ mock }) => mock.calls.length / 20 / 3);
     expect(inEachBeat).toEqual([expect.closeTo(1, 1), expect.closeTo(1, 1)]);
+    expect(otherProbes).not.toHaveBeenCalled();
     expect(reports).not.toHaveBeenCalled();
     for (const { node } of cluster.nodes) expect(node.server?.services.view().agentAlive).toBe(true);
   });

@@ -14,6 +14,7 @@ import type { SimProcess } from '../machine/process.ts';
 import { type RpcProfile, type Server, SimBinlogsvrClient } from '../machine/rpc.ts';
 import { type SimNode, simLogger } from '../node.ts';
 import type { Tally } from '../tally.ts';
+import { clientsOf } from './drain-clients.ts';
 import { MysqldNode } from './node.ts';
 import { SimMysqldServer } from './server.ts';
 import type { MysqldTimes } from './times.ts';
@@ -63,6 +64,7 @@ export class MysqlSide {
       this.#startSync(server.process, server.services);
     };
     node.onServer = onServer;
+    node.clients = (process) => clientsOf(this.mysqld, process);
     node.supervise({ name: 'agent', run: (process) => this.#runAgent(process) });
   }
 
@@ -91,11 +93,16 @@ export class MysqlSide {
 
   async #runAgent(process: SimProcess): Promise<void> {
     const { kernel, node, nodes, random, lease, rpc, tally } = this.#o;
+    const server = new SimMysqldServer(this.mysqld, process);
     await startAgent({
       self: addressOf(node.id),
       nodes: nodes.map(addressOf),
       client: new SimBinlogsvrClient(kernel, process, () => node.server, rpc, tally),
-      server: new SimMysqldServer(this.mysqld, process),
+      server,
+      stalls: {
+        busyWriters: () => server.admin.busyWriters(),
+        tell: (news) => kernel.trace(process.name, () => JSON.stringify(news)),
+      },
       waitedMs: () => process.waitedMs,
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },
       lease,

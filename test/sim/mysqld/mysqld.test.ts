@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { PROBE_MS_MAX } from '../../../agent/host/sql-admin.ts';
 import { findTail } from '../../../agent/recovery/tail-scan.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -373,7 +374,7 @@ describe('ends', () => {
     const client = await bench.open();
     const { admin } = bench.server;
     await bench.done(admin.connect());
-    bench.node.freeze(3_000);
+    bench.node.freeze(PROBE_MS_MAX + 2_000);
     await expect(bench.done(admin.probe())).rejects.toMatchObject({ code: 'TIMEOUT' });
     const read = client.read('a');
     expect(await bench.settled(read, 1_000)).toBe(false);

@@ -2,6 +2,7 @@
 
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { BusyWriter } from '../../../mysqld/stalls/busy-writers.ts';
 import type { Kernel } from '../machine/kernel.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { CommitPipeline } from './commit.ts';
@@ -52,6 +53,10 @@ export class ScriptedMysqld {
   readonly binlog: BinlogLog;
   readonly commits: CommitPipeline;
   readonly replica: ReplicaThreads;
+  /** The transactions that are running, each with the id of its client's session, or 0. */
+  readonly writers = new Set<BusyWriter & { session: number }>();
+  readonly shutdownListeners = new Set<() => void>();
+  #writes = 0;
   readonly attached = new Map<number, Attached>();
   /** Dump streams that asked for semi-sync. */
   readonly dumps = new Set<Readonly<{ uuid: string; file: string; pump: () => void; end: () => void }>>();
@@ -184,7 +189,7 @@ export class ScriptedMysqld {
    */
   async write(
     writes: Writes,
-    kind: Readonly<{ through?: boolean; acl?: boolean; alive?: () => boolean }> = {},
+    kind: Readonly<{ through?: boolean; acl?: boolean; alive?: () => boolean; session?: number }> = {},
   ): Promise<void> {
     while (this.#readOnlyPending !== null && kind.through !== true) await this.#readOnlyPending;
     if (this.superReadOnly && kind.through !== true) throw new SqlError(ER_READ_ONLY, 'super_read_only is on');
@@ -192,13 +197,22 @@ export class ScriptedMysqld {
     if (this.readOnly && isClient) throw new SqlError(ER_READ_ONLY, 'read_only is on');
     if (this.stopping) throw new SqlError(1053, 'Server shutdown in progress');
     this.#active += 1;
+    this.#writes += 1;
+    const writer = {
+      statement: String(this.#writes),
+      phase: 'write' as BusyWriter['phase'],
+      session: kind.session ?? 0,
+    };
+    this.writers.add(writer);
     if (kind.acl === true) this.#aclLocks += 1;
     try {
       await this.process.io('statement', this.times.statement(), () => {});
       if (kind.alive?.() === false || this.stopping) throw new SqlError(1317, 'Query execution was interrupted');
+      writer.phase = 'commit';
       await this.commits.submit(writes);
     } finally {
       this.#active -= 1;
+      this.writers.delete(writer);
       if (kind.acl === true) this.#aclLocks -= 1;
       if (this.#aclLocks === 0) for (const wake of this.#aclWaiters.splice(0)) wake();
       if (this.#active === 0) for (const wake of this.#quiet.splice(0)) wake();
@@ -269,6 +283,7 @@ export class ScriptedMysqld {
     if (this.#phase === 'stopping') return;
     if (this.#phase === 'starting') return this.process.kill('stopped while it started');
     this.#phase = 'stopping';
+    for (const listener of this.shutdownListeners) listener();
     const { process, times, binlog, commits, disk } = this;
     this.kernel.trace(process.name, () => `shuts down, ${commits.semiSync.waiting} wait`);
     for (const { id } of [...this.attached.values()]) this.killSession(id);

@@ -49,6 +49,9 @@ export abstract class PlainServer {
     },
   };
 
+  /** No page is ever corrupt. */
+  readonly damage: MysqldServer['damage'] = { update: async (change) => (await change?.([])) ?? [] };
+
   readonly relayLog: MysqldServer['relayLog'] = {
     inspect: async () => './relay.000002',
     mayHaveGap: async () => false,

@@ -8,7 +8,6 @@ import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type BinlogIndex, binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
 import type { TruncationPlan } from '../../../mysqld/datadir/binlog-truncation.ts';
-import type { MysqldAdmin } from '../../../mysqld/mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from '../../../mysqld/mysqld-host.ts';
 import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../mysqld/mysqld-server.ts';
 import { NO_DELETIONS } from '../../support/fakes/no-deletions.ts';
@@ -27,7 +26,7 @@ const FILE_MS = 0.2;
 
 /** Gives the agent access to its node's scripted mysqld. The agent may die at each file operation. */
 export class SimMysqldServer extends PlainServer implements MysqldServer {
-  readonly admin: MysqldAdmin;
+  readonly admin: SimAdmin;
   readonly processes: MysqldProcesses;
   readonly binlog: LocalBinlog;
   readonly socket: string;

@@ -5,6 +5,7 @@ import { monoMs } from '../../../base/brands.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import type { Channel, Probe } from '../../../mysqld/mysqld-admin.ts';
 import type { MembershipView, SyncStatus, View } from '../../../proto/binlogsvr-types.ts';
+import { NOTHING_UNUSUAL } from '../../support/fakes/agent-defaults.ts';
 
 /** A healthy node of a healthy cluster, seen in parts; cases change what they are about. */
 export const SET = '11111111-1111-1111-1111-111111111111:1-9';
@@ -83,6 +84,7 @@ export const running = (change: Partial<Running> = {}): MysqldFacts => ({
 });
 
 export const observe = (change: Partial<Observation> = {}): Observation => ({
+  ...NOTHING_UNUSUAL,
   self: ME,
   role: 'replica',
   view: view(),

@@ -7,6 +7,7 @@ import { kindOfApplierError } from '../../../mysqld/applier/applier-errors.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { agentOf } from '../../script/scripted-agent.ts';
 import { T } from '../../script/scripted-mysqld.ts';
+import { NOTHING_UNUSUAL } from '../../support/fakes/agent-defaults.ts';
 import { World } from '../binlogsvr/log-world.ts';
 
 const REPLACES = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as const;
@@ -14,6 +15,7 @@ const REPLACES = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as co
 /** What these decisions look at, of a node without a mysqld. */
 const observe = (more: Partial<Observation>): Observation =>
   ({
+    ...NOTHING_UNUSUAL,
     self: 3,
     role: 'failed',
     view: null,
@@ -141,8 +143,10 @@ test.each<[string, Partial<Observation>, Action['do'], RegExp]>([
 });
 
 test('an agent that cannot re-clone says that an operator has to', () => {
-  const { reclone: _, ...rest } = observe({});
-  expect(decide(rest)).toMatchObject({ do: 'wait', reason: expect.stringMatching(/it has to be cloned/) });
+  expect(decide(observe({ reclone: undefined }))).toMatchObject({
+    do: 'wait',
+    reason: expect.stringMatching(/it has to be cloned/),
+  });
 });
 
 test('a gtid_executed that shrinks between two probes is noticed, and remembered while that mysqld runs', async () => {

@@ -193,6 +193,7 @@ describe('views', () => {
     const keeper = new ViewKeeper({
       client: {
         report: answer,
+        signOfLife: (_, wantsReport) => wantsReport(),
         async *subscribe(signal: AbortSignal): AsyncIterable<View> {
           await new Promise((resolve) => signal.addEventListener('abort', resolve));
         },

@@ -16,7 +16,7 @@ async function watching(role: AgentRole) {
   const listeners = new Set<() => void>();
   const answer = <T>(does: boolean, value: T): Promise<T> =>
     does ? Promise.resolve(value) : Promise.reject(new Error('no answer'));
-  const admin: Pick<MysqldAdmin, 'probe' | 'channel' | 'ping' | 'reset' | 'onStopsListening'> = {
+  const admin: Pick<MysqldAdmin, 'probe' | 'regularProbe' | 'channel' | 'ping' | 'reset' | 'onStopsListening'> = {
     reset: () => {},
     onStopsListening: (listener) => {
       listeners.add(listener);
@@ -26,6 +26,7 @@ async function watching(role: AgentRole) {
       mysqld.probed += 1;
       return answer(mysqld.probes, mysqld.answer);
     },
+    regularProbe: (withChannel, known) => Promise.all([admin.probe(), withChannel ? admin.channel() : known]),
     channel: async () => {
       mysqld.channelReads += 1;
       return null;

@@ -55,6 +55,12 @@ class FakeBinlogsvr {
         if (self.logEnd === null) throw new PhxError('NO_QUORUM', 'no majority answered');
         return view({ node: address.id, gtidSet: self.logEnd });
       },
+      async logPosition(ms) {
+        return (await this.barrier(ms)).gtidSet;
+      },
+      drained: async () => {},
+      sessionStates: async () => [],
+      signOfLife: unused,
       compareTail: unused,
       prefixHoles: unused,
       report: unused,
