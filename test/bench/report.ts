@@ -32,14 +32,23 @@ const CPU_COLUMNS: Readonly<Record<string, RegExp>> = {
   'the rest': /^(supervisor|monitor)/,
 };
 
-const SHORT_PARTS = [machineText, stolenTimeText, ratioTable, faultTable];
+const SHORT_PARTS = [machineText, stolenTimeText, speedTable, cpuTable, medianFaultTable];
+const ALL_PARTS = [
+  machineText,
+  stolenTimeText,
+  speedTable,
+  cpuTable,
+  faultTable,
+  detailTable,
+  lossTable,
+  releaseTables,
+];
 
-/** Has one figure for each run and set-up. */
+/** Has one figure in each cell. */
 export const shortReport = (results: Results): string => joined(SHORT_PARTS.map((part) => part(results)));
 
 /** Has all figures, and ends with the ratios to the release. */
-export const report = (results: Results): string =>
-  joined([...SHORT_PARTS, detailTable, lossTable, releaseTables].flatMap((part) => part(results)));
+export const report = (results: Results): string => joined(ALL_PARTS.flatMap((part) => part(results)));
 
 const joined = (parts: readonly string[]): string => parts.filter((part) => part !== '').join('\n\n');
 const titleOf = (rig: string): string => rigNamed(rig).title;
@@ -84,26 +93,41 @@ const isLatency = ({ rate, threads }: Run): boolean => rate !== undefined || thr
 const speedOf = (results: Results, rig: string, run: Run): readonly number[] =>
   roundsOf(results, rig, run)?.[isLatency(run) ? 'meanMs' : 'tps'] ?? [];
 
-function ratioTable(results: Results): string {
+function speedTable(results: Results): string {
   const { plan } = results;
+  const compared = plan.rigs.includes(BASE) ? plan.rigs.filter((rig) => rig !== BASE) : [];
   const speed = (rig: string, run: Run): string => {
-    const [figure, base] = [median(speedOf(results, rig, run)), median(speedOf(results, BASE, run))];
+    const figure = median(speedOf(results, rig, run));
     if (Number.isNaN(figure)) return '';
-    const ratio = Number.isNaN(base) || rig === BASE ? '' : ` (${times(figure, base)})`;
-    return `${isLatency(run) ? `${millis(figure)} ms` : `${whole(figure)}/s`}${ratio}`;
+    return isLatency(run) ? `${millis(figure)} ms` : `${whole(figure)}/s`;
   };
-  const cpu = (rig: string, task: Run | 'idle'): string => {
-    const [all, own] = [median(cpuMsOf(results, rig, task)), median(cpuMsOf(results, rig, task, OWN_ROLES))];
-    return Number.isNaN(all) ? '–' : `${millis(all)}${own > 0 ? ` (${millis(own)})` : ''}`;
+  const ratio = (rig: string, run: Run): string => {
+    const [figure, base] = [median(speedOf(results, rig, run)), median(speedOf(results, BASE, run))];
+    return Number.isNaN(figure) || Number.isNaN(base) ? '' : times(figure, base);
   };
-  const rows = shownTasks(results).map((task) => [
+  const rows = shownRuns(results).map((run) => [
+    titleOfRoundTrip(plan, run.rttMs),
+    titleOfTask(run),
+    ...plan.rigs.map((rig) => speed(rig, run)),
+    ...compared.map((rig) => ratio(rig, run)),
+  ]);
+  const titles = [...plan.rigs.map(titleOf), ...compared.map((rig) => `${titleOf(rig)} ÷ ${BASE}`)];
+  return table(['round trip', 'mean latency or throughput', ...titles], rows);
+}
+
+function cpuTable(results: Results): string {
+  const { plan } = results;
+  const tasks = shownTasks(results);
+  const ours = plan.rigs.filter((rig) => tasks.some((task) => median(cpuMsOf(results, rig, task, OWN_ROLES)) > 0));
+  const cellOf = (values: readonly number[]): string => (median(values) > 0 ? millis(median(values)) : '');
+  const rows = tasks.map((task) => [
     titleOfRoundTrip(plan, task === 'idle' ? plan.faultRttMs : task.rttMs),
     titleOfTask(task),
-    ...plan.rigs.map((rig) => (task === 'idle' ? '' : speed(rig, task))),
-    plan.rigs.map((rig) => cpu(rig, task)).join(' / '),
+    ...plan.rigs.map((rig) => cellOf(cpuMsOf(results, rig, task))),
+    ...ours.map((rig) => cellOf(cpuMsOf(results, rig, task, OWN_ROLES))),
   ]);
-  const cpuTitle = 'processor ms per transaction on all nodes (without mysqld), in the same order';
-  return table(['round trip', 'mean latency or throughput (× semi-sync)', ...plan.rigs.map(titleOf), cpuTitle], rows);
+  const titles = [...plan.rigs.map(titleOf), ...ours.map((rig) => `${titleOf(rig)} without mysqld`)];
+  return table(['round trip', 'processor ms per transaction on all nodes', ...titles], rows);
 }
 
 /** The title of a figure, and its values for a rig in each round. */
@@ -135,13 +159,17 @@ function faultLines(results: Results): readonly Line[] {
   ];
 }
 
-function faultTable(results: Results): string {
+function medianFaultTable(results: Results): string {
+  return faultTable(results, 'median', (values) => (values.length === 0 ? '' : whole(median(values))));
+}
+
+function faultTable(results: Results, heading = 'median (least–most)', cellOf = withSpread): string {
   const lines = faultLines(results);
   const rigs = results.plan.rigs.filter((rig) => lines.some(([, valuesOf]) => valuesOf(rig).length > 0));
   const rows = lines
     .filter(([, valuesOf]) => rigs.flatMap(valuesOf).length > 0)
-    .map(([title, valuesOf]) => [title, ...rigs.map((rig) => withSpread(valuesOf(rig)))]);
-  return table(['median (least–most)', ...rigs.map(titleOf)], rows);
+    .map(([title, valuesOf]) => [title, ...rigs.map((rig) => cellOf(valuesOf(rig)))]);
+  return table([heading, ...rigs.map(titleOf)], rows);
 }
 
 /** Returns a table for each other build of ours that ran beside the release. */

@@ -213,9 +213,11 @@ describe('the report', () => {
     );
 
   test('a fixed rate and a lone client are compared by latency, and many clients by throughput', () => {
-    expect(beside(STEADY)).toContain('| 4 ms | insert, 600 a second, 64 clients |  | 15.0 ms (1.50×) | 10.0 ms |  |');
-    expect(beside(ALONE)).toContain('| 4 ms | insert, one client |  | 15.0 ms (1.50×) | 10.0 ms |  |');
-    expect(beside(CROWD)).toContain('| 4 ms | insert, 200 clients |  | 1,500/s (3.00×) | 500/s |  |');
+    expect(beside(STEADY)).toContain(
+      '| 4 ms | insert, 600 a second, 64 clients |  | 15.0 ms | 10.0 ms |  |  | 1.50× |  |',
+    );
+    expect(beside(ALONE)).toContain('| 4 ms | insert, one client |  | 15.0 ms | 10.0 ms |  |  | 1.50× |  |');
+    expect(beside(CROWD)).toContain('| 4 ms | insert, 200 clients |  | 1,500/s | 500/s |  |  | 3.00× |  |');
   });
 
   test('every run has its mean and p99 latency, its throughput and the lag of its replicas', () => {
@@ -272,8 +274,9 @@ describe('the report', () => {
     cpSync(new URL('../../../docs/PERFORMANCE.md', import.meta.url), file);
     publish(wholeRun, 'rows', root);
     const tables = /from here -->.*<!-- to here/s.exec(readFileSync(file, 'utf8'))?.[0];
-    expect(tables).toContain('| one idle second |  |  |  | 90.0 (40.0) / – / – |');
-    expect(tables).toContain('| insert, 200 clients | 1,200/s |  |  | 2.00 / – / – |');
+    expect(tables).toContain('| one idle second | 90.0 |  |  | 40.0 |');
+    expect(tables).toContain('| insert, 200 clients | 1,200/s |  |  |  |  |');
+    expect(tables).toContain('| insert, 200 clients | 2.00 |  |  |  |');
     expect(tables).toContain("master's mysqld | 420 |");
     expect(tables).not.toMatch(/release|switchover|999|3000 a second/);
     expect(readFileSync(join(root, 'docs/latency.svg'), 'utf8')).toContain('PhxSQL, 3000 a second: 7 ms');
