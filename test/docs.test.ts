@@ -10,7 +10,7 @@ import { DOCUMENTS, FOLDER_PAGES } from './support/documents.ts';
 import { projectFiles } from './support/project-files.ts';
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url));
-const PAGES = [...DOCUMENTS, ...FOLDER_PAGES, 'CHANGELOG.md'];
+const PAGES = [...DOCUMENTS, ...FOLDER_PAGES, 'CHANGELOG.md', 'RELEASING.md', '.github/SECURITY.md'];
 const FILES = projectFiles();
 const SOURCES = FILES.filter((file) => file.endsWith('.ts'));
 
@@ -76,4 +76,16 @@ it('the README is at most 6 KB and links to every page', () => {
   const readme = read('README.md');
   expect(Buffer.byteLength(readme)).toBeLessThanOrEqual(6000);
   expect(DOCUMENTS.filter((file) => file !== 'README.md' && !readme.includes(`](${file})`))).toEqual([]);
+});
+
+it('the index of the manual links to every page', () => {
+  const index = read('docs/README.md');
+  const pages = DOCUMENTS.filter((file) => !file.endsWith('README.md'));
+  expect(pages.filter((file) => !index.includes(`](${relative('docs', file)})`))).toEqual([]);
+});
+
+it('the nightly workflow runs every share of the full tier', () => {
+  const length = Number(/^SHARES=(\d+)$/m.exec(read('.ci/run'))?.[1]);
+  const shares = Array.from({ length }, (_, i) => i + 1);
+  expect(read('.github/workflows/nightly.yml')).toContain(`share: [${shares.join(', ')}]`);
 });
