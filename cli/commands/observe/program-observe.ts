@@ -7,6 +7,7 @@ import type { DoctorOptions } from './doctor.ts';
 import type { EventsOptions } from './events.ts';
 import type { LogsOptions } from './logs.ts';
 import type { QuorumOptions } from './quorum-read.ts';
+import type { ReportOptions } from './report.ts';
 import type { SessionsOptions } from './sessions.ts';
 import type { WatchOptions } from './watch.ts';
 
@@ -137,6 +138,20 @@ Examples:
 `,
     )
     .action(async (flags: DoctorOptions) => (await import('./doctor.ts')).doctor(flags));
+  withWhere(program.command('report').description('write an archive for a bug report, without secrets or row values'))
+    .option('--out <file>', 'the file to create, or - for stdout (default: phxsql-report-TIME.tar.gz)')
+    .addHelpText(
+      'after',
+      `
+The archive holds versions, status, doctor, recent events, settings and the logs of this host. The cluster may be down.
+The command lists what it has put in and what it has left out, and uploads nothing. See docs/REPORT.md.
+Exit status: 0 if the archive was written, even if parts of it are missing.
+
+Examples:
+  phxsql report
+`,
+    )
+    .action(async (flags: ReportOptions) => (await import('./report.ts')).writeReport(flags));
   const log = program.command('log').description('control how much the nodes log');
   withWhere(
     log

@@ -24,6 +24,11 @@ const RUN_ELSEWHERE: readonly RunElsewhere[] = [
     commands: /^(?:sudo )?(?:apt|apt-get|dpkg|dnf|rpm|tar|systemctl|ansible-playbook) /,
     why: 'The tests of the package and of the Ansible role install it in containers.',
   },
+  {
+    pages: /./,
+    commands: /^phxsql report$/,
+    why: 'report.test.ts runs it on a cluster with planted secrets.',
+  },
 ];
 
 /** @param page a path relative to the root of the checkout */
