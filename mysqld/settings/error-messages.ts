@@ -15,13 +15,13 @@ export const REMEDY_MARK = ' -- PhxSQL: ';
 const REMEDIES: ReadonlyMap<string, string> = new Map([
   [
     'Access denied; you need (at least one of) the %-.128s privilege(s) for this operation',
-    'Even root lacks the privileges that could bypass replication. Load dumps and run FLUSH LOGS on the ' +
-      'statement-aware port (54323 by default). For SET GLOBAL run phxsql config set, and for PURGE run phxsql disk ' +
+    'If root gets this error too, the privilege could bypass replication. Root can load dumps and run FLUSH LOGS on ' +
+      'the statement-aware port (54323 by default). For SET GLOBAL run phxsql config set, and for PURGE run phxsql disk ' +
       'free. See "Restricted statements" in MYSQL.md.',
   ],
   [
     'You are not owner of thread %lu',
-    'As root, use CALL mysql.phxsql_kill(ID) or CALL mysql.phxsql_kill_query(ID), or the statement-aware port.',
+    'As root, use CALL mysql.phxsql_kill(ID) or CALL mysql.phxsql_kill_query(ID) on the server that showed you the ID.',
   ],
   [
     'Storage engine %s is disabled (Table creation is disallowed).',
@@ -34,8 +34,8 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
   ],
   [
     'The MySQL server is running with the %s option so it cannot execute this statement',
-    'Send writes to a read-write port. If that refuses them, run phxsql status. In place of files on the server, use ' +
-      'LOAD DATA LOCAL or the output of your client.',
+    'Send writes to a read-write port. If that refuses them, the disks may be nearly full: run phxsql status. ' +
+      'In place of files on the server, use LOAD DATA LOCAL or the output of your client.',
   ],
 ]);
 

@@ -14,6 +14,10 @@ const SCOPES = 'GLOBAL|PERSIST|PERSIST_ONLY|SESSION|LOCAL';
 const TARGET = new RegExp(`^(?:(${SCOPES}) |(@ @ )(?:(${SCOPES}) \\. )?)?(\\w+(?: \\. \\w+)?) (?:: )?= `);
 const LOG_BIN_REMEDY =
   'Every change has to reach the other nodes. Remove this statement, or load the file with phxsql import.';
+const EXPRESSION_REMEDY =
+  'Compute the value with SELECT, and give it to phxsql config set, which changes it on all nodes.';
+const SYSTEM_TABLES_REMEDY =
+  "This dump would replace the cluster's own accounts in the schema mysql. Load it with phxsql import.";
 
 type Assignment = Readonly<{ name: string; isGlobal: boolean; value: readonly Token[]; text: string }>;
 
@@ -23,6 +27,7 @@ export async function set(refused: Refused): Promise<Verdict> {
   const all = assignmentsIn(refused);
   const calls: string[] = [];
   const others: string[] = [];
+  const commands: string[] = [];
   for (const assignment of all) {
     const { name, isGlobal, text } = assignment;
     const hasProcedure = !isGlobal && Object.hasOwn(SESSION_VARIABLES, name);
@@ -34,11 +39,18 @@ export async function set(refused: Refused): Promise<Verdict> {
     const present = await evaluate(refused, `@@${isGlobal ? 'GLOBAL' : 'SESSION'}.${name}`);
     const isOnlyOne = all.filter((other) => other.name === name && other.isGlobal === isGlobal).length === 1;
     if (isOnlyOne && wanted !== null && present !== null && isSameValue(wanted, present)) continue;
-    if (isGlobal) return { remedy: globalRemedy(assignment, wanted) };
+    if (isGlobal) {
+      const reason = refusalOf(name, wanted ?? '');
+      if (reason !== null) return { remedy: `${name} cannot be changed (${reason}). Remove this statement.` };
+      if (wanted === null && keysOf(assignment.value) !== 'DEFAULT') return { remedy: EXPRESSION_REMEDY };
+      commands.push(configCommand(name, wanted));
+      continue;
+    }
     if (name === 'sql_log_bin') return { remedy: LOG_BIN_REMEDY };
     if (!hasProcedure || wanted === null) return null;
     calls.push(`CALL mysql.phxsql_set_session(${literal(name)}, ${literal(wanted)})`);
   }
+  if (commands.length > 0) return { remedy: `To change it on all nodes, run: ${commands.join(' && ')}` };
   if (others.length === all.length) return null;
   // The other assignments run last, and must not see the new values, as in `SET @old = @@x, x = 0`.
   const saving = others.filter((text) => /^@\w+\s*:?=\s*@@[\w.]+$/.test(text));
@@ -54,6 +66,10 @@ export async function set(refused: Refused): Promise<Verdict> {
 /** Nobody has chosen the lines that mysqldump writes by default. The author of any other may rely on them. */
 async function inDump(refused: Refused): Promise<Verdict> {
   const keys = keysOf(refused.tokens).replaceAll(' ', '');
+  // mysqldump writes this line only if the dump has the schema mysql.
+  const stopsStatistics = keys === 'SETGLOBALINNODB_STATS_AUTO_RECALC=OFF';
+  if (stopsStatistics && (await evaluate(refused, '@OLD_INNODB_STATS_AUTO_RECALC')) !== null)
+    return { remedy: SYSTEM_TABLES_REMEDY };
   const turnsOff = keys === 'SET@@SESSION.SQL_LOG_BIN=0';
   const turnsOn = keys === `SET@@SESSION.SQL_LOG_BIN=${SAVED}`;
   if (!turnsOff && !turnsOn && !keys.startsWith("SET@@GLOBAL.GTID_PURGED='")) return null;
@@ -100,11 +116,8 @@ function isSameValue(wanted: string, present: string): boolean {
   return wanted === present || (/^[\w,-]+$/.test(present) && members(wanted) === members(present));
 }
 
-function globalRemedy({ name, value }: Assignment, wanted: string | null): string {
-  const reason = refusalOf(name, wanted ?? '');
-  if (reason !== null) return `${name} cannot be changed (${reason}). Remove this statement.`;
+/** `value` is null for the default. */
+function configCommand(name: string, value: string | null): string {
   const option = `mysqld.${name === 'time_zone' ? 'default_time_zone' : name}`;
-  const command =
-    keysOf(value) === 'DEFAULT' ? `unset ${option}` : `set ${shellWord(`${option}=${wanted ?? 'VALUE'}`)}`;
-  return `To change it on all nodes, run: phxsql config ${command}`;
+  return `phxsql config ${value === null ? `unset ${option}` : `set ${shellWord(`${option}=${value}`)}`}`;
 }

@@ -45,6 +45,13 @@ describe('a refusal', () => {
     ['split', 'SET @a = 1, sql_log_bin = 0', 1227, /Remove this statement/],
     ['split', "SET @@GLOBAL.GTID_PURGED='+3e11fa47-71ca-11e1-9e33-c80aa9429562:1'", 1227, /cannot be changed/],
     ['split', 'SET GLOBAL max_connections = 6000, wait_timeout = 2*30', 1227, /config set mysqld.wait_timeout=60$/],
+    [
+      'split',
+      'SET GLOBAL slow_query_log = ON, long_query_time = 0.5',
+      1227,
+      /slow_query_log=ON && .*long_query_time=0.5$/,
+    ],
+    ['split', 'SET GLOBAL wait_timeout = (SELECT 5)', 1227, /Compute the value/],
     ['split', 'SET GLOBAL wait_timeout = DEFAULT', 1227, /config unset mysqld.wait_timeout$/],
     ['split', 'CREATE TABLE x (a INT) ROW_FORMAT=FIXED', 1031, /option$/],
   ] as const)('on port %s of %s has the right text', async (port, sql, errno, text) => {
@@ -153,6 +160,10 @@ describe('on the statement-aware port', () => {
     const input = `${dump}\nSELECT 'loaded'; SET @@SESSION.SQL_LOG_BIN= 0;`;
     const load = spawnSync(client[0]!, [...client.slice(1), ...login, '--show-warnings', 'copy'], { env, input });
     expect(`${load.stdout}${load.stderr}`).toMatch(/This dump is replicated.*loaded.*ERROR 1227/s);
+    const all = execFileSync(dumper!, [...prefix, ...login, '--all-databases', '--where=0'], { env, stdio: 'pipe' });
+    const head = all.subarray(0, all.indexOf('CREATE DATABASE'));
+    const refused = spawnSync(client[0]!, [...client.slice(1), ...login], { env, input: head });
+    expect(String(refused.stderr)).toMatch(/own accounts.*phxsql import/);
     for (const { id } of (await cluster.converged()).nodes)
       expect(await cluster.adminQuery(id, 'TABLE copy.dumped')).toEqual([{ a: 7 }]);
   });
