@@ -151,6 +151,7 @@ export class NodeServices {
         return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
       },
       suspects,
+      isFuller: (node) => this.#fullDisks.isFuller(node),
       succession: this.#succession,
       drainer: this.drainer,
       orders: {

@@ -15,7 +15,7 @@ import type {
   CommandNote,
   DiskReport,
   Drained,
-  DropTableRequest,
+  DropTablesRequest,
   HoldLogRequest,
   HoldReply,
   HoldRequest,
@@ -214,8 +214,8 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return this.#call(this.#admin, 'disks', { free }, timeoutMs);
   }
 
-  async dropTable(request: DropTableRequest, timeoutMs: number): Promise<void> {
-    await this.#call(this.#admin, 'dropTable', request, timeoutMs);
+  async dropTables(request: DropTablesRequest, timeoutMs: number): Promise<void> {
+    await this.#call(this.#admin, 'dropTables', request, timeoutMs);
   }
 
   async processList(timeoutMs: number): Promise<readonly MysqlSession[]> {

@@ -241,7 +241,7 @@ export type DiskStatus = Readonly<{
 }>;
 export type TableSize = Readonly<{ name: string; bytes: number }>;
 export type DiskReport = Readonly<{ disks: readonly DiskStatus[]; largestTables: readonly TableSize[] }>;
-export type DropTableRequest = Message<Wire.DropTableRequest>;
+export type DropTablesRequest = Message<Wire.DropTablesRequest>;
 
 export type NodeStatus = Message<
   Wire.NodeStatus,
@@ -339,7 +339,7 @@ export interface NodeToolClient {
   /** Lists the clients' sessions on the node's mysqld. It throws as `proxySessions` does. */
   processList(timeoutMs: number): Promise<readonly MysqlSession[]>;
   disks(free: boolean, timeoutMs: number): Promise<DiskReport>;
-  dropTable(request: DropTableRequest, timeoutMs: number): Promise<void>;
+  dropTables(request: DropTablesRequest, timeoutMs: number): Promise<void>;
   /** Returns a page of the node's log files as JSON (node/log-reader.ts). */
   logs(request: LogsRequest, timeoutMs: number): Promise<string>;
 }

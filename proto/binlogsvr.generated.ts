@@ -375,13 +375,17 @@ export interface Drained {
 export interface DrainedReply {
 }
 
-export interface DropTableReply {
+export interface DropTablesReply {
 }
 
-export interface DropTableRequest {
+export interface DropTablesRequest {
+  'tables': (DroppedTable)[];
+  'truncate': (boolean);
+}
+
+export interface DroppedTable {
   'schema': (string);
   'table': (string);
-  'truncate': (boolean);
 }
 
 export interface EndHoldReply {

@@ -20,7 +20,7 @@ import type {
   AgentReport,
   CommandNote,
   DiskReport,
-  DropTableRequest,
+  DropTablesRequest,
   HoldLogRequest,
   HoldReply,
   HoldRequest,
@@ -115,7 +115,7 @@ export type DiskTools = Readonly<{
   last: () => DiskReport;
   measure: () => Promise<DiskReport>;
   free: () => Promise<void>;
-  dropTable: (request: DropTableRequest) => Promise<void>;
+  dropTables: (request: DropTablesRequest) => Promise<void>;
 }>;
 
 /** The operator tools that the enclosing process provides. */
@@ -250,8 +250,8 @@ export function registerRpc(
       if (free) await diskToolsOf(tools).free();
       return diskToolsOf(tools).measure();
     }),
-    dropTable: unary('administrators', async (request: DropTableRequest) => {
-      await diskToolsOf(tools).dropTable(request);
+    dropTables: unary('administrators', async (request: DropTablesRequest) => {
+      await diskToolsOf(tools).dropTables(request);
       return {};
     }),
     events: unary('members', async ({ since, max }: { since: number; max: number }) => ({

@@ -44,6 +44,10 @@ export class FullDisks {
     else this.#rooms.delete(node);
   }
 
+  isFuller(node: number): boolean {
+    return this.#rooms.get(node) === 'full' && this.#rooms.get(this.#port.self) !== 'full';
+  }
+
   /** Takes each report of this node's agent. */
   reported({ room, role, refusesWrites, stopping }: AgentReport): void {
     const { self, state, clock } = this.#port;

@@ -17,6 +17,8 @@ export type SuccessorFacts = Readonly<{
   chosenUpTo: number;
   /** Its answer about taking over; null if it gave none, and absent if it was not asked. */
   word?: SuccessorSays | null;
+  /** It would refuse writes, because its disk is nearly full. So it is chosen last. */
+  isFull?: boolean;
 }>;
 
 /** A successor may lack this many log entries when it is chosen. It gets them before it becomes master. */
@@ -58,7 +60,7 @@ export function chooseSuccessor(
       faults.push(`node ${member.node} is ${Math.round(word.lagMs)} ms behind`);
     else able.push({ member, has: word?.executed ?? has });
   }
-  const rank = (member: Member): number => (electionOf(member) === 'prefer' ? 0 : 1);
+  const rank = (member: Member): number => (factsOf(member).isFull ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
   able.sort((a, b) => rank(a.member) - rank(b.member) || b.has - a.has || a.member.node - b.member.node);
   const best = able[0];
   if (best !== undefined) return { node: best.member.node };

@@ -61,6 +61,8 @@ export type SwitchoverPort = Readonly<{
   peer: (node: NodeId, storeId: string) => Readonly<{ connected: boolean; chosenUpTo: number }>;
   agent: () => AgentReport | null;
   suspects: () => readonly Suspect[];
+  /** That node's disk is nearly full, and the master's is not. */
+  isFuller: (node: number) => boolean;
   succession: Succession;
   drainer: Drainer;
   orders: SwitchoverOrders;
@@ -185,6 +187,8 @@ export class Switchover {
     const membership = memberAt(state(), to);
     if (membership === undefined) throw refused(`node ${to} is not a member of the cluster`);
     if (!isElectable(membership)) throw refused(`node ${to} is ${unelectable(membership)}`);
+    if (this.#p.isFuller(to) && !this.#isForced)
+      throw refused(`node ${to} would refuse writes, because its disk is nearly full; free some space there first`);
     return nodeId(to);
   }
 
@@ -200,6 +204,7 @@ export class Switchover {
         ({ node, storeId }) => ({
           ...peer(node, storeId),
           word: succession.wordOf(node, epoch),
+          isFull: this.#p.isFuller(node),
         }),
         suspects(),
       );

@@ -26,7 +26,9 @@ export function judgeStatus(
   }));
   return [
     ...problems,
-    ...(status.master === null ? [] : [ok('master', status.master, 'is the master and accepts writes')]),
+    ...(status.master === null || status.writesRefused
+      ? []
+      : [ok('master', status.master, 'is the master and accepts writes')]),
     ...status.nodes.filter(({ serving }) => serving).map(({ id }) => ok('service', id, 'is in service')),
     ...(status.activity ?? []).map(({ text, remedy }) =>
       remedy === '' ? ok('activity', 0, text) : warning('activity', 0, `on the master, ${text}`, remedy),

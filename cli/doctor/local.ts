@@ -43,7 +43,7 @@ export function judgeSpace(node: number, path: string, freeBytes: number, sizeBy
   const what = `${(freeBytes / GIB).toFixed(1)} GiB (${Math.round(part * 100)} %) free under ${path}`;
   const space = { freeBytes, sizeBytes };
   if (freeBytes < reserveBytes(space)) {
-    const remedy = 'Free some space, or the node will go out of service. `phxsql disk show` says what uses it.';
+    const remedy = 'Free some space, because a node cannot serve on a full disk. `phxsql disk show` says what uses it.';
     return fault('disk', node, what, remedy);
   }
   if (part < FREE_PART_MIN || isLow(space))

@@ -12,7 +12,7 @@ import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { DiskUpkeep } from './disk-upkeep.ts';
 import { deleteLeftovers } from './leftovers.ts';
-import { dropTable, largestTables } from './tables.ts';
+import { dropTables, largestTables } from './tables.ts';
 
 const STATEMENT_MS_MAX = 600_000;
 const SURVEY_MS_MAX = 10_000;
@@ -54,8 +54,8 @@ export function startDiskTools(config: NodeConfig, services: NodeServices, log: 
       await services.replicatedLog.retention.purger.purgeNow();
       if (serves()) await inSession(STATEMENT_MS_MAX, purgeAllBinlogs);
     },
-    dropTable: async (request) => {
-      await inSession(STATEMENT_MS_MAX, (query) => dropTable(query, request, services.view()));
+    dropTables: async (request) => {
+      await inSession(STATEMENT_MS_MAX, (query) => dropTables(query, request, services.view()));
       await upkeep.measure(true).catch(() => {}); // The next status must not name that table.
     },
   };

@@ -89,6 +89,6 @@ export function lowDiskAdvice({ disks = [] }: NodeDisks, where: string): readonl
     what: `has only ${freeText(disk)} free under ${disk.path}`,
     next: disk.isTemporary
       ? 'That is its tmpdir, so large sorts and transactions may fail. Free some space there.'
-      : `The disk counts as full below ${sizeText(reserveBytes(disk))}. Add space or drop data. \`phxsql disk show${where}\` says what uses it.`,
+      : `The disk counts as full below ${sizeText(reserveBytes(disk))}, and then until ${sizeText(resumeBytes(disk))} are free. Add space or drop data. \`phxsql disk show${where}\` says what uses it.`,
   }));
 }

@@ -51,7 +51,7 @@ export async function dropTables(
   names: readonly string[],
   flags: DiskOptions,
 ): Promise<void> {
-  const tables = names.map((name) => ({ name, ...oneTable(name) }));
+  const tables = names.map(oneTable);
   const loss = `All nodes will lose all rows of ${names.join(', ')}.`;
   if (!flags.yes && !(isAtTerminal() && (await isConfirmed(`${loss} Go on?`)))) {
     throw new PhxError('CANCELLED', 'Nothing was changed.', { hint: `Add --yes to confirm. ${loss}` });
@@ -67,14 +67,15 @@ export async function dropTables(
   const address = rpcAddress({ host: master.rpc.host, rpc: master.rpc.port });
   await using client = createBinlogsvrClient(address, source.security, master.id);
   const done = verb === 'drop' ? 'dropped' : 'truncated';
-  for (const { name, schema, table } of tables) {
-    await client.dropTable({ schema, table, truncate: verb === 'truncate' }, WORK_MS_MAX).catch((error: unknown) => {
-      if (error instanceof PhxError && error.code === 'MEMBER_REFUSED')
-        throw new PhxError(error.code, `${name} was not ${done}. ${error.message}`);
-      throw new PhxError('UNAVAILABLE', `It is not known whether ${name} was ${done}: ${reasonOf(error)}`);
+  await client.dropTables({ tables, truncate: verb === 'truncate' }, WORK_MS_MAX).catch((error: unknown) => {
+    const reason = reasonOf(error).replace(`dropTables at ${address}: `, '');
+    if (error instanceof PhxError && error.code === 'MEMBER_REFUSED')
+      throw new PhxError(error.code, `Nothing was ${done}. ${reason}`);
+    throw new PhxError('UNAVAILABLE', `It is not known which tables were ${done}: ${reason}`, {
+      hint: 'Run the command again.',
     });
-    await print(`${name} was ${done}.`);
-  }
+  });
+  await print(names.map((name) => `${name} was ${done}.`).join('\n'));
   if (status.writesRefused) await print(`\`phxsql status${whereFlag(flags)}\` shows whether writes have resumed.`);
   process.exit(0);
 }
@@ -86,5 +87,7 @@ function oneTable(text: string): TableName {
   } catch {
     // That error's hint is about searches, which take wildcards.
   }
-  throw new PhxError('CONFIG_INVALID', `'${text}' does not name one table.`, { hint: 'Write it as shop.orders.' });
+  throw new PhxError('CONFIG_INVALID', `'${text}' does not name one table.`, {
+    hint: "Write it as shop.orders, or as 'shop.`a.b`' if a name contains a dot.",
+  });
 }

@@ -29,7 +29,8 @@ Example:
       .addHelpText(
         'after',
         `
-It runs ${verb.toUpperCase()} TABLE on the master, so all nodes lose those rows. It stops at the first table that fails.
+It runs ${verb.toUpperCase()} TABLE on the master, so all nodes lose those rows.
+It changes nothing if a table is missing or in use, or if a table that you have not named refers to it by a foreign key.
 
 Example:
   phxsql disk ${verb} shop.old_visits --yes

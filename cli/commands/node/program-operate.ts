@@ -36,7 +36,10 @@ export function addSwitchoverCommand(program: Command): void {
       drainTime,
     )
     .option('--warm', "first read the indexes that the master caches into the next master's buffer pool")
-    .option('--force', 'switch over even if the master may hold writes that are not in the log; it keeps its data')
+    .option(
+      '--force',
+      'switch over even to a full disk, or if the master may hold writes that are not in the log; it keeps its data',
+    )
     .option('--timeout <seconds>', 'give up after this long, not counting the warming and the drain', integer, 10)
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', "a node's configuration file, instead of --dir")

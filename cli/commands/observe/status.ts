@@ -24,7 +24,7 @@ const ASKING_MS_MIN = 400;
 /** The time for a second poll, if this machine was too busy for the first. */
 const BUSY_MS_MAX = 5000;
 
-/** `phxsql status`: exits with 0 if there is a master, and with 1 if there is none. */
+/** `phxsql status`: exits with 0 if a master accepts writes, and with 1 otherwise. */
 export async function showStatus(flags: StatusOptions): Promise<void> {
   const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 }, systemClock);
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
@@ -37,7 +37,7 @@ export async function showStatus(flags: StatusOptions): Promise<void> {
   if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
   else await print(statusText(shown, paintFor(process.stdout), where));
   // Connections to nodes that are down would keep the process alive for a while.
-  process.exit(shown.master === null ? 1 : 0);
+  process.exit(shown.master === null || shown.writesRefused ? 1 : 0);
 }
 
 /** Returns how long this command has run or waited for a core. */

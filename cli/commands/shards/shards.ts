@@ -38,7 +38,7 @@ export async function showShards(path: string, flags: ShardsStatusOptions): Prom
   if (flags.json) await printJson({ shards });
   else await print(shardsText(shards));
   // Connections to nodes that are down would keep the process alive for a while.
-  process.exit(shards.every(({ status }) => status.master !== null) ? 0 : 1);
+  process.exit(shards.every(({ status }) => status.master !== null && !status.writesRefused) ? 0 : 1);
 }
 
 export async function writeEngineConfig(path: string, flags: ShardsConfigOptions): Promise<void> {

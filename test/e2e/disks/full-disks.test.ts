@@ -54,6 +54,8 @@ describe.runIf(canRun(SmallDisk.obstacle))('disks of 1 GiB', () => {
     const { id, rw } = await cluster.master();
     const replicas = (await cluster.replicas()).map((each) => each.id);
     await cluster.sql(rw, 'CREATE TABLE d.junk (id INT PRIMARY KEY) SELECT 1 AS id');
+    await cluster.sql(rw, 'CREATE TABLE d.child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES d.junk (id))');
+    await cluster.sql(rw, 'INSERT INTO d.child VALUES (1)');
     const locker = await cluster.connect(rw, 'd');
     locker.on('error', () => {});
     await locker.query('LOCK TABLES junk WRITE');
@@ -62,7 +64,11 @@ describe.runIf(canRun(SmallDisk.obstacle))('disks of 1 GiB', () => {
     expect(await cluster.status()).toMatchObject({ master: id, writesRefused: { nodes: replicas } });
     await expect(cluster.cli(['disk', 'truncate', 'd.junk'])).rejects.toThrow('Add --yes');
     await expect(cluster.cli(['disk', 'truncate', 'mysql.db', '--yes'])).rejects.toThrow('belongs to MySQL');
-    await cluster.cli(['disk', 'truncate', 'd.junk', '--yes']);
+    await expect(cluster.cli(['disk', 'truncate', 'd.junk', '--yes'])).rejects.toThrow('foreign key: d.child');
+    for (const verb of ['drop', 'truncate'])
+      await expect(cluster.cli(['disk', verb, 'd.child', 'd.typo', '--yes'])).rejects.toThrow('Nothing was');
+    expect(await cluster.adminQuery(id, 'TABLE d.child')).toHaveLength(1);
+    await cluster.cli(['disk', 'truncate', 'd.junk', 'd.child', '--yes']);
     expect(await cluster.adminQuery(id, 'TABLE d.junk')).toEqual([]);
     await fill(...replicas);
     await cluster.cli(['config', 'set', 'server.refuse_writes_when_full=false']);
@@ -76,6 +82,8 @@ describe.runIf(canRun(SmallDisk.obstacle))('disks of 1 GiB', () => {
     await expect.poll(() => fill(id).then(async () => (await cluster.status()).master ?? id), SOON).not.toBe(id);
     await expect.poll(small.tryWrite, SOON).toBe('written');
     await expect.poll(() => cluster.cli(['status']), SOON).toMatch(`Node ${id} has only`);
+    await fill(id);
+    await expect(cluster.cli(['switchover', `${id}`])).rejects.toThrow('would refuse writes');
     await small.expectAllUpdates();
   });
 });

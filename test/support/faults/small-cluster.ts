@@ -114,11 +114,14 @@ export class SmallCluster {
     await read();
     for (const { id } of nodes)
       expect(await cluster.adminQuery(id, 'SELECT COUNT(*) AS n FROM d.`big-one`')).toEqual([{ n: rows }]);
-    await expect
-      .poll(() => cluster.cli(['status']), { timeout: 30_000 })
-      .toMatch(/^Writes are refused.*tables: d.big-one/s);
+    const statusWithFailure = () =>
+      cluster.cli(['status']).then(
+        () => 'exit 0',
+        (error: { stdout: string }) => error.stdout,
+      );
+    await expect.poll(statusWithFailure, { timeout: 30_000 }).toMatch(/^Writes are refused.*tables: d.big-one/s);
     const shown = JSON.parse(await cluster.cli(['disk', 'show', '--json']));
-    console.log(await cluster.cli(['status']), await cluster.cli(['disk', 'show']));
+    console.log(await statusWithFailure(), await cluster.cli(['disk', 'show']));
     expect(await cluster.cli(['disk', 'drop', 'd.big-one', '--yes'])).toContain('d.big-one was dropped.');
     await expect.poll(this.tryWrite, { timeout: 30_000 }).toBe('written');
     await read();

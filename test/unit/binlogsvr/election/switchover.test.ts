@@ -97,6 +97,7 @@ class Trio {
     }
     this.service = new Switchover({
       suspects: () => this.suspects,
+      isFuller: () => false,
       self: nodeId(1),
       clock: this.clock,
       log: silentLogger,
