@@ -78,20 +78,21 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
     }
     await runInitScripts(server.login.socketPath, variables, stepFile);
     await convertToInnodb(server);
-    if ((await server.query('FLUSH PRIVILEGES').catch(() => null)) === null) {
+    if (await hasForeignGrantTables(server, node.agentAccount.user)) {
       say(
-        "A script has loaded the schema mysql of another version, so MySQL upgrades it. Root has that dump's password.",
+        "A script has loaded the schema mysql of another server, so MySQL upgrades it. Root has that dump's password.",
       );
       await server.stop();
       const upgrade = [...args, '--skip-log-bin', '--upgrade=FORCE'];
       await (await OfflineServer.start({ ...node, datadir, args: upgrade, withGrantTables: true })).stop();
       server = await OfflineServer.start({ ...node, datadir, args });
     }
-    for (const sql of [...GTIDS_ON, 'FLUSH PRIVILEGES']) await server.query(sql);
+    for (const sql of GTIDS_ON) await server.query(sql);
     const faults = serverFaults(await factsOf(server, GtidSet.EMPTY)).map(({ what, todo }) => `${what} (${todo})`);
     if (faults.length > 0) {
       throw new PhxError('MYSQL_UNSUITABLE', `A cluster cannot use what the scripts have made: ${faults.join('; ')}`);
     }
+    await server.query('FLUSH PRIVILEGES');
     // The account stays, because it is the definer of the scripts' views and routines.
     await server.query("ALTER USER IF EXISTS 'root'@'localhost' ACCOUNT LOCK");
     // Root loses the same privileges in every cluster, so only the other accounts are reported.
@@ -106,6 +107,12 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
     await server.kill();
     await rm(datadir, { recursive: true, force: true });
   }
+}
+
+/** A dump of all databases replaces the grant tables, and so removes the account of this session. */
+async function hasForeignGrantTables(server: OfflineServer, user: string): Promise<boolean> {
+  if ((await server.query(`SELECT 1 FROM mysql.user WHERE user = ${sqlText(user)}`)).length === 0) return true;
+  return (await server.query('FLUSH PRIVILEGES').catch(() => null)) === null;
 }
 
 /** A MERGE table comes first, because it can read only MyISAM tables. */
