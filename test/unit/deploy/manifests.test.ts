@@ -106,6 +106,7 @@ describe('the Kubernetes manifest', () => {
 });
 
 describe('the compose files', () => {
+  const dataVolume = (id: number) => `\${PHXSQL_NODE${id}_DATA:-node${id}-data}:/var/lib/phxsql`;
   const three = parse(read('compose.yaml'), { merge: true }) as Compose;
   const five = parse(read('compose.five.yaml'), { merge: true }) as Compose;
   type Compose = Readonly<{
@@ -120,7 +121,7 @@ describe('the compose files', () => {
       const { volumes = [], ports = [] } = services[`node${id}`]!;
       expect(volumes).toEqual([
         `node${id}-keys:/etc/phxsql:ro`,
-        `node${id}-data:/var/lib/phxsql`,
+        dataVolume(id),
         'passwords:/passwords',
         'backups:/backups',
       ]);
@@ -145,7 +146,7 @@ describe('the compose files', () => {
     expect(made).toEqual([
       'setup:/setup',
       'passwords:/passwords',
-      'node1-data:/var/lib/phxsql',
+      dataVolume(1),
       ...[1, 2, 3, 4, 5].map((id) => `node${id}-keys:/setup/node-${id}`),
     ]);
     expect(three.services['setup']?.command).toContain('--hosts=node1,node2,node3');

@@ -90,7 +90,11 @@ describe('the holes that the agent closes while mysqld runs', () => {
   const AT_ATTACH = `${A}:1-17:34`;
 
   async function holesSeen(attached: boolean): Promise<string | undefined> {
-    const admin = { probe: async () => probe({ gtidExecuted: `${AT_ATTACH}:51` }), reset: () => {} };
+    const admin = {
+      probe: async () => probe({ gtidExecuted: `${AT_ATTACH}:51` }),
+      reset: () => {},
+      onStopsListening: (_: () => void) => () => {},
+    };
     const watch = new MysqldWatch({
       admin: admin as MysqldAdmin,
       clock: new HandClock(),

@@ -64,11 +64,13 @@ describe('the upkeep of an idle master', () => {
         lastCommit: { warning: async () => '' },
         checkedVersion: { isCurrent: async () => true, save: async () => {} },
         certificateStamp: async () => '',
+        disks: async () => [],
         binlog: { syncNewest: async () => void done.push('sync') },
         note: async (gtids: string) => void done.push(`note ${gtids}`),
         processes: { current: () => null },
       },
       admin: {
+        ownConnection: () => ({ run: async () => [], destroy: () => {} }),
         runInBackground: async (statements: readonly string[]) => {
           done.push(...statements.filter((sql) => sql.startsWith('FLUSH')));
           return [];

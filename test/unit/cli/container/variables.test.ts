@@ -15,6 +15,7 @@ test('each variable can come from a file, without its last line break', () => {
   }
   expect(readVariables(env)).toEqual({
     rootPassword: '# ROOT_PASSWORD',
+    hasEmptyPassword: false,
     database: '# DATABASE',
     user: '# USER',
     password: '# PASSWORD',
