@@ -564,3 +564,6 @@ int statfs64(const char *path, struct statfs64 *out) {
   out->f_bavail = out->f_bfree = (strtoull(mib, NULL, 10) << 20) / out->f_bsize;
   return 0;
 }
+
+/* Some builds of Node call this name. Both structures are the same on a 64-bit system. */
+int statfs(const char *path, struct statfs *out) { return statfs64(path, (struct statfs64 *)out); }
