@@ -44,7 +44,7 @@ import { ADOPTION_MARK, MYSQL_VOLUME, NODE_FOLDER } from './places.ts';
 const NODE_DIR = join(MYSQL_VOLUME, NODE_FOLDER);
 /** The files are collected here, so that the node's data directory appears complete. */
 const COLLECTED = join(NODE_DIR, 'mysql.adopting');
-const PERSISTED = 'mysqld-auto.cnf';
+export const PERSISTED = 'mysqld-auto.cnf';
 
 const LIMITED_ACCOUNTS_SQL = `SELECT CONCAT(user, '@', host) AS name FROM mysql.user
   WHERE account_locked = 'N' AND user NOT LIKE 'phxsql%' AND user NOT IN (SELECT user FROM mysql.user WHERE host = '%')`;

@@ -6,6 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { includedFiles } from '../../node/config/input/settings-file.ts';
 import { watchRollbacks } from '../../node/config/mysqld/last-good.ts';
+import { readText } from '../../node/config/secret-file.ts';
 import { hostMemoryBytes } from '../../node/config/server-schema.ts';
 import { runNode } from '../commands/node/node.ts';
 import { say } from '../output.ts';
@@ -31,7 +32,9 @@ const MEMORY_BYTES_MIN = 900 * 2 ** 20;
 export async function runContainerNode(args: readonly string[]): Promise<void> {
   const file = process.env['PHXSQL_CONFIG'] || CONFIG_FILE;
   const underCompose = process.env['PHXSQL_COMPOSE'] === 'node';
-  const isSingle = !underCompose && file === CONFIG_FILE && (!existsSync(file) || existsSync(SINGLE_DIR));
+  // A single node's own file remains in its container after return-volume.
+  const isOwnFile = (): boolean => existsSync(SINGLE_DIR) || readText(file).includes(`${SINGLE_DIR}/`);
+  const isSingle = !underCompose && file === CONFIG_FILE && (!existsSync(file) || isOwnFile());
   if (hostMemoryBytes() < MEMORY_BYTES_MIN)
     say('warning: a node needs 1 GiB of memory, and may be killed with less. Raise the limit of this container.');
   if (isSingle) await (await import('./single-node.ts')).prepareSingleNode(args);

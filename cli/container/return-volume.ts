@@ -16,7 +16,7 @@ import { sqlText } from '../../mysqld/sql-text.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { DirLock } from '../../node/process/dir-lock.ts';
 import { say } from '../output.ts';
-import { imageMysqld } from './adopt-volume.ts';
+import { imageMysqld, PERSISTED } from './adopt-volume.ts';
 import { CLEAN_STOP_MARK, DATA_DIR, MYSQL_VOLUME, OWN_VOLUME, RETURNING_DIR, SINGLE_DIR } from './places.ts';
 
 const LOGS = /^(binlog\.|relay[.-])/;
@@ -33,6 +33,11 @@ export async function returnVolume(): Promise<void> {
     if (!LOGS.test(entry.name) && (entry.isDirectory() || !entry.name.startsWith('phxsql_')))
       await rename(join(ready, entry.name), join(MYSQL_VOLUME, entry.name));
   }
+  if (existsSync(join(RETURNING_DIR, PERSISTED))) {
+    await rename(join(RETURNING_DIR, PERSISTED), join(MYSQL_VOLUME, PERSISTED));
+    say('The values of SET PERSIST from before the adoption apply again.');
+  }
+  say('The values of `phxsql config set` no longer apply, so give them to the mysql image as options.');
   // MySQL does not look into a hidden folder.
   const rest = join(MYSQL_VOLUME, `.phxsql-${Math.floor(clock.wall() / 1000)}`);
   await rename(RETURNING_DIR, rest);

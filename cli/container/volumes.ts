@@ -1,6 +1,6 @@
 // Refuses to start a container whose volumes would hide or lose data.
 
-import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { parseMounts } from '../../node/process/host-checks.ts';
@@ -33,14 +33,23 @@ export function checkVolumes(role: 'single' | 'setup' | 'member'): boolean {
   if (has(MYSQL_VOLUME, 'mysql', 'ibdata1'))
     throw refusal(`The volume at ${MYSQL_VOLUME} has its data in another layout.`, `Mount it at ${OWN_VOLUME}.`);
   if (has(RETURNING_DIR)) throw refusal('This volume is half returned to the mysql image.', 'Run return-volume again.');
+  if (isMounted && !isReadable(MYSQL_VOLUME)) {
+    if (wantsAdoption()) requireWritable(MYSQL_VOLUME);
+    throw refusal(
+      `User ${process.getuid?.()} cannot read ${MYSQL_VOLUME}, which may hold data and was left untouched.`,
+      `If it is a volume of the mysql image, take a backup, and set PHXSQL_ADOPT=1. Otherwise run \`chown -R ${process.getuid?.()}\` on that folder of the host.`,
+    );
+  }
   if (hasOwnData && (hasOfficialData || (DATA_DIR === OWN_VOLUME && has(MYSQL_VOLUME, NODE_FOLDER, 'mysql')))) {
     throw refusal(
       `There is data in both ${DATA_DIR} and ${MYSQL_VOLUME}, and nothing was changed.`,
-      'Mount only the volume whose data you want. `docker inspect` names both. Compose keeps an anonymous volume until `docker compose down`.',
+      DATA_DIR !== OWN_VOLUME
+        ? `The node's data is in the folder ${NODE_FOLDER}. Move either that folder or all other files out of the volume.`
+        : 'Mount only the volume whose data you want. `docker inspect` names both. Compose keeps an anonymous volume until `docker compose down`.',
     );
   }
   if (isMounted && DATA_DIR === OWN_VOLUME)
-    say(`warning: ${MYSQL_VOLUME} stays empty, because this node has its data in ${OWN_VOLUME}. Keep that volume.`);
+    say(`warning: ${MYSQL_VOLUME} is not used, because this node has its data in ${OWN_VOLUME}. Keep that volume.`);
   const adopts = !hasOwnData && (hasOfficialData || has(ADOPTION_MARK));
   if (adopts && (role === 'member' || !wantsAdoption())) {
     throw refusal(
@@ -52,6 +61,7 @@ export function checkVolumes(role: 'single' | 'setup' | 'member'): boolean {
         : 'Take a backup, and set PHXSQL_ADOPT=1 to use this data with its accounts and passwords.',
     );
   }
+  if (isMounted && !hasOwnData && !adopts) refuseOtherFolders();
   requireWritable(has(DATA_DIR) ? DATA_DIR : MYSQL_VOLUME);
   if (adopts && hasOfficialData)
     requireWritable(has(MYSQL_VOLUME, 'ibdata1') ? join(MYSQL_VOLUME, 'ibdata1') : MYSQL_VOLUME);
@@ -62,6 +72,27 @@ export function checkVolumes(role: 'single' | 'setup' | 'member'): boolean {
     );
   }
   return adopts;
+}
+
+/** Such a folder may be the datadir of a server, which a new and empty database would hide. MySQL refuses it too. */
+function refuseOtherFolders(): void {
+  const other = readdirSync(MYSQL_VOLUME, { withFileTypes: true }).find(
+    (entry) => entry.isDirectory() && !entry.name.startsWith('.') && ![NODE_FOLDER, 'lost+found'].includes(entry.name),
+  );
+  if (other === undefined) return;
+  throw refusal(
+    `${MYSQL_VOLUME} is not empty: it holds the folder ${other.name}, which was left untouched.`,
+    `If that is MySQL's datadir, mount that folder itself at ${MYSQL_VOLUME}, and set PHXSQL_ADOPT=1. Otherwise move it away.`,
+  );
+}
+
+function isReadable(folder: string): boolean {
+  try {
+    accessSync(folder, constants.R_OK | constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function requireWritable(path: string): void {

@@ -187,7 +187,7 @@ function refused(datadir: string, { code, signal, stderr }: CommandResult): PhxE
       hint:
         signal === 'SIGKILL'
           ? KILLED_HINT
-          : 'MySQL fixes some settings when it creates a data directory (lower_case_table_names, innodb_page_size, …). Put the values of this server into [mysqld] of the node configuration, and pass it with --config FILE.',
+          : 'MySQL fixes some settings when it creates a data directory (lower_case_table_names, innodb_page_size, …). Put the values of this server into [mysqld] of the node configuration, and pass it with --config FILE. Give a container the same options as the old one.',
     },
   );
 }

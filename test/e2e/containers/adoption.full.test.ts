@@ -68,7 +68,7 @@ describe.runIf(canRun(await dockerMissing()))('a volume of the mysql image', () 
   test('goes back to the mysql image', async () => {
     await type(...COMPOSE_TASKS.back, 'docker rm db');
     await startOfficial();
-    expect(await sql('INSERT INTO d.t VALUES (8); SELECT SUM(a) FROM d.t')).toBe('15');
+    expect(await sql('INSERT INTO d.t VALUES (8); SELECT SUM(a), @@max_connections FROM d.t')).toBe('15\t99');
     expect(await sql("SET sql_log_bin = 0; SELECT user FROM mysql.user WHERE user LIKE 'phx%'", '-psecret')).toBe('');
     await type('docker stop db', 'docker rm db');
   });

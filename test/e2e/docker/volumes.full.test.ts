@@ -31,6 +31,7 @@ describe.runIf(canRun(await dockerMissing()))('the volumes of a container', () =
     await user.type(`docker rm -fv ${user.project}`, start);
     await user.untilReady();
     expect(await user.type(`docker exec ${user.project} phxsql sql -e 'SELECT SUM(x) FROM d.b' -- -N`)).toBe('3');
+    expect(await user.type(`docker exec ${user.project} phxsql report --out - | tar tz`)).toContain('agent.log');
     await user.type(`docker rm -fv ${user.project}`);
   });
 
@@ -39,8 +40,11 @@ describe.runIf(canRun(await dockerMissing()))('the volumes of a container', () =
     ['-v "$PWD/own/phxsql-node:/var/lib/mysql"', 'Mount it at /var/lib/phxsql'],
     ['-v "$PWD/own/phxsql-node:/var/lib/phxsql" -v "$PWD/own:/var/lib/mysql"', 'data in both'],
     ['-v "$PWD/new:/var/lib/mysql"', 'chown -R 1000'],
+    ['-v "$PWD/own/phxsql-node:/var/lib/phxsql" -v "$PWD/nested/data:/var/lib/mysql"', 'may hold data'],
+    ['-v "$PWD/nested:/var/lib/mysql"', 'holds the folder data'],
     ['--tmpfs /var/lib/mysql -e PHXSQL_ADOPT=1', 'has no data'],
   ])('%s is refused', async (flags, text) => {
+    await user.type('install -d -o 1000 nested', 'install -d -o 999 -g 999 -m 750 nested/data');
     await expect(user.type(`${run} --rm --user 1000 ${flags} ${IMAGE}`)).rejects.toThrow(text);
   });
 });

@@ -156,7 +156,9 @@ describe('the compose files', () => {
       ...Object.values({ ...three.services, ...five.services }).flatMap(({ volumes }) => volumes ?? []),
     ];
     const declared = Object.keys({ ...three.volumes, ...five.volumes });
-    expect(new Set(used.map((volume) => volume.split(':')[0]))).toEqual(new Set(declared));
+    expect(new Set(used.map((volume) => volume.replace(/^\$\{\w+:-(.*)\}/, '$1').split(':')[0]))).toEqual(
+      new Set(declared),
+    );
   });
 });
 
