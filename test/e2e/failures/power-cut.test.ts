@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { cutAllPower, cutPowerOfNode } from '../../support/power-cut/cluster-power.ts';
@@ -75,15 +76,16 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
     };
 
     /** Prepares an XA transaction, and returns as soon as the master has purged the binlog file that holds it. */
-    const prepareAndPurge = async (i: number): Promise<void> => {
+    const prepareAndPurge = async (): Promise<void> => {
       const { id, rw } = await cluster.master();
-      await cluster.sql(rw, 'CREATE TABLE IF NOT EXISTS bank.extra (id INT PRIMARY KEY, pad LONGBLOB)');
-      await cluster.sql(rw, `XA START 'x'; INSERT INTO bank.extra VALUES (${i}, ''); XA END 'x'; XA PREPARE 'x'`);
+      await cluster.sql(rw, 'CREATE TABLE bank.extra (id INT PRIMARY KEY, pad LONGBLOB)');
+      await cluster.sql(rw, `XA START 'x'; INSERT INTO bank.extra VALUES (1, ''); XA END 'x'; XA PREPARE 'x'`);
       const files = async () => (await cluster.adminQuery(id, 'SHOW BINARY LOGS')).map((row) => row['Log_name']);
       await cluster.cli(['disk', 'free']); // This purges the log too.
       const file = (await files()).at(-1);
-      await cluster.sql(rw, `INSERT INTO bank.extra VALUES (${-i}, REPEAT('x', 17e6))`);
+      await cluster.sql(rw, `INSERT INTO bank.extra VALUES (2, REPEAT('x', 17e6))`);
       await expect.poll(files, { timeout: SERVED_MS_MAX }).not.toContain(file);
+      execFileSync('sync', [`${cluster.dir}/node-${id}/mysql`], { env: { ...process.env, ...disk.env } });
     };
 
     test('replicas run without a binlog of what they replicate and without a flush per commit', async () => {
@@ -123,20 +125,29 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
     for (let i = 1; i <= CUTS_OF_ALL; i += 1) {
       test(`power cut of all machines at once (${i} of ${CUTS_OF_ALL})`, async () => {
         const work = async (): Promise<void> => {
-          const isPurged = i % 2 === 0;
-          if (isPurged) await prepareAndPurge(i);
           for (const report of await cutAllPower(cluster, disk, { ...keptOf(i)[1], seed: SEED + 100 + i }))
             note(report);
           await cluster.resume();
           await allWell();
-          if (!isPurged) return;
-          const { id, rw } = await cluster.master();
-          await cluster.sql(rw, "XA COMMIT 'x'");
-          expect(await cluster.adminQuery(id, `SELECT id FROM bank.extra WHERE ABS(id) = ${i}`)).toHaveLength(2);
         };
         await log.step(`cut ${i} of all`, work, said);
       });
     }
+
+    // The worst case for a purge is a disk that keeps the deletion of the binlog, and loses the rest.
+    test('power cut of all machines just after the purge of a prepared XA transaction', async () => {
+      const work = async (): Promise<void> => {
+        await prepareAndPurge();
+        for (const report of await cutAllPower(cluster, disk, { mercy: 'none', intact: BINLOG_FILES, seed: SEED }))
+          note(report);
+        await cluster.resume();
+        await allWell();
+        const { id, rw } = await cluster.master();
+        await cluster.sql(rw, "XA COMMIT 'x'");
+        expect(await cluster.adminQuery(id, 'SELECT id FROM bank.extra')).toHaveLength(2);
+      };
+      await log.step('cut after a purge', work, said);
+    });
 
     test('nothing acknowledged is lost, all nodes are equal, and the disks did lose something', async () => {
       await bank.stop();
