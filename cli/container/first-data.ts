@@ -11,7 +11,7 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { firstAccountStatements } from '../../mysqld/accounts/first-account.ts';
 import { MARK_FOR_SUBSTITUTION } from '../../mysqld/accounts/substitution-marker.ts';
-import { FOREIGN_TABLES_SQL, serverFaults } from '../../mysqld/datadir/adoption.ts';
+import { FOREIGN_TABLES_SQL, GTID_TODO, serverFaults } from '../../mysqld/datadir/adoption.ts';
 import { changeAccounts, factsOf, removeOwnBinlog, startArgs } from '../../mysqld/host/adopt-datadir.ts';
 import { type AdoptedFile, adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
 import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
@@ -88,7 +88,10 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
       server = await OfflineServer.start({ ...node, datadir, args });
     }
     for (const sql of GTIDS_ON) await server.query(sql);
-    const faults = serverFaults(await factsOf(server, GtidSet.EMPTY)).map(({ what, todo }) => `${what} (${todo})`);
+    // The first transactions with GTIDs follow below.
+    const faults = serverFaults(await factsOf(server, GtidSet.EMPTY))
+      .filter(({ todo }) => todo !== GTID_TODO)
+      .map(({ what, todo }) => `${what} (${todo})`);
     if (faults.length > 0) {
       throw new PhxError('MYSQL_UNSUITABLE', `A cluster cannot use what the scripts have made: ${faults.join('; ')}`);
     }
