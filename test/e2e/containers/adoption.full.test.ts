@@ -9,7 +9,7 @@ import { Terminal } from './terminal.ts';
 
 const OLDER = 'phxsql:test-8.4';
 const OFFICIAL = `chown -R 999:999 /var/lib/mysql; cd /
-  server='setpriv --reuid 999 --regid 999 --clear-groups mysqld --no-defaults --datadir=/var/lib/mysql'
+  server='setpriv --reuid 999 --regid 999 --clear-groups mysqld --defaults-file=/dev/null --datadir=/var/lib/mysql'
   [ -d /var/lib/mysql/mysql ] || $server --initialize-insecure; exec $server`;
 
 describe.runIf(canRun(await dockerMissing()))('a volume of the mysql image', () => {
