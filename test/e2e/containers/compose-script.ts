@@ -31,5 +31,6 @@ done`,
     'docker run --rm --user "$(id -u)" -v "$PWD:/out" phxsql init --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --out /out/prod',
   ],
   onHost: ['chown -R 3306 node', 'echo PHXSQL_LISTEN=10.0.0.1 > .env', 'docker compose up -d'],
+  hostStatus: ['docker compose exec node phxsql status'],
   single: ['docker run -d -p 127.0.0.1:3306:3306 -e MYSQL_ROOT_PASSWORD=secret phxsql'],
 } as const;

@@ -442,6 +442,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
   ...plain(`
+    node test/bench/probes/reads.ts
     node test/bench/probes/idle.ts
     node test/bench/probes/commit-stages.ts`),
   // The hosts of this test reach no mirror that would have it.
