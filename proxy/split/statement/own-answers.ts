@@ -7,10 +7,12 @@ import { portError } from '../accounts/login-errors.ts';
 import { type ClientChannel, type Command, endsCommand } from '../connections/client-channel.ts';
 import { literal } from '../connections/own-sql.ts';
 import type { Reply } from '../connections/reply.ts';
+import { ServerRefused } from '../connections/server-connection.ts';
 import type { Servers } from '../servers/servers.ts';
 
 /** SIGNAL takes no longer message. */
 const SIGNAL_TEXT_MAX = 128;
+const ER_SP_BAD_SQLSTATE = 1407;
 
 export class OwnAnswers {
   readonly #channel: ClientChannel;
@@ -54,21 +56,27 @@ export class OwnAnswers {
     return sequence;
   }
 
-  /** Raises the port's last error on a server too, so that SHOW WARNINGS finds it there. */
-  async addToWarnings(err: Buffer): Promise<void> {
+  /**
+   * Raises the port's last error on a server too, so that SHOW WARNINGS finds it there. MySQL cannot parse SIGNAL if
+   * character_set_connection is ucs2, utf16 or utf32. It then returns a query to run in the place of SHOW WARNINGS.
+   */
+  async addToWarnings(err: Buffer): Promise<string | null> {
     const servers = this.#servers;
     const { lastStatement } = servers.state;
     const last = lastStatement.serverFor(true);
     const backend = typeof last === 'object' ? last : (servers.master.session ?? servers.replica.session);
-    if (backend === null) return;
+    if (backend === null) return null;
     const { errno, sqlState, message } = parseErr(err);
     const text = literal(message.slice(0, SIGNAL_TEXT_MAX));
     const signal = `SIGNAL SQLSTATE '${sqlState}' SET MYSQL_ERRNO = ${errno}, MESSAGE_TEXT = ${text}`;
     lastStatement.ranOn(backend);
-    await servers
-      .visit(backend.target, (own) => own.query(signal))
-      .catch((error: unknown) => {
-        if (!(error instanceof PhxError)) throw error;
-      });
+    try {
+      await servers.visit(backend.target, (own) => own.query(signal));
+    } catch (error) {
+      if (error instanceof ServerRefused && error.errno === ER_SP_BAD_SQLSTATE)
+        return `SELECT '${sqlState === '01000' ? 'Warning' : 'Error'}' AS Level, ${errno} AS Code, ${text} AS Message LIMIT 1`;
+      if (!(error instanceof PhxError)) throw error;
+    }
+    return null;
   }
 }

@@ -3,6 +3,7 @@
 //   1 ../sql/classify.ts ─► 2 choose-server.ts ─► 3 wait-for-position.ts ─► 4 relay.ts ─► 5 note-state.ts
 
 import { PhxError } from '../../../base/errors.ts';
+import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import { restrictionOf } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
@@ -13,6 +14,7 @@ import { isRefusedByProcedure, mayHaveEquivalent } from '../equivalents/find.ts'
 import type { Servers } from '../servers/servers.ts';
 import { SessionOver } from '../servers/session-opener.ts';
 import type { Statement } from '../sql/classify.ts';
+import { isShowWarnings } from '../state/last-results.ts';
 import { handOverTracking, mustReadState, readPendingState } from '../state/master-reports.ts';
 import { REACH } from '../state/views.ts';
 import {
@@ -73,7 +75,11 @@ export class Runner {
   run(statement: Statement, shape: ReplyShape, job: Job): Promise<void> {
     const ownError = this.#servers.state.lastStatement.takeOwnError();
     if (ownError !== null && (statement.asksWarnings || keepsWarnings(job.command))) {
-      return this.answers.addToWarnings(ownError).then(() => this.run(statement, shape, job));
+      return this.answers.addToWarnings(ownError).then((query) => {
+        if (query === null || job.command.payload[0] !== COMMAND.QUERY || !isShowWarnings(String(job.sql?.())))
+          return this.run(statement, shape, job);
+        return this.run(statement, shape, { ...job, outgoing: ({ connection }) => connection.encodeQuery(query) });
+      });
     }
     this.#lost.beginCommand();
     const choice = chooseServer(this.#servers, statement, job.command);
