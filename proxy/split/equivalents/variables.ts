@@ -17,7 +17,7 @@ const LOG_BIN_REMEDY =
 const EXPRESSION_REMEDY =
   'Compute the value with SELECT, and give it to phxsql config set, which changes it on all nodes.';
 const SYSTEM_TABLES_REMEDY =
-  "This dump would replace the cluster's own accounts in the schema mysql. Load it with phxsql import.";
+  "This dump would replace MySQL's system tables, with all accounts. Load it with phxsql import.";
 
 type Assignment = Readonly<{ name: string; isGlobal: boolean; value: readonly Token[]; text: string }>;
 

@@ -163,7 +163,7 @@ describe('on the statement-aware port', () => {
     const all = execFileSync(dumper!, [...prefix, ...login, '--all-databases', '--where=0'], { env, stdio: 'pipe' });
     const head = all.subarray(0, all.indexOf('CREATE DATABASE'));
     const refused = spawnSync(client[0]!, [...client.slice(1), ...login], { env, input: head });
-    expect(String(refused.stderr)).toMatch(/own accounts.*phxsql import/);
+    expect(String(refused.stderr)).toMatch(/system tables.*phxsql import/);
     for (const { id } of (await cluster.converged()).nodes)
       expect(await cluster.adminQuery(id, 'TABLE copy.dumped')).toEqual([{ a: 7 }]);
   });
