@@ -41,7 +41,7 @@ beforeAll(async () => {
   await run(['SET GLOBAL read_only = OFF, offline_mode = OFF', 'CREATE DATABASE d', 'CREATE TABLE d.t (id INT)']);
   made = {
     admin: { work: run },
-    startup: { partialRevokes: false },
+    startup: { sqlMode: [], partialRevokes: false },
     rootPassword: async () => 'pw',
   } as unknown as MysqldServer;
   await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
@@ -173,7 +173,7 @@ test('the administration procedures refuse bad input, and callers who only have 
     ["set_global('innodb_flush_log_at_timeout', 600)", /cannot be set here/],
     ["set_global('general_log', 'maybe')", /must be ON or OFF/],
     ["set_global('long_query_time', NULL)", /must be a number/],
-    ["flush_logs('binary')", /must be one of/],
+    ["flush_logs('audit')", /must be one of/],
   ] as const) {
     await expect(asRoot(`CALL mysql.phxsql_${call}`), call).rejects.toThrow(refusal);
   }

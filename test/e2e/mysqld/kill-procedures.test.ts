@@ -23,7 +23,7 @@ beforeAll(async () => {
   };
   made = {
     admin: { work },
-    startup: { partialRevokes: false },
+    startup: { sqlMode: [], partialRevokes: false },
     rootPassword: async () => 'pw',
   } as unknown as MysqldServer;
   await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
