@@ -401,10 +401,11 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
   test('13: a table whose rows a binlog truncation could not undo cannot be created', async () => {
     const { rw } = await cluster.master();
     for (const engine of ['MyISAM', 'MEMORY', 'CSV', 'ARCHIVE', 'BLACKHOLE']) {
-      await expect(
-        cluster.sql(rw, `CREATE TABLE f.other (id INT NOT NULL) ENGINE = ${engine}`),
-        engine,
-      ).rejects.toThrow(/disabled/i);
+      const create = `CREATE TABLE f.other (id INT NOT NULL) ENGINE = ${engine}`;
+      await expect(cluster.sql(rw, `SET sql_mode = 'TRADITIONAL'; ${create}`), engine).rejects.toThrow(/disabled/i);
+      await cluster.sql(rw, create);
+      expect(JSON.stringify(await cluster.sql(rw, 'SHOW CREATE TABLE f.other')), engine).toContain('ENGINE=InnoDB');
+      await cluster.sql(rw, 'DROP TABLE f.other');
     }
   });
 
