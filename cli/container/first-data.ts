@@ -25,9 +25,9 @@ import type { NodeConfig } from '../../node/config/config.ts';
 import { requireNoFaults } from '../../node/config/mysqld/validate.ts';
 import { readText } from '../../node/config/secret-file.ts';
 import { checkMysqldSettings } from '../../node/install/config-check.ts';
-import { findMysqld } from '../../node/install/mysql-provision.ts';
 import { firstNode } from '../commands/cluster/init.ts';
 import { say } from '../output.ts';
+import { imageMysqld } from './adopt-volume.ts';
 import { runInitScripts } from './init-scripts.ts';
 import type { Variables } from './variables.ts';
 
@@ -45,7 +45,7 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
   const { partialRevokes } = config.server;
   const rootPassword = given.hasEmptyPassword ? '' : parsePassword(readText(rootPasswordFile), rootPasswordFile);
   const variables = { ...given, rootPassword };
-  const install = await findMysqld({ env: process.env, progress: say, download: false });
+  const install = await imageMysqld();
   requireNoFaults(await checkMysqldSettings([config], async () => install), say);
   const node = firstNode(dataDir, install, config.security.clusterSecret, settings, partialRevokes);
   const paths = nodePaths(dataDir);

@@ -4,7 +4,6 @@ import { existsSync, readdirSync } from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { PhxError } from '../../base/errors.ts';
 import { syncDirectory } from '../../base/system/durable-file.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { versionFault } from '../../mysqld/datadir/adoption.ts';
@@ -18,6 +17,7 @@ import { DirLock } from '../../node/process/dir-lock.ts';
 import { say } from '../output.ts';
 import { imageMysqld, PERSISTED } from './adopt-volume.ts';
 import { CLEAN_STOP_MARK, DATA_DIR, MYSQL_VOLUME, OWN_VOLUME, RETURNING_DIR, SINGLE_DIR } from './places.ts';
+import { refusal } from './volumes.ts';
 
 const LOGS = /^(binlog\.|relay[.-])/;
 
@@ -47,7 +47,6 @@ export async function returnVolume(): Promise<void> {
 
 async function retireNode(): Promise<void> {
   const { datadir, unsynced } = nodePaths(DATA_DIR);
-  const refusal = (message: string, hint: string): PhxError => new PhxError('DIR_FOREIGN', message, { hint });
   if (DATA_DIR === OWN_VOLUME || !existsSync(SINGLE_DIR) || !existsSync(datadir))
     throw refusal(`${MYSQL_VOLUME} does not hold a single node.`, 'Move the data of any other node with a dump.');
   if (!existsSync(CLEAN_STOP_MARK) || existsSync(unsynced)) {

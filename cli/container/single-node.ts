@@ -13,7 +13,6 @@ import { DEFAULT_PORTS } from '../../node/config/config-schema.ts';
 import { includedFiles } from '../../node/config/input/settings-file.ts';
 import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
 import { checkMysqldSettings } from '../../node/install/config-check.ts';
-import { findMysqld } from '../../node/install/mysql-provision.ts';
 import { provideReadToken } from '../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '../../node/pki/paths.ts';
@@ -21,7 +20,7 @@ import { provideClusterCertificates } from '../local/cluster-certificates.ts';
 import { newPassword, nodeDirOf } from '../local/cluster-dir.ts';
 import { withoutDistinctIds } from '../local/new-node-settings.ts';
 import { say } from '../output.ts';
-import { adoptOfficialVolume, checkOfficialVolume } from './adopt-volume.ts';
+import { adoptOfficialVolume, checkOfficialVolume, imageMysqld } from './adopt-volume.ts';
 import { createFirstData } from './first-data.ts';
 import { initScripts, reportUnfinishedStep } from './init-scripts.ts';
 import { checkOptions, warnOfUnusedFiles } from './mounted-options.ts';
@@ -89,9 +88,7 @@ async function resume(): Promise<void> {
   checkOptions('existing', [ARGUMENTS_FILE]);
   const unused = [...givenVariables(process.env), ...initScripts()];
   if (unused.length > 0) say(`The data exists already, so these have no effect: ${unused.join(', ')}.`);
-  const { faults, warnings } = await checkMysqldSettings([readNodeConfig(CONFIG_FILE)], () =>
-    findMysqld({ env: process.env, progress: say, download: false }),
-  );
+  const { faults, warnings } = await checkMysqldSettings([readNodeConfig(CONFIG_FILE)], imageMysqld);
   for (const warning of [...faults, ...warnings]) say(`warning: ${warning}`);
 }
 

@@ -15,7 +15,7 @@ import {
   RETURNING_DIR,
 } from './places.ts';
 
-const refusal = (message: string, hint: string): PhxError => new PhxError('DIR_FOREIGN', message, { hint });
+export const refusal = (message: string, hint: string): PhxError => new PhxError('DIR_FOREIGN', message, { hint });
 const has = (...path: readonly string[]): boolean => existsSync(join(...path));
 
 /** deploy/container/entrypoint.sh takes the same words. */
