@@ -72,7 +72,7 @@ export async function dropTables(
     if (error instanceof PhxError && error.code === 'MEMBER_REFUSED')
       throw new PhxError(error.code, `Nothing was ${done}. ${reason}`);
     throw new PhxError('UNAVAILABLE', `It is not known which tables were ${done}: ${reason}`, {
-      hint: 'Run the command again.',
+      hint: 'Look at the tables before you repeat the command, because clients may have written new rows.',
     });
   });
   await print(names.map((name) => `${name} was ${done}.`).join('\n'));
