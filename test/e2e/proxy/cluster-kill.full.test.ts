@@ -82,12 +82,12 @@ it.runIf(FULL)(
      CREATE TRIGGER d.t BEFORE INSERT ON d.t FOR EACH ROW DO GET_LOCK('hidden', 0)`,
     );
     const [holder, plain] = [await cluster.connect(split!, 'd'), await cluster.connect(rw)];
-    const told = new Promise((resolve) => holder.on('error', resolve));
+    const ended = new Promise((resolve) => holder.on('error', resolve));
     plain.on('error', () => {}); // The switchover ends it too.
     await holder.query('INSERT INTO t VALUES (1)');
     await cluster.cli(['switchover']);
-    await expect(holder.query('DO 0')).rejects.toThrow();
-    expect(String(await told)).toContain('a trigger or view had taken a named lock');
+    await expect(holder.query('DO 0')).rejects.toThrow('a trigger or view may have taken a lock');
+    await ended;
     await expect(cluster.sql(rw, `KILL QUERY ${plain.threadId}`)).rejects.toMatchObject({ errno: 1094 });
     expect((await cluster.connect(rw)).threadId % nodes.length).not.toBe(plain.threadId % nodes.length);
   },
