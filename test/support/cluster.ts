@@ -177,8 +177,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Wraps a cluster that was created some other way. */
-  static at(dir: string, offset: number, { defaultCheck = false } = {}): TestCluster {
+  static at(dir: string, offset: number, { defaultCheck = false, build = program() } = {}): TestCluster {
     const cluster = new TestCluster(dir, offset);
+    cluster.#program = build;
     if (defaultCheck) delete cluster.#env['PHXSQL_CHECK_PAUSE_MS'];
     return cluster;
   }

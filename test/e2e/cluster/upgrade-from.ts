@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { unpackBuild } from '../../support/older-build.ts';
+import { STEP_MS_MAX } from '../../support/reference/copies.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 import { RunningNode } from './upgrade-nodes.ts';
 
@@ -16,6 +17,10 @@ export const IDS = [1, 2, 3];
 export type UpgradeSteps = Readonly<{
   /** TOML tables for every node. */
   config?: string;
+  /** Starts a cluster with the release's `program`, in place of an empty one. `scratch` is removed afterwards. */
+  start?: (program: string, scratch: string) => Promise<TestCluster>;
+  /** Starts more load than the usual writers, while all nodes still run the release. */
+  addLoad?: () => Promise<void>;
   /** `released` runs the commands of the release, and `current` those of this build, on the same cluster. */
   prepare: (released: TestCluster, current: TestCluster) => Promise<void>;
   /** Runs while the master is of the release and one replica is upgraded. */
@@ -34,14 +39,16 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
     unpackBuild(commit, older);
     execFileSync(process.execPath, [join(older, 'deploy', 'build-dist.ts')]);
     const program = join(older, 'dist', 'cli', 'main.js');
-    const released = await TestCluster.start({ program, config: steps.config ?? '' });
+    const released = await (steps.start?.(program, older) ??
+      TestCluster.start({ program, config: steps.config ?? '' }));
     cluster = TestCluster.at(released.dir, released.offset);
     await steps.prepare(released, cluster);
     await released.cli(['cluster', 'stop']);
     for (const id of IDS) nodes.set(id, new RunningNode(cluster.dir, id, program));
     const ports = (await cluster.converged(120_000)).nodes.map(({ rw }) => rw);
     writers = await Writers.start(cluster, 4, ports, 'shop.acked', 20);
-  });
+    await steps.addLoad?.();
+  }, steps.start && STEP_MS_MAX);
   afterAll(async () => {
     await writers?.stop();
     await Promise.all([...nodes.values()].map((node) => node.stop()));

@@ -62,28 +62,32 @@ export async function referenceServer(size: Size, home: string): Promise<PlainSe
   return server;
 }
 
-/** The cluster adopts a stock server, as a user's would. */
+/** Lets a new cluster adopt a stock server with the reference database, as a user would, and starts its three nodes. */
+export async function adoptReference(size: Size, home: string, cluster: TestCluster): Promise<void> {
+  const server = await referenceServer(size, home);
+  await server.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
+  await server.query('CREATE DATABASE probe').finally(() => server.stop());
+  const { datadir } = server;
+  const settings = join(home, 'settings.toml');
+  writeFileSync(settings, `[mysqld]\ninnodb_buffer_pool_size = "${BUFFER_POOL}"\n`);
+  const run = (...args: string[]): Promise<string> => cluster.cli(args, STEP_MS_MAX);
+  await run('init', '--adopt', '--datadir', datadir, '--settings', settings, '--port-offset', String(cluster.offset));
+  writeFileSync(passwordFileOf(cluster.dir), TEST_ROOT_PASSWORD, { mode: 0o600 });
+  await run('cluster', 'start', '--detach', ...PATIENTLY);
+  await run('member', 'add', ...PATIENTLY);
+  await run('member', 'add', ...PATIENTLY);
+}
+
 function builtCluster(size: Size): Promise<string> {
   return cached(`${size}-cluster`, async (home) => {
-    const server = await referenceServer(size, home);
-    await server.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
-    await server.query('CREATE DATABASE probe').finally(() => server.stop());
-    const { datadir } = server;
-    const settings = join(home, 'settings.toml');
-    writeFileSync(settings, `[mysqld]\ninnodb_buffer_pool_size = "${BUFFER_POOL}"\n`);
     const cluster = TestCluster.at(join(home, 'cluster'), PORT_OFFSET, { defaultCheck: true });
-    const run = (...args: string[]): Promise<string> => cluster.cli(args, STEP_MS_MAX);
-    await run('init', '--adopt', '--datadir', datadir, '--settings', settings, '--port-offset', String(PORT_OFFSET));
-    writeFileSync(passwordFileOf(cluster.dir), TEST_ROOT_PASSWORD, { mode: 0o600 });
     try {
-      await run('cluster', 'start', '--detach', ...PATIENTLY);
-      await run('member', 'add', ...PATIENTLY);
-      await run('member', 'add', ...PATIENTLY);
+      await adoptReference(size, home, cluster);
       // An adopted or cloned node opens every object once, which would otherwise burden each copy.
       const isChecked = (id: number): boolean => existsSync(nodePaths(cluster.nodeDir(id)).checkedVersion);
       await eventually('the objects are checked', STEP_MS_MAX, () => [1, 2, 3].every(isChecked), 500);
     } finally {
-      await run('cluster', 'stop');
+      await cluster.cli(['cluster', 'stop'], STEP_MS_MAX);
     }
   });
 }
