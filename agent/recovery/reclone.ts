@@ -217,11 +217,8 @@ export class Recloner {
 
   /** Called after each probe. While a new node replays the log, it checks every second whether cloning is faster. */
   watchReplay({ clock, role, watch, views, log }: AgentContext): void {
-    if (role() === 'master') {
-      // A cluster's first master also began empty, but its data is no longer a replay that may be thrown away.
-      this.#replay = null;
-      this.#cloneIsFaster = null;
-    }
+    // A cluster's first master also began empty, but its data is no longer a replay that may be thrown away.
+    if (role() === 'master') this.#endReplay();
     const replay = this.#replay;
     if (replay === null || role() !== 'replica' || clock.now() < this.#replayPollDue) return;
     this.#replayPollDue = Number.POSITIVE_INFINITY;
@@ -240,6 +237,12 @@ export class Recloner {
       .finally(() => {
         this.#replayPollDue = clock.now() + SLOW_POLL_MS;
       });
+  }
+
+  /** The last verdict goes too. It may have arrived while a clone began, and would then throw that copy away. */
+  #endReplay(): void {
+    this.#replay = null;
+    this.#cloneIsFaster = null;
   }
 
   /**
@@ -365,7 +368,7 @@ export class Recloner {
       freeBytes,
       asideBytes,
     });
-    this.#replay = null;
+    this.#endReplay();
     if (this.#blockedAt !== '') this.#afterErrors = [...this.#afterErrors, { cause, at: clock.now() }];
   }
 

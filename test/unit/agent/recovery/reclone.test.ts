@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Recloner } from '../../../../agent/recovery/reclone.ts';
 import { becomeReplica, EndedAtStart, recover } from '../../../../agent/recovery/recovery.ts';
+import { ReplayOrClone } from '../../../../agent/recovery/replay-or-clone.ts';
 import type { RecloneCause } from '../../../../agent/shared/reclone-cause.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../../../mysqld/clone/reclone-plan.ts';
@@ -60,6 +61,15 @@ class Scene {
     return polledNode.mock.calls.length > 0;
   }
 
+  /** Lets a node that began empty start a clone, while one more comparison with the replay is under way. */
+  async cloneWhileWeighing(): Promise<string> {
+    const watch = { beganEmpty: true, probe: { gtidExecuted: '' } };
+    const context = { ...this.agent.context, role: () => 'replica', watch } as never;
+    await this.#life.settled(context);
+    this.#life.watchReplay(context);
+    return await this.run({ kind: 'slowReplay' });
+  }
+
   get base(): string {
     return this.#life.base;
   }
@@ -100,6 +110,15 @@ class Scene {
     return new Recloner({ host: this.host, policy: DEFAULT_RECLONE_POLICY });
   }
 }
+
+test('a new node clones only once, although it finds again that cloning is faster while its clone begins', async () => {
+  using judge = vi.spyOn(ReplayOrClone.prototype, 'judge').mockReturnValue({ clone: 'cloning is faster' });
+  const scene = await Scene.begin();
+  scene.host.offer(2, LOGGED);
+  expect(await scene.cloneWhileWeighing()).toBe('copied');
+  expect(judge).toHaveBeenCalledOnce();
+  expect(scene.facts.cloneIsFaster).toBeNull();
+});
 
 describe('a node that diverged', () => {
   test('has its data set aside, is re-cloned, and follows the log again', async () => {
