@@ -40,6 +40,11 @@ it('keeps the wording, the code and the transaction of an error', () => {
   );
 });
 
+it('keeps the cause of a lost majority', () => {
+  const text = 'writes through node 2 stopped: only 1 of 3 voters is reachable; nodes 1 and 3 did not answer in time';
+  expect(filter.text(text)).toBe(text);
+});
+
 it('keeps states, times, versions and numbers, but no bytes', () => {
   const safe = { state: 'master', since: '2026-01-31T14:00:00.000Z', version: '8.4.2', gtid: `${UUID}:1-9`, epoch: 3 };
   expect(filter.json(safe)).toEqual(safe);
