@@ -14,7 +14,7 @@ export const EVENT_KINDS = [
   'store', // the log store lost data, was repaired, or purged what a node still needed
   'member', // the replicated log changed the members
   'process', // a process died, or was killed because it did not answer
-  'node', // a node started, was asked to stop, or reloaded its configuration
+  'node', // a node started, was asked to stop, reloaded its configuration, or its certificate expired
   'command', // somebody ran a command that changes the cluster
   'hook',
   'verify',

@@ -47,7 +47,10 @@ export const nameOf = (command: Command): string =>
 export async function noteIfChanging(command: Command): Promise<void> {
   const name = nameOf(command);
   // `phxsql node` takes the --config of its subcommands.
-  const flags = command.optsWithGlobals<Where & Readonly<{ dryRun?: true; into?: string }>>();
+  const flags = command.optsWithGlobals<
+    Where & Readonly<{ dryRun?: true; into?: string; othersAreLostForEver?: true }>
+  >();
+  if (name === 'force-quorum' && !flags.othersAreLostForEver) return;
   // Without --into, a restore makes a new cluster.
   if (flags.dryRun || !(CHANGING.has(name) || (name === 'restore' && flags.into !== undefined))) return;
   await (await import('./command-note.ts')).noteCommand(name, command.args, flags);

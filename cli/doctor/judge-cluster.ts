@@ -1,5 +1,6 @@
 import { countOf, durationText } from '../../base/text/wording.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import { LOST_VOTERS_ADVICE } from '../../node/status/verdict.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 
@@ -99,18 +100,27 @@ function judgeVersions(answers: readonly Answer[]): readonly Finding[] {
 function judgeVoters(answers: readonly Answer[], members: readonly MemberStatus[]): readonly Finding[] {
   const voters = members.filter(({ kind }) => kind !== 'learner');
   if (voters.length === 0) {
-    return [fault('voters', 0, 'no reachable node knows the members of the cluster', 'Start the nodes that are down.')];
+    return [
+      fault(
+        'voters',
+        0,
+        'no reachable node knows the members of the cluster',
+        'Follow the advice about each node first.',
+      ),
+    ];
   }
   const up = voters.filter(({ node }) => isUp(answers, node)).length;
   const needed = Math.floor(voters.length / 2) + 1;
   const count = `${up} of ${countOf(voters.length, 'voter')} ${up === 1 ? 'is' : 'are'} reachable`;
   const findings: Finding[] = [];
   if (up < needed) {
-    const remedy = 'Bring the others back. Use `phxsql force-quorum` only if their data is lost for good.';
+    const remedy = `Bring the others back. ${LOST_VOTERS_ADVICE}`;
     findings.push(fault('voters', 0, `${count}, and writes need ${needed}`, remedy));
   } else if (up === needed && voters.length > 1) {
     const remedy =
-      up < voters.length ? 'Bring the others back, or run `phxsql member replace`.' : 'Run `phxsql member add`.';
+      up < voters.length
+        ? 'Bring the others back. If a host is gone for good, prepare a new one and run `phxsql member replace NODE` there (docs/OPERATIONS.md, "Replace a host").'
+        : 'Add a voter with `phxsql member add` (docs/OPERATIONS.md, "Members").';
     findings.push(warning('voters', 0, `${count}, so one more failure would stop writes`, remedy));
   } else findings.push(ok('voters', 0, `${count}; the cluster survives the loss of ${up - needed}`));
   if (voters.length % 2 === 0) {

@@ -96,3 +96,6 @@ function keepNames(caDir: string, given: readonly string[]): readonly string[] {
   if (given.length > 0) writeAtomically(serviceNamesFile(caDir), `${names.join('\n')}\n`, 'durable');
   return names;
 }
+
+export const COPY_ADVICE =
+  'Overwrite the old files beside node.toml, usually in /etc/phxsql, so that they keep their owner and mode. The nodes load them without a restart.';

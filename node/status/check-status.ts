@@ -86,7 +86,7 @@ export function checkText({ off, pass, lastPass, survivesFailover }: CheckStatus
   const now = off === null ? running : ` The check does not run, because ${off}.`;
   const kept =
     survivesFailover || off !== null ? '' : ' A new master begins anew until you run `phxsql upgrade finalize`.';
-  if (lastPass === null) return `No comparison of the nodes has ended yet.${now}${kept}`;
+  if (lastPass === null) return `No background comparison of the nodes has ended yet.${now}${kept}`;
   const { beganAt, endedAt, tables, rows, differences, leftOut, skippedCount } = lastPass;
   const took = durationText(Math.max(0, Date.parse(endedAt) - Date.parse(beganAt)));
   const facts = [
@@ -100,7 +100,7 @@ export function checkText({ off, pass, lastPass, survivesFailover }: CheckStatus
       ? `no difference${isWhole ? '' : ' in what it could compare'}`
       : countOf(differences, 'difference');
   const ended = timeText(Date.parse(endedAt));
-  return `The last comparison of the nodes ended at ${ended} and found ${found} (${facts.join('; ')}).${now}${kept}`;
+  return `The last background comparison of the nodes ended at ${ended} and found ${found} (${facts.join('; ')}).${now}${kept}`;
 }
 
 type Advice = Readonly<{ what: string; next: string }>;

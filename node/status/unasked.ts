@@ -29,7 +29,8 @@ const TROUBLES: Readonly<Partial<Record<CallFailure['kind'], Trouble>>> = {
 
 /** Says what to do about a certificate. */
 export function certificateAdvice({ fault }: CertificateFailure): string {
-  const where = 'on the machine that created the cluster, and copy the files that it lists to their hosts';
+  const where =
+    'on the machine that created the cluster, with --dir naming its folder (such as ./prod), and copy the files that it lists to their hosts';
   if (fault === 'authorityExpired') return `Replace the authority as \`phxsql ca rotate --help\` describes, ${where}.`;
   if (fault === 'expired') return `Run \`phxsql ca rotate\` ${where}. No restart is needed.`;
   const check =

@@ -50,6 +50,9 @@ const LAG_MS_MAX = 10_000;
 const IN_CONTAINER = process.env['PHXSQL_IN_CONTAINER'] === '1';
 const CONTAINER_ADVICE = 'Start its container. If that runs already, read its log.';
 
+export const LOST_VOTERS_ADVICE =
+  'If a host is gone but its disk is not, start that node on another host (docs/RECOVERY.md). Use `phxsql force-quorum` only if their data is lost for good.';
+
 /** `where` is appended to every suggested command, for example ` --dir /var/tmp/five`. */
 export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   const problems = problemsOf(status, where);
@@ -150,7 +153,7 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   }
   const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
   const whom = `${missing < down.length ? `at least ${missing} of ` : ''}${nodeList(down.map(({ id }) => id))}`;
-  const lost = status.voters.reachable === 0 ? '' : ' Use `phxsql force-quorum` only if their data is lost for good.';
+  const lost = status.voters.reachable === 0 ? '' : ` ${LOST_VOTERS_ADVICE}`;
   const late = down.filter((node) => saysLate(nodeFailureOf(node))).map(({ id }) => id);
   if (late.length < missing) return `Bring back ${whom}.${lost}`;
   return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;

@@ -18,7 +18,7 @@ import { provideReadToken } from '../../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../node/pki/paths.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
-import { copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
+import { COPY_ADVICE, copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
 import {
   type Cluster,
   configFileOf,
@@ -120,6 +120,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
     return { node: id, host, dir, copyAgain: has ? written.filter((file) => dirname(file) === dir) : [] };
   });
   const again = made.flatMap(({ host, copyAgain }) => copyAgain.map((file) => `Copy ${file} to ${host} again.`));
+  if (again.length > 0) again.push(`${COPY_ADVICE} Skip the hosts that are gone.`);
   const lines = [...made.map(({ dir, host }) => `${dir}: for ${host}`), ...again];
   if (before === null && founders.length === 1)
     lines.push(

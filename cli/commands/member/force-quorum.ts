@@ -103,6 +103,8 @@ function warnings(seen: Seen, survivors: readonly number[], lost: readonly Membe
   return [
     `The cluster will continue with ${nodeList(survivors)} and without ${nodeList(gone)}, for good.`,
     `- Commits that only ${nodeList(gone)} acknowledged are lost. The surviving log ends at entry ${upTo}.`,
+    '- If the survivors were cut off first, that is every commit since then. `phxsql events --kind writes` shows when they lost contact.',
+    '- If you can still get at the disk of a lost voter, start that node on another host instead. A majority of the disks has every commit.',
     '- If a lost node is still running somewhere, clients could write there too. The two clusters could never be merged.',
     '- A lost node may return only as a new node, with an empty data directory.',
   ];

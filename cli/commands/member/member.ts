@@ -220,7 +220,8 @@ async function replace(old: number, by: number, join: JoinConfig, hint: string, 
   await reach(joined(by, hint), options);
   await reach(copied(old, by, join.kind, hint), options);
   await reach(replaced(old, by, hint), options);
-  const seen = await reach(serving(by, join.kind, hint), options);
+  const catchesUp = `Node ${by} has taken the place of node ${old} already, and catches up by itself. ${hint}`;
+  const seen = await reach(serving(by, join.kind, catchesUp), options);
   say(`Node ${by} has replaced node ${old}.`);
   return seen;
 }
@@ -242,8 +243,8 @@ async function joinInPlaceOf(old: number, by: number | undefined, flags: MemberO
 
 function requireJoin(config: NodeConfig, { kind, election }: AddOptions): JoinConfig {
   if (config.join === null) {
-    throw new PhxError('CONFIG_INVALID', `Cannot add node ${config.node}: ${config.file} has no [join] table.`, {
-      hint: 'Add a [join] table, so that the node joins the members in [[nodes]] instead of starting a new cluster.',
+    throw new PhxError('CONFIG_INVALID', `Node ${config.node} is not a new node: ${config.file} has no [join] table.`, {
+      hint: `Run this command on the new host. \`phxsql init --hosts NEW_HOST --out ./prod\` creates its files (docs/OPERATIONS.md, "Members").`,
     });
   }
   const wrong =

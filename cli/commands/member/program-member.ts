@@ -107,7 +107,7 @@ Examples:
   )
     .addHelpText(
       'after',
-      '\nThe new node is created and started as with `member add`.\n\nExamples:\n  phxsql member replace 3\n  phxsql member replace 3 --config /etc/phxsql/node.toml\n',
+      '\nThe new node is created and started as with `member add`. On several hosts, run this on the new host.\n\nExamples:\n  phxsql member replace 3\n  phxsql member replace 3 --config /etc/phxsql/node.toml\n',
     )
     .action(async (node: number, flags: ReplaceOptions) => (await load()).memberReplace(node, flags));
   common(

@@ -14,8 +14,8 @@ import type { CertificateStatus } from '../../../proto/binlogsvr-types.ts';
 import { certificatesIn } from '../../../proto/tls-files.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { beginAuthority, daysWithAuthority, finishAuthority, renew } from '../../local/certificate-rotation.ts';
-import { copyShared, knownServiceNames } from '../../local/cluster-certificates.ts';
-import { absoluteDir, type Cluster, existingCluster, nodeDirOf, statusSourceOf } from '../../local/cluster-dir.ts';
+import { COPY_ADVICE, copyShared, knownServiceNames } from '../../local/cluster-certificates.ts';
+import { absoluteDir, type Cluster, nodeDirOf, readCluster, statusSourceOf } from '../../local/cluster-dir.ts';
 import { managerOf } from '../../local/manager.ts';
 import { report, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
@@ -120,7 +120,8 @@ export async function rotateCertificates(flags: RotateOptions): Promise<void> {
     else if (flags.authority) await beginAuthority(dir, cluster, now);
     const written = flags.finish || flags.authority ? copy() : await renew(dir, cluster, now);
     await report(flags.json, { written }, written.map((file) => `wrote ${file}`).join('\n'));
-    say('Copy these files to their hosts. `phxsql status` warns if a node cannot use one.');
+    for (const { id, host } of cluster.nodes) say(`Copy ${join(nodeDirOf(dir, id), '*.pem')} to ${host}.`);
+    say(`${COPY_ADVICE} \`phxsql status\` warns if a node cannot use one.`);
     warnIfAuthorityExpires(dir, now);
     return;
   }
@@ -193,7 +194,12 @@ function isCurrent(
 
 async function clusterOf({ dir: where }: CaOptions): Promise<Readonly<{ dir: string; cluster: Cluster }>> {
   const dir = absoluteDir(where);
-  const cluster = existingCluster(dir);
+  const cluster = readCluster(dir);
+  if (cluster === null) {
+    throw new PhxError('DIR_FOREIGN', `Cannot find a cluster: there is none in ${dir}`, {
+      hint: 'Run this on the machine that created the cluster, and name the output of `phxsql init --hosts` with --dir, such as --dir ./prod.',
+    });
+  }
   await readAuthority(caDirOf(dir)); // This throws with a hint if there is no authority.
   return { dir, cluster };
 }

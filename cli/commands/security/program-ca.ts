@@ -51,6 +51,7 @@ On several hosts, replacing the authority takes three steps. Copy the files afte
 
 Examples:
   phxsql ca rotate
+  phxsql ca rotate --dir ./prod
   phxsql ca rotate --authority
 `,
     )

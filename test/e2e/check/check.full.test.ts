@@ -45,7 +45,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
     expect(lastPass).toMatchObject({ tables: 1, rows: 1, differences: 0, skipped: [] });
     expect({ differences, survivesFailover }).toEqual({ differences: [], survivesFailover: true });
     const line =
-      /The last comparison of the nodes ended at [\d-]+ [\d:]+Z and found no difference \(1 table and 1 row in /;
+      /The last background comparison of the nodes ended at [\d-]+ [\d:]+Z and found no difference \(1 table and 1 row in /;
     const [, replica] = await roles();
     expect(await cluster.cli(['status'])).toMatch(line);
     expect(await cluster.cli(['doctor'])).toMatch(line);

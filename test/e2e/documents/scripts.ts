@@ -277,6 +277,15 @@ export const SEVERAL_HOSTS: Places = [
       ...DUMPS,
     ],
   ],
+  [
+    ADMIN,
+    plain(`
+      npx phxsql ca show --dir ./prod
+      npx phxsql ca rotate --dir ./prod
+      scp prod/node-1/*.pem db1:/etc/phxsql
+      scp prod/node-2/*.pem db2:/etc/phxsql
+      scp prod/node-3/*.pem db3:/etc/phxsql`),
+  ],
   [FIRST_THREE, [CONFIG, ...plain('phxsql config apply')]],
   [ADMIN, [...plain('npx phxsql init --hosts db4 --out ./prod'), bring('db4', 4)]],
   [
@@ -356,6 +365,7 @@ export const EXISTING_SERVER: readonly Step[] = [
   SERVER,
   ...plain(`
     phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com
+    phxsql ca rotate --dir ./prod
     phxsql ca show --dir ./prod`),
   aside('phxsql init --hosts 127.0.0.1 --data-dir /var/lib/node --out ./alone && cp -r alone/node-1 /etc/phxsql'),
   ...plain('phxsql init --adopt --datadir /var/lib/mysql --config /etc/phxsql/node.toml'),

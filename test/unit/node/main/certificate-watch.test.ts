@@ -29,6 +29,21 @@ test('the log warns daily of a certificate that expires within a month or is not
   expect(said).toHaveLength(4);
 });
 
+test('one event says that a certificate has expired, and one that it was replaced', async () => {
+  const clock = new HandClock();
+  const events: string[] = [];
+  let shown = [certificate(1)];
+  watchCertificates(() => shown, clock, { ...silentLogger, event: (_, text) => events.push(text) });
+  for (const days of [1, -1, 730]) {
+    shown = [certificate(days)];
+    for (let i = 0; i < 3; i += 1) await clock.pass(30_000);
+  }
+  expect(events).toEqual([
+    expect.stringContaining('the node certificate has expired'),
+    'the node certificate is valid again',
+  ]);
+});
+
 test('status warns of a certificate that expires within a month or is not in use', () => {
   const id = nodeId(1);
   const warningsOf = (...certificates: CertificateStatus[]): readonly string[] => {

@@ -56,7 +56,7 @@ describe('the verdict', () => {
       [master({ quorum: false }, { reason: NOT_RENEWED }), STOPPED, STOPPED],
       'critical',
       'Writes are stopped: only 1 of 3 voters is reachable.',
-      'Bring back at least 1 of nodes 2 and 3. Use `phxsql force-quorum` only if their data is lost for good.',
+      'Bring back at least 1 of nodes 2 and 3. If a host is gone but its disk is not, start that node on another host (docs/RECOVERY.md). Use `phxsql force-quorum` only if their data is lost for good.',
     ],
     [
       'replicas that are late, while the master has its majority',
@@ -70,7 +70,7 @@ describe('the verdict', () => {
       [master({ quorum: false }, { reason: NOT_RENEWED }), LATE, DROPPED],
       'critical',
       'Writes are stopped: only 1 of 3 voters is reachable.',
-      'Find out whether nodes 2 and 3 are down, cut off or only overloaded. Use `phxsql force-quorum` only if their data is lost for good.',
+      'Find out whether nodes 2 and 3 are down, cut off or only overloaded. If a host is gone but its disk is not, start that node on another host (docs/RECOVERY.md). Use `phxsql force-quorum` only if their data is lost for good.',
     ],
     [
       'a lost master',

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { HostsOptions } from '../../../../../cli/commands/cluster/init-hosts.ts';
 import { initHosts } from '../../../../../cli/commands/cluster/init-hosts.ts';
+import { COPY_ADVICE } from '../../../../../cli/local/cluster-certificates.ts';
 import { readNodeConfig } from '../../../../../node/config/config.ts';
 import { parseHostList } from '../../../../../node/config/input/hosts.ts';
 import { hostMemoryBytes } from '../../../../../node/config/server-schema.ts';
@@ -108,6 +109,7 @@ test('a second run changes nothing, and a further host gets files to join with, 
     [
       ...[1, 2, 3, 4].map((node) => `${out}/node-${node}: for db${node}\n`),
       ...[1, 2, 3].map((node) => `Copy ${out}/node-${node}/mysql.pem to db${node} again.\n`),
+      `${COPY_ADVICE} Skip the hosts that are gone.\n`,
     ].join(''),
   );
   expect(config(4)).toMatchObject({ cluster: 'prod', join: { kind: 'voter' }, self: { host: 'db4' } });
