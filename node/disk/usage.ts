@@ -1,6 +1,6 @@
 // Finds a node's disks, and measures what uses them.
 
-import { readdir, stat } from 'node:fs/promises';
+import { readdir, stat, statfs } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { DiskUse } from '../../base/disk-budget.ts';
 import { bytesUnder, diskSpace } from '../../base/system/disk-space.ts';
@@ -12,9 +12,9 @@ const USES: readonly (readonly [RegExp, DiskUse])[] = [
   [/^mysql\/binlog\./, 'binlogs'],
   [/^mysql\/relay[.-]/, 'relay_logs'],
   [/^mysql\/(#innodb_redo$|ib_logfile\d|undo_\d|.*\.dblwr$)/, 'redo_and_undo'],
-  [/^(mysql\/(ibtmp1|#innodb_temp)|tmp|backup-copy)$/, 'temporary'],
-  [/set-aside-|^cut$/, 'set_aside'],
-  [/^log$|^mysql\/.*\.log$/, 'log_files'],
+  [/^(mysql\/(ibtmp1|#innodb_temp)|tmp|backup-copy|copy-of-source)$/, 'temporary'],
+  [/set-aside-|^(cut|adopted-binlogs)$/, 'set_aside'],
+  [/^(log|journal)$|^mysql\/.*\.log$/, 'log_files'],
   [/^mysql\//, 'data'],
   [new RegExp(`^store/${BALLAST_FILE}$`), 'ballast'],
   [/^store\//, 'log'],
@@ -51,7 +51,9 @@ export async function measureUses(dataDir: string, tmpdir: string): Promise<read
 /** Adds the free space of this moment, and what the node's own files do not explain. The largest use comes first. */
 export async function withSpace(disk: UsedDisk): Promise<DiskStatus> {
   const space = await diskSpace(disk.path);
-  const other = disk.uses.reduce((rest, { bytes }) => rest - bytes, space.sizeBytes - space.freeBytes);
+  // The blocks that a file system reserves for root are not free for us, but no file uses them.
+  const { blocks, bfree, bsize } = await statfs(disk.path);
+  const other = disk.uses.reduce((rest, { bytes }) => rest - bytes, (blocks - bfree) * bsize);
   const uses = [...disk.uses, { use: 'other', bytes: Math.max(0, other) } as const];
   return { ...disk, ...space, uses: uses.sort((a, b) => b.bytes - a.bytes) };
 }

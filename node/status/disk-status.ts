@@ -72,16 +72,30 @@ export function refusalAdvice(
 ): Advice | null {
   const full = status.writesRefused?.nodes;
   if (full === undefined) return null;
-  const disks = status.nodes.flatMap(({ id, disks = [] }) => (full.includes(id) ? disks : []));
-  const lacking = disks.filter(({ isTemporary }) => !isTemporary).map((disk) => resumeBytes(disk) - disk.freeBytes);
-  const most = Math.max(0, ...lacking);
-  const when = most > 0 ? `when another ${sizeText(most)} are free` : 'when there is room';
+  const needs = status.nodes.flatMap(({ id, disks = [] }) =>
+    full.includes(id) ? disks.flatMap((disk) => needText(id, disk)) : [],
+  );
   return {
     what: `writes are refused, because ${nodeList(full)} ${full.length === 1 ? 'has' : 'have'} too little disk space`,
-    next:
-      `Reads work, and writes resume by themselves ${when}. Add space, run \`phxsql disk free${where}\`, or give up a ` +
-      `table's rows with \`phxsql disk drop SCHEMA.TABLE${where}\` or \`phxsql disk truncate SCHEMA.TABLE${where}\`.`,
+    next: [
+      'Reads work, and writes resume by themselves when a majority of the voters has room.',
+      ...needs,
+      `Run \`phxsql disk free${where}\`, or add space. Only as a last resort, give up a table that is large enough, with`,
+      `\`phxsql disk drop SCHEMA.TABLE${where}\` or \`phxsql disk truncate SCHEMA.TABLE${where}\`.`,
+    ].join(' '),
   };
+}
+
+/** Says how much a disk lacks. If files that the node does not need would cover that, nobody should drop a table. */
+function needText(node: number, disk: DiskStatus): readonly string[] {
+  const lacking = resumeBytes(disk) - disk.freeBytes;
+  if (disk.isTemporary || lacking <= 0) return [];
+  const spare = disk.uses.filter(({ use }) => use === 'other' || use === 'set_aside');
+  const isEnough = spare.reduce((sum, { bytes }) => sum + bytes, 0) >= lacking;
+  const first = isEnough
+    ? `, so first look at what the node does not need on that disk (${usesText({ ...disk, uses: spare })})`
+    : '';
+  return [`Node ${node} lacks ${sizeText(lacking)} under ${disk.path}${first}.`];
 }
 
 export function lowDiskAdvice({ disks = [] }: NodeDisks, where: string): readonly Advice[] {
@@ -89,6 +103,6 @@ export function lowDiskAdvice({ disks = [] }: NodeDisks, where: string): readonl
     what: `has only ${freeText(disk)} free under ${disk.path}`,
     next: disk.isTemporary
       ? 'That is its tmpdir, so large sorts and transactions may fail. Free some space there.'
-      : `The disk counts as full below ${sizeText(reserveBytes(disk))}, and then until ${sizeText(resumeBytes(disk))} are free. Add space or drop data. \`phxsql disk show${where}\` says what uses it.`,
+      : `The disk counts as full below ${sizeText(reserveBytes(disk))}, and then until ${sizeText(resumeBytes(disk))} are free. Free or add some space. \`phxsql disk show${where}\` says what uses it, and its "other files" are not PhxSQL's.`,
   }));
 }
