@@ -27,7 +27,7 @@ const FOREIGN_FIELDS: ReadonlySet<string> = new Set(['output', 'statement', 'sql
 
 /** These numbers are kept only before a text's first quotation, because a quoted value could imitate them. */
 const LABELLED_NUMBERS = new RegExp(
-  String.raw`\b(?:[Nn]odes? \d{1,3}(?:(?:,| and) \d{1,3})*|(?:stopped: )?only \d of \d voters (?:is|are) reachable|(?:error|errno|epoch|signal):? \d{1,5}|\d{1,6}(?:\.\d)? (?:ms|s|[KMGT]iB)|${GTIDS})\b`,
+  String.raw`\b(?:[Nn]odes? \d{1,3}(?:(?:,| and) \d{1,3})*|repair (?:\d{1,3} )?--from \d{1,3}|(?:stopped: )?only \d of \d voters (?:is|are) reachable|(?:error|errno|epoch|signal):? \d{1,5}|\d{1,6}(?:\.\d)? (?:ms|s|[KMGT]iB)|${GTIDS})\b`,
   'g',
 );
 const QUOTATION = /\B'|"/;

@@ -23,5 +23,5 @@ export function unloggedAdvice(node: NodeState, { nodes, master }: ClusterStatus
   if (isStuck) {
     return `Its data no longer fits the log. Run ${giveUp}, which sets that data aside. ${HOW_TO_READ} says how to get rows out of it afterwards.`;
   }
-  return `To copy them to all nodes, run ${spread}. To give them up, run ${giveUp}.`;
+  return `First see what differs with \`phxsql verify --report-only${where}\`, because those writes may also have changed or deleted rows. To give them up, run ${giveUp}. To copy them to all nodes, run ${spread}.`;
 }
