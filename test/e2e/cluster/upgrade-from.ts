@@ -59,7 +59,7 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
   const writes = (): Promise<number> => writers.firstAckAfter(Date.now(), 30_000);
   const stillOld = async (): Promise<readonly number[]> =>
     (await cluster.healthy(120_000)).nodes
-      .filter(({ pids }) => readFileSync(`/proc/${pids.binlogsvr}/cmdline`, 'utf8').includes(older))
+      .filter(({ pids }) => readFileSync(`/proc/${pids.binlogsvr}/cmdline`, 'utf8').includes(join(older, 'dist')))
       .map(({ id }) => id);
   const upgrade = async (id: number): Promise<void> => {
     await nodes.get(id)?.stop();
