@@ -21,6 +21,8 @@ export type UpgradeSteps = Readonly<{
   start?: (program: string, scratch: string) => Promise<TestCluster>;
   /** Starts more load than the usual writers, while all nodes still run the release. */
   addLoad?: () => Promise<void>;
+  /** Ends that load after the last node. */
+  endLoad?: () => Promise<void>;
   /** `released` runs the commands of the release, and `current` those of this build, on the same cluster. */
   prepare: (released: TestCluster, current: TestCluster) => Promise<void>;
   /** Runs while the master is of the release and one replica is upgraded. */
@@ -90,6 +92,7 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
     await upgrade(master);
     expect(await stillOld()).toEqual([]);
     await writers.stop();
+    await steps.endLoad?.();
     await cluster.converged(120_000);
     for (const id of IDS) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('shop')).size).toBe(1);

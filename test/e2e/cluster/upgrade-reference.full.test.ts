@@ -43,6 +43,7 @@ describe.runIf(canRun(buildUnavailable(RELEASE)))(`release ${RELEASE} with the $
       expect(await pools.useAll()).toEqual({});
       await pools.startTraffic();
     },
+    endLoad: expectOnlyReconnects,
     async whileMixed() {
       await expectOnlyReconnects();
       await pools.startTraffic();
@@ -51,7 +52,6 @@ describe.runIf(canRun(buildUnavailable(RELEASE)))(`release ${RELEASE} with the $
   afterAll(() => pools?.[Symbol.asyncDispose]());
 
   test('has changed its master only when told to, and ends with equal nodes and enabled events', async () => {
-    await expectOnlyReconnects();
     await cluster.cli(['upgrade', 'finalize']);
     expect((await cluster.converged()).epoch).toBe(firstEpoch + 3);
     await cluster.cli(['verify'], STEP_MS_MAX);
