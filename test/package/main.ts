@@ -34,7 +34,14 @@ process.once('SIGINT', async () => {
 async function step(title: string, body: () => Promise<void>): Promise<void> {
   const began = performance.now();
   console.log(`… ${title}`);
-  await body();
+  try {
+    await body();
+  } catch (error) {
+    // The hosts are removed next, and their logs with them.
+    const events = await hosts.attempt('db1', `phxsql events ${CONFIG}`).catch(() => null);
+    console.log(events?.output ?? 'The events cannot be read.');
+    throw error;
+  }
   console.log(`ok (${Math.round((performance.now() - began) / 1000)} s)`);
 }
 
