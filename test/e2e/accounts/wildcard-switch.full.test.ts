@@ -79,7 +79,7 @@ describe.runIf(FULL)('a cluster with partial_revokes ON', () => {
     for (const { mysql } of nodes) await eventually('app reads', 10_000, () => appReads(mysql));
     await wipeReplica();
     await allOff();
-    expect(await cluster.cli(['verify'])).toMatch(/1 tables[\s\S]*no difference/);
+    expect(await cluster.cli(['verify'])).toMatch(/1 table,[\s\S]*no difference/);
     expect(await cluster.cli(['events'])).not.toMatch(/repaired|cloning/);
   });
 });
