@@ -169,6 +169,8 @@ export type Action =
   /** Clone the data from another node, or continue a clone. */
   | Readonly<{ do: 'reclone'; cause: RecloneCause; reason: string }>;
 
+export const NOT_RUNNING = 'mysqld does not run';
+
 const wait = (reason: string): Action => ({ do: 'wait', reason });
 const kill = (reason: string, suspects = false): Action => ({ do: 'recover', reason, suspects });
 
@@ -189,7 +191,7 @@ export function decide(o: Observation): Action {
     case 'stopped':
       return decideAdoption(o);
     case 'recovering':
-      if (o.mysqld.state === 'none') return kill('mysqld does not run');
+      if (o.mysqld.state === 'none') return kill(NOT_RUNNING);
       if (o.mysqld.condemned) return kill('mysqld has to be killed');
       return decideBecomeReplica(o, o.mysqld);
     case 'replica':
@@ -226,7 +228,7 @@ function isDead(o: Observation, { silentMs }: Running): boolean {
 /** A new agent adopts a mysqld that outlived the last one without a restart, if its state is right. */
 function decideAdoption(o: Observation): Action {
   const { mysqld, view } = o;
-  if (mysqld.state === 'none' || mysqld.condemned) return kill('mysqld does not run');
+  if (mysqld.state === 'none' || mysqld.condemned) return kill(NOT_RUNNING);
   if (mysqld.probe === null) {
     // Commits that the log will never accept can block all logins (docs/SCHEDULES.md 13), so waiting is useless.
     const over = view !== null && (view.epoch > mysqld.openedFor || (view.epoch === mysqld.openedFor && !view.open));

@@ -2,7 +2,7 @@
 
 import { adviceOf, PhxError } from '../base/errors.ts';
 import { unreachable } from '../base/invariant.ts';
-import type { Action, Observation } from './decide.ts';
+import { type Action, NOT_RUNNING, type Observation } from './decide.ts';
 import type { AgentParts } from './parts.ts';
 import { areForeign } from './recovery/declared-gtids.ts';
 import { openForReads, recover, takeOffline } from './recovery/recovery.ts';
@@ -29,7 +29,9 @@ export async function perform(
   log.debug('acts', action);
   switch (action.do) {
     case 'recover':
-      log.event('recovery', 'recovering', { role: state.role, reason: action.reason });
+      // A recovery that has to wait is tried again every few seconds, which would crowd out the events that say why.
+      if (state.role !== 'recovering' || action.reason !== NOT_RUNNING)
+        log.event('recovery', 'recovering', { role: state.role, reason: action.reason });
       if (state.role === 'master')
         context.timeline.trouble(Math.max(context.watch.silentMs, mastership.lease.unhealthy?.sinceMs ?? 0));
       stepDown(parts);
