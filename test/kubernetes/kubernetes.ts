@@ -18,7 +18,9 @@ export function run([file = '', ...args]: readonly string[], input = ''): Promis
   return new Promise((resolve, reject) => {
     const options = { cwd: ROOT, timeout: COMMAND_MS_MAX, maxBuffer: 256 * 1024 * 1024 };
     const child = execFile(file, args, options, (error, stdout) =>
-      error === null ? resolve(stdout) : reject(new Error(`${error.message}${stdout.slice(-4000)}`)),
+      error === null
+        ? resolve(stdout)
+        : reject(Object.assign(new Error(`${error.message}${stdout.slice(-4000)}`), { stdout })),
     );
     child.stdin?.on('error', () => {}).end(input);
   });

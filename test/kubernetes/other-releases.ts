@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createAuthority, issue, loadAuthority } from '../../node/pki/authority.ts';
 import { mysqlRequest } from '../../node/pki/certificates.ts';
+import type { ClusterStatus } from '../../node/status/status.ts';
 import { eventually } from '../support/wait.ts';
 import { ROOT, run } from './kubernetes.ts';
 import { CHART, NAMESPACE, type Namespace, podOf, selectorOf, WAIT, WAIT_MS } from './namespace.ts';
@@ -43,8 +44,9 @@ const restore: Step = {
     const claims = [1, 2, 3].map((node) => `pvc/data-${podOf('copy', node)}`);
     await namespace.kubectl('delete', ...claims, ...[1, 2, 3].map((node) => `pod/${podOf('copy', node)}`), '--now');
     const allWait = async (): Promise<boolean> => {
-      const text = await namespace.phxsql(podOf('copy', 1), 'status', '--json').catch((error: Error) => error.message);
-      return text.split('joining: waiting for the cluster').length > 3;
+      const text = await namespace.phxsql(podOf('copy', 1), 'status', '--json').catch(({ stdout }) => stdout);
+      const { nodes } = JSON.parse(text) as ClusterStatus;
+      return nodes.filter(({ reason }) => reason.includes('joining: waiting for the cluster')).length === 3;
     };
     await eventually('all three pods only wait to join', WAIT_MS, allWait, 3000);
     await namespace.helm(['uninstall', 'copy', ...WAIT]);
