@@ -3,11 +3,11 @@ import { Prng } from '../../../base/prng.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { pickVictim, type Victim } from '../../support/faults/kill-schedule.ts';
 import { RunLog } from '../../support/run-log.ts';
-import { count, FULL } from '../../support/tier.ts';
+import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Bank } from '../../support/workloads/bank.ts';
 
-const KILLS = Number(process.env['PHXSQL_KILLS'] ?? count(100, 20));
+const KILLS = Number(process.env['PHXSQL_KILLS'] ?? 100);
 const SEED = Number(process.env['PHXSQL_KILL_SEED'] ?? Date.now() % 1_000_000);
 /** This many kills may follow each other without a recovery. After that all three nodes must be healthy again. */
 const KILLS_IN_A_ROW = 5;
