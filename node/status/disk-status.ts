@@ -93,7 +93,7 @@ function needText(node: number, disk: DiskStatus): readonly string[] {
   const spare = disk.uses.filter(({ use }) => use === 'other' || use === 'set_aside');
   const isEnough = spare.reduce((sum, { bytes }) => sum + bytes, 0) >= lacking;
   const first = isEnough
-    ? `, so first look at what the node does not need on that disk (${usesText({ ...disk, uses: spare })})`
+    ? `, so first see what you can move to another disk (${usesText({ ...disk, uses: spare })})`
     : '';
   return [`Node ${node} lacks ${sizeText(lacking)} under ${disk.path}${first}.`];
 }
