@@ -239,7 +239,7 @@ export class Recloner {
       });
   }
 
-  /** The last verdict goes too. It may have arrived while a clone began, and would then throw that copy away. */
+  /** A poll can find that cloning is faster just as a clone begins. If we kept that result, the node would clone twice. */
   #endReplay(): void {
     this.#replay = null;
     this.#cloneIsFaster = null;
