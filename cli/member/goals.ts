@@ -1,4 +1,5 @@
 import { PhxError } from '../../base/errors.ts';
+import { countOf } from '../../base/text/wording.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import type { Goal } from './reach.ts';
 import { behindOf, isSettled, memberIn, type Seen, statusIn, unfinished } from './seen.ts';
@@ -37,7 +38,7 @@ export function added(node: number, kind: MemberKind, election: ElectionRule, hi
       }
       const left = behindOf(seen, node)?.log;
       if (left === undefined) return 'does not answer';
-      return left === 0 ? `becoming a ${kind}` : `is catching up: its log lacks ${left} entries`;
+      return left === 0 ? `becoming a ${kind}` : `is catching up: its log lacks ${countOf(left, 'entry', 'entries')}`;
     },
   };
 }
@@ -92,7 +93,7 @@ export function replaced(node: number, by: number, hint: string): Goal {
       if (left === undefined) return `node ${by} does not answer`;
       return left === 0
         ? 'waiting for the master to make the change'
-        : `node ${by} is catching up: its log lacks ${left} entries`;
+        : `node ${by} is catching up: its log lacks ${countOf(left, 'entry', 'entries')}`;
     },
   };
 }

@@ -1,6 +1,7 @@
 // Reads from the nodes' replies who the members are, and which node to ask for a change.
 
 import type { NodeId } from '../../base/brands.ts';
+import { countOf } from '../../base/text/wording.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import { membersIn } from '../../node/status/status.ts';
@@ -82,7 +83,8 @@ export function unfinished(seen: Seen, node: number, kind: MemberStatus['kind'])
 /** A MySQL that lacks at most this many entries has caught up. Under load it always lacks a few. */
 const CAUGHT_UP_MAX = 64;
 
-const behindText = (entries: number, what: string): string => (entries === 0 ? '' : `${what} lacks ${entries} entries`);
+const behindText = (entries: number, what: string): string =>
+  entries === 0 ? '' : `${what} lacks ${countOf(entries, 'entry', 'entries')}`;
 
 function statuses(replies: ReadonlyMap<NodeId, Reply>): readonly NodeStatus[] {
   return [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : []));
