@@ -5,7 +5,7 @@ import { checkText } from '../node/status/check-status.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
 import { diskTable, tablesText } from '../node/status/disk-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';
-import type { ClusterStatus, NodeState } from '../node/status/status.ts';
+import { type ClusterStatus, type NodeState, nodeFailureOf } from '../node/status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
 import { type Colour, colourOf, isVerbose, type Paint, plain, worded } from './output.ts';
 
@@ -64,13 +64,13 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
   ];
 }
 
-function nodeTable({ nodes }: ClusterStatus): readonly (readonly string[])[] {
+function nodeTable({ nodes, unknown }: ClusterStatus): readonly (readonly string[])[] {
   const verbose = (cell: string): readonly string[] => (isVerbose() ? [cell] : []);
   return [
     ['node', 'state', 'read-write', 'read-only', 'statement-aware', 'dump', 'mysqld', 'lag', ...verbose('executed')],
     ...nodes.map((node) => [
       String(node.id),
-      stateText(node),
+      unknown !== undefined && mayBeRunning(node) ? 'unknown' : stateText(node),
       addressText(node.rw),
       addressText(node.ro),
       node.split === null ? '-' : addressText(node.split),
@@ -81,6 +81,9 @@ function nodeTable({ nodes }: ClusterStatus): readonly (readonly string[])[] {
     ]),
   ];
 }
+
+/** If the command has trouble of its own, only a refused connection shows that a node is down. */
+const mayBeRunning = (node: NodeState): boolean => !node.reachable && nodeFailureOf(node).kind !== 'refused';
 
 /** JSON keeps the released value "slave". */
 const stateText = ({ state }: NodeState): string => (state === 'slave' ? 'replica' : state);

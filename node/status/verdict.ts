@@ -135,6 +135,10 @@ function writeProblems(status: ClusterStatus, where: string): readonly Problem[]
 }
 
 function howToResumeWrites(status: ClusterStatus, where: string): string {
+  if (lacksVotes(status)) {
+    const nodes = nodeList(withoutVote(status));
+    return `No master can be elected while ${nodes} cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.`;
+  }
   if (hasMajority(status) && status.pause !== undefined) {
     return `Automatic failover is paused. Bring the last master back, or run \`phxsql resume${where}\`.`;
   }
@@ -157,6 +161,16 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   const late = down.filter((node) => saysLate(nodeFailureOf(node))).map(({ id }) => id);
   if (late.length < missing) return `Bring back ${whom}.${lost}`;
   return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
+}
+
+/** Returns the voters that answer but cannot vote, usually because they have started with an empty data directory. */
+const withoutVote = ({ nodes }: ClusterStatus): readonly number[] =>
+  nodes.filter(({ notes }) => notes.some(({ about }) => about === 'vote')).map(({ id }) => id);
+
+/** True if a majority answers but cannot vote. Such nodes stay without a vote, because only a majority can give them one. */
+function lacksVotes(status: ClusterStatus): boolean {
+  const { total, reachable } = status.voters;
+  return status.master === null && hasMajority(status) && (reachable - withoutVote(status).length) * 2 <= total;
 }
 
 const hasTwoAddresses = ({ notes }: NodeState): boolean => notes.some(({ about }) => about === 'address');
@@ -228,7 +242,7 @@ function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: strin
     address: ADDRESS_ADVICE,
     maintenance: `When the work is done, run \`phxsql maintenance off ${id}${where}\`.`,
     settings: 'Undo it with RESET PERSIST, and put settings under [mysqld] in the configuration instead.',
-    vote: `It votes again when it has caught up. If this lasts, run \`phxsql events --node ${id}${where}\`.`,
+    vote: `It can vote once it has caught up with a majority of the voters. If this lasts, run \`phxsql events --node ${id}${where}\`.`,
     store: 'It repairs the log from the other nodes. Check its disk with smartctl and dmesg.',
     data: 'It clones another node by itself, unless [recovery] reprovision = "off".',
   };

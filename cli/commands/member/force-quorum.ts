@@ -91,8 +91,10 @@ export function plan(seen: Seen, survivors: readonly number[]): readonly MemberS
   const lost = voters.filter(({ node }) => !survivors.includes(node));
   if (lost.length === 0) refuse('every voter is named as a survivor');
   for (const { node } of lost) {
-    if (statusIn(seen, node) !== null)
-      refuse(`node ${node} answers, so it is not lost`, 'Name it as a survivor, or stop it.');
+    const view = statusIn(seen, node)?.view;
+    if (view === undefined) continue;
+    const hint = view.voting ? 'Name it as a survivor, or stop it.' : 'It cannot vote, so stop it first.';
+    refuse(`node ${node} answers, so it is not lost`, hint);
   }
   return lost;
 }

@@ -84,4 +84,26 @@ describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout
     await cluster.healthy();
     rmSync(cluster.nodeDir(2), { recursive: true, force: true });
   });
+
+  test('the messages lead out when two voters have come back with empty disks', async () => {
+    await cluster.converged();
+    const stopBoth = async () => {
+      for (const id of ['4', '5']) await cluster.cli(['node', 'stop', id, '--force']);
+    };
+    await stopBoth();
+    for (const id of [4, 5]) {
+      for (const name of ['mysql', 'store']) rmSync(`${cluster.nodeDir(id)}/${name}`, { recursive: true });
+      await failure(cluster.cli(['node', 'start', String(id), '--timeout', '5']));
+    }
+    await eventually('the advice', 60_000, async () =>
+      (await cluster.refused('status')).includes('No master can be elected while nodes 4 and 5 cannot vote.'),
+    );
+    expect(await failure(force('--others-are-lost-for-ever'))).toContain('It cannot vote, so stop it first.');
+    await stopBoth();
+    await force('--others-are-lost-for-ever');
+    const { rw } = await cluster.master();
+    await cluster.sql(rw, 'INSERT INTO q.t VALUES (300)');
+    const rows = await cluster.sql<{ id: number }>(rw, 'SELECT id FROM q.t ORDER BY id');
+    expect(rows.map(({ id }) => id)).toEqual([...Array(20).keys(), 100, 101, 200, 300]);
+  });
 });

@@ -16,6 +16,7 @@ const DROPPED: Reply = failedCall('status at 127.0.0.1:17010: No connection esta
 const WRONG_SECRET: Reply = failedCall(
   'status at 127.0.0.1:17010: the caller does not hold the secret of this cluster',
 );
+const EMPTY = { quorum: false, voting: false, votingReason: 'empty store' };
 const TRY_AGAIN =
   'This host or theirs may be overloaded, or a firewall may be in the way. Try again with a longer --timeout.';
 const NOT_RENEWED =
@@ -78,6 +79,13 @@ describe('the verdict', () => {
       'critical',
       'Writes are stopped: the master, node 1, is unreachable, and no node has taken over yet.',
       'A failover takes a few seconds. If writes do not resume, run `phxsql events` to see why.',
+    ],
+    [
+      'two voters with empty disks',
+      [master({ quorum: false }), up(2, EMPTY), up(3, EMPTY)],
+      'critical',
+      'Writes are stopped: no majority of the voters is connected and able to vote.',
+      'No master can be elected while nodes 2 and 3 cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.',
     ],
     [
       'nodes that are late',
@@ -190,4 +198,10 @@ it.each([
 it('A replica that answers but has missed many renewals is not healthy.', () => {
   const status = merge(master({ renewal: 40 }, { reason: 'master' }), up(2, { renewal: 38 }), up(3, { renewal: 7 }));
   expect(problemsOf(status).map(problemText)).toEqual([expect.stringMatching(/^Node 3 has not stored the last/)]);
+});
+
+it('The table does not call a node down if the command could not ask it.', () => {
+  const states = (...replies: Reply[]) => statusText(merge(...replies)).match(/(?<=^ {2}\d +)\w+/gm);
+  expect(states(WRONG_SECRET, WRONG_SECRET, STOPPED)).toEqual(['unknown', 'unknown', 'down']);
+  expect(states(master(), up(2), LATE)).toEqual(['master', 'replica', 'down']);
 });
