@@ -35,6 +35,8 @@ describe.runIf(FULL)('the background check in a standby that grows from one node
   test('one node has nothing to compare, and a witness does not change that', async () => {
     await standby.untilCheck('the reason', ({ off }) => off === 'only one node has data');
     await standby.cli(['member', 'add', '--kind', 'witness']);
+    // A witness joins as a learner, which the check may count until it reads the members again.
+    await standby.untilCheck('the same reason', ({ off }) => off === 'only one node has data');
     expect(await standby.cli(['status'])).toContain('The check does not run, because only one node has data.');
   });
 
