@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { batchHoles } from '../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type HostPort, kill, type NodeStatus, runToEnd, TestCluster } from '../../support/cluster.ts';
+import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
@@ -283,7 +284,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     kill(replica.pids.agent, 'SIGSTOP');
     await cluster.adminQuery(
       replica.id,
-      `SET GLOBAL super_read_only = OFF; ${unlogged}; SET GLOBAL super_read_only = ON`,
+      `${UNCOUNTED}; SET GLOBAL super_read_only = OFF; ${unlogged}; SET GLOBAL super_read_only = ON`,
     );
     kill(replica.pids.agent, 'SIGCONT');
     startLoad();
