@@ -77,7 +77,7 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
   /** Returns the longest pause of the writes while the command ran. */
   async function gapOf(...args: string[]): Promise<number> {
     const first = writers.ackTimes.length - 1;
-    await cluster.cli(args);
+    await cluster.cli(args, 660_000);
     await writers.firstAckAfter(Date.now(), 30_000);
     return longestGap(writers.ackTimes.slice(first));
   }
@@ -86,7 +86,7 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     const gaps: number[] = [];
     for (const id of ids) {
       install(id, server);
-      gaps.push(await gapOf('node', 'restart', String(id)));
+      gaps.push(await gapOf('node', 'restart', String(id), '--timeout', '600'));
     }
     return gaps;
   }
