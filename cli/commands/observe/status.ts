@@ -1,10 +1,11 @@
 import { schedulingOf } from '../../../base/system/process-work.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { nodeList } from '../../../base/text/wording.ts';
 import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
-import { STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
+import { type Collected, STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
 import { isCallerTooBusy } from '../../../node/status/unasked.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
-import { paintFor, print, printJson, worded } from '../../output.ts';
+import { paintFor, print, printJson, say, worded } from '../../output.ts';
 import { sourceOf, whereFlag } from '../../status-source.ts';
 import { statusText } from '../../status-text.ts';
 
@@ -28,11 +29,11 @@ const BUSY_MS_MAX = 5000;
 export async function showStatus(flags: StatusOptions): Promise<void> {
   const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 }, systemClock);
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
-  if (flags.lastFailover) return await showLastFailover(collector, timeoutMs, flags.json === true);
   const busyBefore = ownBusyMs();
-  const { status, replies } = await collector.poll(timeoutMs);
-  const busy = flags.timeout === undefined && isCallerTooBusy(replies, (ownBusyMs() - busyBefore) / timeoutMs);
-  const shown = busy ? await collector.collect(BUSY_MS_MAX) : status;
+  const first = await collector.poll(timeoutMs);
+  const busy = flags.timeout === undefined && isCallerTooBusy(first.replies, (ownBusyMs() - busyBefore) / timeoutMs);
+  const { status: shown, replies } = busy ? await collector.poll(BUSY_MS_MAX) : first;
+  if (flags.lastFailover) return await showLastFailover(replies, flags.json === true);
   const where = whereFlag(flags);
   if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
   else await print(statusText(shown, paintFor(process.stdout), where));
@@ -51,8 +52,11 @@ function askingMs(): number {
 }
 
 /** `phxsql status --last-failover`: exits with 1 if no node remembers one. */
-async function showLastFailover(collector: StatusCollector, timeoutMs: number, json: boolean): Promise<void> {
-  const last = lastFailover((await collector.ask(timeoutMs)).replies);
+async function showLastFailover(replies: Collected['replies'], json: boolean): Promise<void> {
+  const silent = [...replies].flatMap(([node, reply]) => ('error' in reply ? [node] : [])).sort((a, b) => a - b);
+  if (silent.length > 0)
+    say(`warning: This may be incomplete or out of date, because ${nodeList(silent)} did not answer.`);
+  const last = lastFailover(replies);
   if (json) await printJson(last);
   else await print(worded(lastFailoverText(last)));
   process.exit(last === null ? 1 : 0);

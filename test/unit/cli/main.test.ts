@@ -204,6 +204,17 @@ describe('phxsql', () => {
     expect(existsSync(join(arena.dir, 'x'))).toBe(true);
   });
 
+  it('status --last-failover names the nodes that did not answer', () => {
+    const nodes = planCluster(3, 0).nodes.map((node) => ({ ...node, rpc: node.id }));
+    writeFileSync(join(arena.dir, 'cluster.json'), JSON.stringify({ format: 1, name: 'c', portOffset: 0, nodes }));
+    writeFileSync(join(arena.dir, 'cluster.secret'), 'a'.repeat(64), { mode: 0o600 });
+    expect(phxsql('status', '--last-failover', '--json', '--dir', arena.dir)).toMatchObject({
+      status: 1,
+      stdout: 'null\n',
+      stderr: 'warning: This may be incomplete or out of date, because nodes 1, 2 and 3 did not answer.\n',
+    });
+  });
+
   // Tried again, and starting a process does not count: a machine busy with other tests may need seconds for that alone.
   it('status ends within 2 s and exits with 1 when no node answers', { retry: 3 }, async () => {
     const startMs = timeOf(() => phxsql('status', '--dir', join(arena.dir, 'none')));
