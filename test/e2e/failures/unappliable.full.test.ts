@@ -140,6 +140,8 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
     const { cluster } = scene;
     await scene.run('latin', `${MISMATCHED_TABLE}; INSERT INTO t VALUES (1, 'a')`);
     const { gtid, master } = await scene.until('a warning', ({ warnings }) => NAMED.test(warnings.join()));
+    // A replica ends its sessions when it stops, so the read waits until only the master is left.
+    await scene.until('both replicas have stopped', ({ nodes }) => nodes.every(({ state }) => state !== 'slave'));
     const { ro } = await cluster.master();
     expect(await cluster.sql(ro, 'SELECT 1 AS answers')).toEqual([{ answers: 1 }]);
     await scene.allEqual('latin');
