@@ -103,6 +103,8 @@ export type Observation = Readonly<{
   emptyLogMs: number;
   /** How long there has been no open epoch, or how long this node has been asked to take over. */
   wantedMs: number;
+  /** The current master has asked this node to take over, and may only be late with its next question. */
+  wasJustAsked: boolean;
   /** How long no node has held a lease. */
   masterlessMs: number;
   /** How long ago this node last shed its readers. */
@@ -353,6 +355,7 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
   if (asked && unlogged !== null && o.hasAgreedToTakeOver) return wait(`${unlogged}: waiting for them to end`);
   if (asked && unlogged !== null) return restartToLog(o, unlogged, XA_ASKED_TURN_MS, 'before it takes over');
   if (!asked && probe.logsReplicated === true && !o.logReplicaUpdates) {
+    if (o.wasJustAsked) return wait(`waiting to see whether node ${view.master} goes on with its switchover`);
     return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);
   }
   if (!asked && o.repair) return { do: 'takeOrder', order: o.repair };

@@ -25,12 +25,17 @@ class ConditionTimer {
   }
 }
 
+/** On a busy host or a lossy link, the master's questions may pause for this long although its switchover goes on. */
+const ASK_GAP_MS_MAX = 3000;
+
 export class Observer {
   readonly #parts: AgentParts;
   readonly #index: number;
   readonly #emptyLog: ConditionTimer;
   readonly #wanted: ConditionTimer;
   readonly #masterless: ConditionTimer;
+  readonly #unasked: ConditionTimer;
+  #askedInEpoch = 0;
 
   constructor(parts: AgentParts) {
     const { clock, options } = parts.context;
@@ -39,6 +44,7 @@ export class Observer {
     this.#emptyLog = new ConditionTimer(clock);
     this.#masterless = new ConditionTimer(clock);
     this.#wanted = new ConditionTimer(clock);
+    this.#unasked = new ConditionTimer(clock);
   }
 
   observe(): Observation {
@@ -82,6 +88,7 @@ export class Observer {
       attachedMs: data.attachedMs,
       emptyLogMs: this.#emptyLog.update(view !== null && !view.baseline && state.role === 'replica'),
       wantedMs: this.#wanted.update(view?.baseline === true && (!view.open || (view.membership?.takesOver ?? 0) !== 0)),
+      wasJustAsked: this.#wasJustAsked(view),
       masterlessMs: this.#masterless.update(view?.baseline === true && (!view.open || view.takeoverDue)),
       shedMs: now - candidacy.shedAt,
       turn: campaignTurn(options, view),
@@ -89,5 +96,11 @@ export class Observer {
       index: this.#index,
       lease: options.lease,
     };
+  }
+
+  #wasJustAsked(view: Observation['view']): boolean {
+    const asked = view?.membership?.takesOver ?? 0;
+    if (asked !== 0) this.#askedInEpoch = asked;
+    return this.#unasked.update(asked === 0) < ASK_GAP_MS_MAX && this.#askedInEpoch === view?.epoch;
   }
 }

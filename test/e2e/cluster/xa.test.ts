@@ -153,6 +153,30 @@ describe('XA transactions that are prepared when the master changes', () => {
     },
   );
 
+  test.runIf(FULL)('the successor keeps its restarted mysqld when the master is silent for a moment', async () => {
+    const { xid, id } = await prepare();
+    const { rw, pids } = await cluster.master();
+    const before = (await cluster.replicas())[0]!;
+    // This transaction keeps the switchover in its drain.
+    const client = (await cluster.connect(rw)).on('error', () => {});
+    await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
+    const said = cluster.refused('switchover', String(before.id), '--timeout', '60', '--drain', '30s', '--yes');
+    const restarted = await eventually('the restart', 60_000, async () => {
+      const node = await cluster.node(before.id);
+      return node.state === 'slave' && node.pids.mysqld !== before.pids.mysqld && node.pids.mysqld;
+    });
+    const agrees = async () => Boolean((await cluster.agentReportAt(before.rpc))?.takesOver);
+    await eventually('the successor agrees', 30_000, agrees);
+    process.kill(pids.binlogsvr!, 'SIGSTOP');
+    await eventually('the successor notices the silence', 10_000, async () => !(await agrees()));
+    process.kill(pids.binlogsvr!, 'SIGCONT');
+    client.destroy();
+    expect(await said).toContain(`Node ${before.id} has taken over`);
+    expect((await cluster.master()).pids.mysqld).toBe(restarted);
+    await resolve('COMMIT', xid);
+    await expectOnAll(id, true);
+  });
+
   test.runIf(FULL)(
     'without a prepared transaction, no mysqld restarts and the next master keeps its settings',
     async () => {

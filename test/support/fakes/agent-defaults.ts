@@ -26,6 +26,7 @@ export const NOTHING_UNUSUAL = {
   replacesDamaged: false,
   reclone: undefined,
   wantedMs: 0,
+  wasJustAsked: false,
   masterlessMs: 0,
   shedMs: Number.POSITIVE_INFINITY,
   turn: 0,

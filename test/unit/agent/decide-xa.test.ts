@@ -82,6 +82,12 @@ table('XA transactions are prepared', [
     null,
   ],
   [
+    'restarted for it, and the next question of the master is late',
+    observe({ view: withXa(), mysqld: has({ logsReplicated: true }), wasJustAsked: true }),
+    'wait',
+    /goes on with its switchover/,
+  ],
+  [
     'restarted for it, and another is master',
     observe({ view: withXa(), mysqld: has({ logsReplicated: true }) }),
     'recover',
