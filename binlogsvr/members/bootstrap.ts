@@ -150,7 +150,7 @@ function noVoteReason(state: ReplicatedState, self: Member): string {
   const member = memberAt(state, self.node);
   if (member === undefined) return 'this node is not a member of the cluster';
   if (member.storeId !== self.storeId) {
-    return `store ${self.storeId} is not the one the log names (${member.storeId}): it learns the log and votes once the leader has registered it`;
+    return `it has started with an empty or different data_dir (store ${self.storeId} instead of ${member.storeId}), so it only learns the log`;
   }
   return votes(member) ? '' : 'a learner: follows the log without a vote';
 }

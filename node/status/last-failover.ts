@@ -87,7 +87,7 @@ function account(node: number, { side, atWall, marks, end }: MasterChange): Node
 
 export function lastFailoverText(last: LastFailover | null): string {
   if (last === null)
-    return 'There is nothing to show: no node remembers a change of master. A node forgets them when it restarts.';
+    return 'There is nothing to show: no node remembers a change of master, among those that have answered. A node forgets it at a restart.';
   const { epoch, kind, from, to, accounts } = last;
   const nodes = `${to === 0 ? 'an unknown node' : `node ${to}`}${from === 0 ? '' : ` after node ${from}`}`;
   return [

@@ -106,7 +106,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
   const problems = [
     ...writeProblems(status, where),
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
-    ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
+    ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, status, where))),
     ...status.nodes.flatMap((node) => [...lagProblems(node, status), ...logProblems(node)]),
     ...status.nodes.flatMap((node) => diskProblems(node, where)),
     ...sizeWarnings(status).map((each): Problem => ({ level: 'warning', check: 'size', node: 0, ...each })),
@@ -192,7 +192,7 @@ function outOfService(node: NodeState, status: ClusterStatus, where: string): re
   }
   if (node.state === 'removed') return problem('service', 'was removed from the cluster', 'Stop it on its host.');
   // Without a majority the last master only waits for the others, which are reported themselves.
-  if (node.elected && !hasMajority(status)) return [];
+  if (node.elected && (!hasMajority(status) || lacksVotes(status))) return [];
   const logs = `\`phxsql logs --node ${node.id}${where}\``;
   const next =
     node.state === 'failed' ? `Read ${logs} and fix the cause.` : `If it does not recover by itself, read ${logs}.`;
@@ -234,7 +234,12 @@ function whyUnreachable(node: NodeState, mayHaveMoved: boolean, where: string): 
   }
 }
 
-function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: string): readonly Problem[] {
+function noteProblems(
+  { id }: NodeState,
+  { about, text }: NodeNote,
+  status: ClusterStatus,
+  where: string,
+): readonly Problem[] {
   if (about === 'ddl') return [];
   const next: Readonly<Record<typeof about, string>> = {
     master: `If this lasts, read \`phxsql logs --node ${id}${where}\`.`,
@@ -242,7 +247,9 @@ function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: strin
     address: ADDRESS_ADVICE,
     maintenance: `When the work is done, run \`phxsql maintenance off ${id}${where}\`.`,
     settings: 'Undo it with RESET PERSIST, and put settings under [mysqld] in the configuration instead.',
-    vote: `It can vote once it has caught up with a majority of the voters. If this lasts, run \`phxsql events --node ${id}${where}\`.`,
+    vote: lacksVotes(status)
+      ? 'If it had data before, check that its disk is mounted.'
+      : `It votes again when it has caught up. If this lasts, run \`phxsql events --node ${id}${where}\`.`,
     store: 'It repairs the log from the other nodes. Check its disk with smartctl and dmesg.',
     data: 'It clones another node by itself, unless [recovery] reprovision = "off".',
   };
@@ -253,6 +260,8 @@ function lagProblems(node: NodeState, status: ClusterStatus): readonly Problem[]
   const { id, state, serving } = node;
   const lagMs = node.lagMs ?? node.lagAtLeastMs ?? 0;
   if (state !== 'slave' || !serving || lagMs <= LAG_MS_MAX) return [];
+  // Such a node lags because it has started empty, and has a warning of its own.
+  if (withoutVote(status).includes(id)) return [];
   const next = status[WARNINGS].some((warning) => warning.node === id && warning.text === ONE_WORKER_TEXT)
     ? 'Its applier uses one worker after deadlocks. If the lag grows, avoid REPLACE and changes of primary keys.'
     : 'Look for a long transaction, a table without a primary key, or a session that holds locks there.';

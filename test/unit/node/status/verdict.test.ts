@@ -205,3 +205,11 @@ it('The table does not call a node down if the command could not ask it.', () =>
   expect(states(WRONG_SECRET, WRONG_SECRET, STOPPED)).toEqual(['unknown', 'unknown', 'down']);
   expect(states(master(), up(2), LATE)).toEqual(['master', 'replica', 'down']);
 });
+
+it('When two voters have started empty, status blames their disks and not the former master.', () => {
+  const empty = (id: number) => up(id, EMPTY, {}, { lagMs: 35_000 });
+  const problems = problemsOf(merge(master({ quorum: false }, { reason: NOT_RENEWED }), empty(2), empty(3)));
+  expect(problems.slice(1).map(({ node, next }) => [node, next])).toEqual(
+    [2, 3].map((node) => [node, 'If it had data before, check that its disk is mounted.']),
+  );
+});
