@@ -32,8 +32,7 @@ export async function perform(
       // A recovery that has to wait is tried again every few seconds, which would crowd out the events that say why.
       if (state.role !== 'recovering' || action.reason !== NOT_RUNNING)
         log.event('recovery', 'recovering', { role: state.role, reason: action.reason });
-      if (state.role === 'master')
-        context.timeline.trouble(Math.max(context.watch.silentMs, mastership.lease.unhealthy?.sinceMs ?? 0));
+      if (state.role === 'master') markTrouble(parts);
       stepDown(parts);
       if (action.errantGtids) await unlogged.pollBeforeEnd(areForeign(context, action.errantGtids));
       await recover(context, action.reason, action.suspects, action.logsReplicated).finally(() => unlogged.load());
@@ -85,7 +84,9 @@ export async function perform(
       return await follower.step(signal);
     case 'demote':
       suspend.forget();
+      markTrouble(parts); // If the demotion fails, mysqld is killed, and the recovery completes this timeline.
       await demote(context, action.epoch, action.release, action.reason);
+      context.timeline.former.reset();
       return stepDown(parts);
     case 'stopEvents':
       mastership.eventsAreStopped = true; // A statement that times out may still take effect.
@@ -161,6 +162,10 @@ export async function handleFailure(parts: AgentParts, action: Action, error: un
   }
   context.say(reason);
   return true;
+}
+
+function markTrouble({ context, mastership }: AgentParts): void {
+  context.timeline.trouble(Math.max(context.watch.silentMs, mastership.lease.unhealthy?.sinceMs ?? 0));
 }
 
 function stepDown({ mastership, candidacy }: AgentParts): void {

@@ -71,7 +71,8 @@ export class Timeline {
   }
 
   /**
-   * Called before a master is killed. The `agoMs` that its clients have already waited count as part of the failover.
+   * Called before a master is killed or demoted. The `agoMs` that its clients have already waited count as part of the
+   * failover.
    */
   trouble(agoMs: number): void {
     if (this.former.has('mysqld gone')) return;

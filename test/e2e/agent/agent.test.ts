@@ -162,6 +162,21 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(lines.at(-1)?.fields['dropped']).toHaveLength(1);
   });
 
+  test('a master that has to be killed during its demotion records the timeline of the failover', async () => {
+    const accounts = () => node.store.lastReport?.turns?.filter(({ side }) => side === 'former') ?? [];
+    const before = accounts().at(-1)?.epoch ?? 0;
+    process.kill(node.host.current()!.pid, 'SIGSTOP');
+    node.store.electOther(2);
+    await node.isReplica();
+    expect(node.said('recovering').at(-1)?.fields['reason']).toBe('the demotion was interrupted');
+    expect(accounts().filter(({ epoch }) => epoch > before)).toMatchObject([
+      { kind: 'failover', marks: [{ name: 'trouble began', ms: 0 }, { name: 'detected' }] },
+    ]);
+    node.store.takeoverDue = true;
+    await node.isMaster();
+    node.store.takeoverDue = false;
+  });
+
   test('when another node becomes master, this one is demoted without a restart and can be promoted again', async () => {
     const pid = node.host.current()?.pid;
     const session = await node.root();
