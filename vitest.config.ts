@@ -58,7 +58,7 @@ const NEED_TOOLS = [
 /** These end-to-end tests can run in parallel, because they mostly wait and measure no times. */
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
-  'test/e2e/{accounts,agent,disks,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
+  'test/e2e/{accounts,agent,documents,migrate,mysqld,package,page,proxy}/**/*.test.ts',
   'test/e2e/cluster/{composed-statements,reference,repaired-rows,reprovision,row-apply,split,upgrade,xa,xa-failover}.test.ts',
   'test/e2e/backup/{partial-restore,point-in-time}.test.ts',
   'test/e2e/check/{kept-data,upkeep}.test.ts',
@@ -116,8 +116,8 @@ const e2e = {
 
 /**
  * Three groups run one after the other. Tests of single parts run in parallel. Tests with real mysqlds and clusters run
- * two files at a time. Tests that measure times run one file at a time, because all tests share two cores. The files
- * that only the full tier has belong to that last group.
+ * two files at a time. Tests that measure times or fill disks run one file at a time, because all tests share two cores.
+ * The files that only the full tier has belong to that last group.
  */
 export default defineConfig({
   test: {

@@ -26,6 +26,10 @@ export class SmallCluster {
     const cluster = await TestCluster.start({ config: `[server]\nmemory = "1G"\n${config}` });
     await cluster.cli(['cluster', 'stop']);
     const disks = [1, 2, 3].map((id) => SmallDisk.under(cluster.nodeDir(id), mebibytes));
+    const small = new SmallCluster(cluster, disks);
+    // A cluster that was left running would keep its ports from all later test files.
+    await using onFailure = new AsyncDisposableStack();
+    onFailure.defer(() => small.destroy());
     await cluster.resume();
     await cluster.sql(
       (await cluster.master()).rw,
@@ -33,7 +37,8 @@ export class SmallCluster {
        SET cte_max_recursion_depth = ${ROWS}; INSERT INTO t WITH RECURSIVE s (i) AS
          (SELECT 0 UNION ALL SELECT i + 1 FROM s WHERE i < ${ROWS - 1}) SELECT i, 0, REPEAT('x', ${ROW_BYTES}) FROM s`,
     );
-    return new SmallCluster(cluster, disks);
+    onFailure.move();
+    return small;
   }
 
   async destroy(): Promise<void> {
