@@ -1,5 +1,7 @@
 import { execFileSync } from 'node:child_process';
+import { open, readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { readJournal } from '../../../node/journal/journal-file.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { cutAllPower, cutPowerOfNode } from '../../support/power-cut/cluster-power.ts';
 import {
@@ -18,8 +20,11 @@ const CUTS_OF_ALL = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 2));
 const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? count(Date.now() % 1_000_000, 1));
 const SERVED_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 120_000;
-/** Native AIO would bypass the system calls that the simulated disk records. */
-const CONFIG = '[mysqld]\ninnodb_use_native_aio = false';
+/** A cut may tear a page that InnoDB cannot restore (docs/LIMITS.md). That node then needs room and time for a clone. */
+const FREE_MIB = 600;
+const CLONED_MS_MAX = 280_000;
+/** Native AIO would bypass the system calls that the simulated disk records. The disks have no room for a second copy. */
+const CONFIG = '[recovery]\ndiverged_data = "erase"\n[mysqld]\ninnodb_use_native_aio = false';
 /** What a disk keeps of the writes that were not synced. */
 const KEPT: readonly (readonly [string, Omit<PowerCut, 'seed'>])[] = [
   ['the binlog only', { mercy: 'none', intact: BINLOG_FILES }],
@@ -48,7 +53,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
         config: `[replication]\nsync_master = ${syncMaster}\n${CONFIG}`,
         env: (dir) => {
           disk = new PowerCutDisk(dir);
-          return { ...disk.env, PHX_POWER_CUT_FREE_MIB: '300' };
+          return { ...disk.env, PHX_POWER_CUT_FREE_MIB: String(FREE_MIB) };
         },
       });
       bank = await Bank.open(cluster, 2, SEED);
@@ -67,6 +72,10 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
       const { changes, lost, torn, names, files } = report;
       log.note(`of ${changes} changes ${lost} lost, ${torn} torn, ${names} names; ${files.join(' ').slice(0, 300)}`);
     };
+    const powerOn = (): Promise<string> =>
+      cluster.cli(['cluster', 'start', '--detach', '--timeout', String(CLONED_MS_MAX / 1000)], CLONED_MS_MAX + 10_000);
+    const wasCloned = async (id: number): Promise<boolean> =>
+      (await readJournal(cluster.nodeDir(id), 0, 100_000)).some(({ what }) => what === 're-cloning this node');
     const allWell = async (): Promise<void> => {
       const { master, nodes } = await cluster.healthy(HEALTHY_MS_MAX);
       await bank.serves(performance.now(), 'each', SERVED_MS_MAX);
@@ -127,12 +136,26 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
         const work = async (): Promise<void> => {
           for (const report of await cutAllPower(cluster, disk, { ...keptOf(i)[1], seed: SEED + 100 + i }))
             note(report);
-          await cluster.resume();
+          await powerOn();
           await allWell();
         };
         await log.step(`cut ${i} of all`, work, said);
       });
     }
+
+    test.runIf(FULL && !syncMaster)('power cut of all machines that tears page 5 of ibdata1 on one', async () => {
+      const work = async (): Promise<void> => {
+        const { id } = await cluster.master();
+        for (const report of await cutAllPower(cluster, disk, { mercy: 'none', seed: SEED })) note(report);
+        const file = await open(`${cluster.nodeDir(id)}/mysql/ibdata1`, 'r+');
+        await file.write(Buffer.alloc(8), 0, 8, 6 * 16_384 - 8); // The page's trailer no longer matches its header.
+        await file.close();
+        await powerOn();
+        await allWell();
+        expect(await wasCloned(id)).toBe(true);
+      };
+      await log.step('cut that tears a page', work, said);
+    });
 
     // The worst case for a purge is a disk that keeps the deletion of the binlog, and loses the rest.
     test('power cut of all machines just after the purge of a prepared XA transaction', async () => {
@@ -140,7 +163,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
         await prepareAndPurge();
         for (const report of await cutAllPower(cluster, disk, { mercy: 'none', intact: BINLOG_FILES, seed: SEED }))
           note(report);
-        await cluster.resume();
+        await powerOn();
         await allWell();
         const { id, rw } = await cluster.master();
         await cluster.sql(rw, "XA COMMIT 'x'");
@@ -159,6 +182,10 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
         expect(new Set(await cluster.checksums('bank')).size).toBe(1);
         // A master that only lost its last commits needs no re-clone.
         expect(await cluster.cli(['events'])).not.toContain('lost the GTIDs');
+        for (const { id } of nodes) {
+          const errorLog = await readFile(`${cluster.nodeDir(id)}/log/mysqld.log`, 'utf8');
+          if (!errorLog.includes('space=0, page number=5]')) expect(await wasCloned(id), `node ${id}`).toBe(false);
+        }
       });
       console.log(
         `power cuts: ${CUTS_OF_ONE} of one node, ${CUTS_OF_ALL} of all; seed ${SEED}; ${taken.lost} changes lost, ${taken.torn} torn, ${taken.names} names; ${bank.book.acknowledged} transfers acknowledged`,

@@ -553,14 +553,14 @@ int fclose(FILE *file) {
   return REAL(fclose)(file);
 }
 
-/* With PHX_POWER_CUT_FREE_MIB, every disk seems to have 2 GiB and that much free. A disk that is really small would not
+/* With PHX_POWER_CUT_FREE_MIB, every disk seems to have 4 GiB and that much free. A disk that is really small would not
  * do, because graves/ keeps the deleted files. */
 HOOK(statfs64);
 int statfs64(const char *path, struct statfs64 *out) {
   int result = REAL(statfs64)(path, out);
   const char *mib = getenv("PHX_POWER_CUT_FREE_MIB");
   if (result != 0 || mib == NULL) return result;
-  out->f_blocks = (2048ull << 20) / out->f_bsize;
+  out->f_blocks = (4096ull << 20) / out->f_bsize;
   out->f_bavail = out->f_bfree = (strtoull(mib, NULL, 10) << 20) / out->f_bsize;
   return 0;
 }
