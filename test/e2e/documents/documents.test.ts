@@ -112,7 +112,8 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
     cpSync(ROOT, folder, { recursive: true, filter: (path) => !left.has(path) });
     return folder;
   };
-  afterEach(() => hosts[Symbol.dispose]());
+  // A file system that discards the blocks of each deleted file needs minutes for the npm packages of seven hosts.
+  afterEach(() => hosts[Symbol.dispose](), 900_000);
 
   /** The variables that later commands find in their environment, for each place. */
   const exported = new Map<string, string>();
