@@ -39,8 +39,8 @@ export class MachineTarget extends RunningTarget {
   }
 
   /** Starts a copy of the reference database. Its pools keep making requests on the read-write and statement-aware ports. */
-  static async withReference(size: Size): Promise<MachineTarget> {
-    const target = new MachineTarget(await referenceCluster(size));
+  static async withReference(size: Size, signal: AbortSignal): Promise<MachineTarget> {
+    const target = new MachineTarget(await referenceCluster(size, signal));
     try {
       await target.cluster.resume();
       const { nodes } = await target.cluster.healthy();

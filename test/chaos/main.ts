@@ -110,7 +110,7 @@ async function main(): Promise<number> {
   const config = `[split]\nconsistency = "${values.consistency}"\n[proxy]\nworkers = 2\n`;
   await using cluster = await (values.size === undefined
     ? target.start(nodes, config)
-    : MachineTarget.withReference(values.size as Size));
+    : MachineTarget.withReference(values.size as Size, interrupted.signal));
   const summary = await runChaos({
     target: cluster,
     kinds,

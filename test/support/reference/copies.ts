@@ -37,7 +37,7 @@ async function cached(name: string, build: (folder: string) => Promise<void>): P
   return folder;
 }
 
-function builtServer(size: Size): Promise<string> {
+function builtServer(size: Size, signal?: AbortSignal): Promise<string> {
   return cached(`${size}-server`, async (home) => {
     const server = await PlainServer.make(home);
     await server.start(QUICK_LOAD);
@@ -47,7 +47,10 @@ function builtServer(size: Size): Promise<string> {
         `CREATE USER root IDENTIFIED BY '${TEST_ROOT_PASSWORD}'`,
         'GRANT ALL ON *.* TO root WITH GRANT OPTION',
       );
-      for (const tenant of range(SIZES[size])) await server.query(...tenantSql(tenant));
+      for (const tenant of range(SIZES[size])) {
+        signal?.throwIfAborted();
+        await server.query(...tenantSql(tenant));
+      }
       await server.query('ALTER INSTANCE ENABLE INNODB REDO_LOG');
     } finally {
       await server.stop();
@@ -78,8 +81,9 @@ export async function adoptReference(size: Size, home: string, cluster: TestClus
   await run('member', 'add', ...PATIENTLY);
 }
 
-function builtCluster(size: Size): Promise<string> {
+function builtCluster(size: Size, signal?: AbortSignal): Promise<string> {
   return cached(`${size}-cluster`, async (home) => {
+    await builtServer(size, signal);
     const cluster = TestCluster.at(join(home, 'cluster'), PORT_OFFSET, { defaultCheck: true });
     try {
       await adoptReference(size, home, cluster);
@@ -92,9 +96,10 @@ function builtCluster(size: Size): Promise<string> {
   });
 }
 
-/** Returns three nodes with a copy of the reference database. They are not running yet. */
-export async function referenceCluster(size: Size): Promise<TestCluster> {
-  const original = join(await builtCluster(size), 'cluster');
+/** Returns three nodes with a copy of the reference database. They are not running yet. `signal` ends a first build. */
+export async function referenceCluster(size: Size, signal?: AbortSignal): Promise<TestCluster> {
+  const original = join(await builtCluster(size, signal), 'cluster');
+  signal?.throwIfAborted();
   const dir = mkdtempSync(join(tmpdir(), 'phx-reference-'));
   await copy(original, dir);
   await runToEnd('sync', ['--file-system', dir], STEP_MS_MAX);
