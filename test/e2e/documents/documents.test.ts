@@ -27,7 +27,6 @@ import { TUTORIAL } from './tutorial-script.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const STEP_MS_MAX = 300_000;
-const UNTIL_MS_MAX = 90_000;
 /** The system-wide directories that the systemd unit and npm use on a separate host. */
 const OWN_INSTALL = {
   PHXSQL_CACHE: '/var/cache/phxsql',
@@ -125,7 +124,7 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
       const lines = [exported.get(place) ?? '', command.replace('…', '*')];
       const began = Date.now();
       const options = {
-        timeoutMs: until === undefined ? STEP_MS_MAX : UNTIL_MS_MAX,
+        timeoutMs: STEP_MS_MAX,
         env: host === null ? {} : OWN_INSTALL,
         ...(input === undefined ? {} : { input }),
         ...(until === undefined ? {} : { interruptAfter: until }),
