@@ -8,6 +8,7 @@ import { createConnection } from 'mysql2/promise';
 import { afterAll, expect, test } from 'vitest';
 import { WITH_MACHINE_CODE } from '../../../deploy/machine-code.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
+import { SmallDisk } from '../../support/faults/small-disk.ts';
 import { nodeLogs } from '../../support/node-logs.ts';
 import { FULL } from '../../support/tier.ts';
 
@@ -15,7 +16,8 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const PORT_OFFSET = 6900;
 const scratch = mkdtempSync(join(tmpdir(), 'phx-packed-'));
 
-// A file system that discards the blocks of each deleted file can need minutes for these thousands.
+// A file system that discards the blocks of each deleted file can need minutes for these thousands. So each
+// test installs on a tmpfs if it may mount one.
 afterAll(() => rmSync(scratch, { recursive: true, force: true }), 900_000);
 
 /** A user's environment: nothing of the checkout is in the PATH, and no settings are inherited from `npm test`. */
@@ -68,6 +70,7 @@ test.runIf(FULL).each(INSTALLS)(
   '$name, has the docs and starts a cluster',
   async ({ source, global }) => {
     const dir = mkdtempSync(join(scratch, 'install-'));
+    using _disk = SmallDisk.obstacle === '' ? SmallDisk.mount(dir, 8_192) : null;
     const prefix = join(dir, 'prefix');
     mkdirSync(prefix);
     const install = ['install', '--no-audit', '--prefer-offline', await source(dir)];
