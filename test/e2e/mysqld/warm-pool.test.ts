@@ -43,6 +43,8 @@ async function evict(): Promise<void> {
 
 beforeAll(async () => {
   server = stack.use(await ReadServer.start());
+  // InnoDB frees this many pages every second. The default is a quarter of this small pool, and would take hot pages.
+  await server.admin.query('SET GLOBAL innodb_lru_scan_depth = 100');
   const fill = (name: string, rows: number, bytes: number): string => `INSERT INTO ${name}
     WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows}) SELECT i, LPAD(i, ${bytes}, '0') FROM n;
     ANALYZE TABLE ${name}`;
