@@ -165,6 +165,10 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
   test('a master that has to be killed during its demotion records the timeline of the failover', async () => {
     const accounts = () => node.store.lastReport?.turns?.filter(({ side }) => side === 'former') ?? [];
     const before = accounts().at(-1)?.epoch ?? 0;
+    // A promotion goes on after writes have opened. A freeze at that time ends in a kill without a demotion.
+    await eventually('the end of the promotion', 20_000, () =>
+      node.said('promoted').some(({ fields }) => fields['epoch'] === node.store.log.state.epoch),
+    );
     process.kill(node.host.current()!.pid, 'SIGSTOP');
     node.store.electOther(2);
     await node.isReplica();
