@@ -1,4 +1,4 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ import type { Rig, RunningRig } from './rig.ts';
 /** This covers 60 MB of packages, 60 MB of package lists, and the unpacked files. */
 const BYTES_MIN = 600 * 1024 * 1024;
 
-type Router = Readonly<{ version: string; argv: readonly string[]; env: NodeJS.ProcessEnv }>;
+type Router = Readonly<{ root: string; version: string; argv: readonly string[]; env: NodeJS.ProcessEnv }>;
 
 /** MySQL Router with a static route to the primary. A metadata cache would only slow it down. */
 export const mysqlRouter: Rig = {
@@ -74,11 +74,7 @@ export async function startRouter(target: HostPort, env: NodeJS.ProcessEnv = {})
   return { port, pid: child.pid ?? 0, end };
 }
 
-const pluginFolder = ({ argv }: Router): string => {
-  const program = argv.at(-1) as string;
-  const root = program.slice(0, -'/usr/bin/mysqlrouter'.length);
-  return join(root, 'usr', 'lib', 'mysqlrouter', 'plugin');
-};
+const pluginFolder = ({ root }: Router): string => join(root, 'usr', 'lib', 'mysqlrouter', 'plugin');
 
 /** From Debian's packages, unpacked beside the server's. */
 export async function findRouter(progress: (line: string) => void): Promise<Router> {
@@ -90,7 +86,7 @@ export async function findRouter(progress: (line: string) => void): Promise<Rout
       packages: ['mysql-router'],
       bytesMin: BYTES_MIN,
       find: async () => {
-        const name = readdirSync(cacheDir).find((each) => each.startsWith('router-') && each.endsWith(`-${debian}`));
+        const [name] = globSync(`router-*-${debian}`, { cwd: cacheDir });
         return name === undefined ? null : await probeRouter(join(cacheDir, name));
       },
       complete: async (unpacked) => `router-${(await probeRouter(unpacked)).version}-${debian}`,
@@ -111,5 +107,5 @@ async function probeRouter(root: string): Promise<Router> {
   const { code, stdout, stderr } = await runCommand([...argv, '--version'], { env, timeoutMs: 20_000 });
   const version = /Ver (\d+\.\d+\.\d+)/.exec(stdout)?.[1];
   if (code !== 0 || version === undefined) throw new Error(`mysqlrouter --version: ${code} ${stdout} ${stderr}`);
-  return { version, argv, env };
+  return { root, version, argv, env };
 }

@@ -3,6 +3,7 @@ import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it, test } from 'vitest';
+import { findRouter } from '../../bench/rigs/mysql-router.ts';
 import { dockerMissing } from '../../support/compose.ts';
 import { DOCUMENTS, FOLDER_PAGES, shownCommands } from '../../support/documents.ts';
 import { Hosts } from '../../support/hosts.ts';
@@ -26,7 +27,8 @@ import {
 import { TUTORIAL } from './tutorial-script.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const STEP_MS_MAX = 300_000;
+/** The longest command is the probe reads.ts, which warms up and measures for up to six minutes. */
+const STEP_MS_MAX = 600_000;
 /** The system-wide directories that the systemd unit and npm use on a separate host. */
 const OWN_INSTALL = {
   PHXSQL_CACHE: '/var/cache/phxsql',
@@ -92,17 +94,18 @@ const root = process.getuid?.() === 0;
 
 describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600_000 }, () => {
   let hosts: Hosts;
+  const copyToCache = (host: string, folder: string): void => {
+    const cache = hosts.at(host, '/var/cache/phxsql');
+    mkdirSync(cache, { recursive: true });
+    execFileSync('cp', ['-a', folder, cache]);
+  };
   /** Puts MySQL into the caches of the hosts, so that they need not each unpack their own. */
   const startHosts = async (...names: readonly string[]): Promise<void> => {
     exported.clear();
     hosts = await Hosts.start(Object.fromEntries(names.map((name, i) => [name, `10.0.0.${i + 1}`])));
     const { root } = testMysqlInstall();
     if (root === null) return; // MySQL is installed on this machine.
-    for (const name of names) {
-      const cache = hosts.at(name, '/var/cache/phxsql');
-      mkdirSync(cache);
-      execFileSync('cp', ['-a', root, cache]);
-    }
+    for (const name of names) copyToCache(name, root);
   };
   /** A fresh checkout, without the files that npm or a test has left. */
   const checkout = (): string => {
@@ -211,6 +214,7 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
 
   test('CONTRIBUTING.md, docs/TESTING.md and docs/PERFORMANCE.md: what developers run', async () => {
     await startHosts('dev');
+    copyToCache('dev', (await findRouter(console.log)).root); // The host cannot reach a Debian mirror.
     const folder = checkout();
     // The simulator names the commit that it runs, and the benchmarks unpack the release from the history.
     const git = `git init -q && git fetch -q '${ROOT}' HEAD && git reset -q FETCH_HEAD`;

@@ -451,12 +451,12 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/memory.ts', /The run takes/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
+  // It exits with 1 when a target is missed.
+  { command: 'node test/bench/probes/reads.ts', codes: [0, 1], prints: /Prepared:[\s\S]*MySQL Router/ },
   ...plain(`
-    node test/bench/probes/reads.ts
     node test/bench/probes/idle.ts
     node test/bench/probes/commit-stages.ts`),
-  // The hosts of this test reach no mirror that would have it.
-  until('node test/bench/probes/proxy.ts', /round 1|no MySQL Router on this machine/),
+  until('node test/bench/probes/proxy.ts', /round 1/),
   until('node test/bench/probes/switchover-gap.ts', /to node \d|cannot run here/),
   until('node test/bench/probes/xa-failover.ts', /killing/),
   // The hosts of this test cannot download the engine. test/clients/shards.test.ts runs the example to its end.
