@@ -199,6 +199,7 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
     const askedAt = clock.now();
     view = await options.client.barrier(BARRIER_MS_MAX);
     views.accept(view, askedAt);
+    requireLog(view);
     if (!view.open || view.master !== options.self.id) return view.appliedIndex;
     const outcome = await options.client.fence(view.epoch, true, FENCE_MS_MAX);
     // If the epoch was closed in another way, the next barrier shows that.
@@ -208,6 +209,15 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
     if (error instanceof PhxError) throw new RetryLaterError(`${what}; waiting for a majority: ${error.message}`);
     throw error;
   }
+}
+
+/**
+ * An empty log cannot show that a transaction was never acknowledged. All nodes may have lost their stores, and then
+ * mysqld's files are the only copy.
+ */
+function requireLog({ baseline }: View): void {
+  if (baseline) return;
+  throw new RetryLaterError('mysqld has transactions but the log is empty, so this node keeps its data and waits');
 }
 
 /** Starts mysqld read-only and offline, and waits until it answers. The caller starts watching it. */
@@ -292,6 +302,7 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
     ({ relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view)));
   }
   if (relation === 'extra') {
+    requireLog(view);
     throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, {
       kind: 'errant',
       gtids: extra,

@@ -145,6 +145,9 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (isMoving(status)) {
     return `Nodes have moved. Make sure that all of them run. ${ADDRESS_ADVICE}`;
   }
+  if (hasMajority(status) && status.epoch === 0) {
+    return 'A new cluster elects its master when mysqld has started. If this cluster already had data, read "All nodes have lost the log" in docs/RECOVERY.md.';
+  }
   if (hasMajority(status)) {
     return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
   }

@@ -1,7 +1,7 @@
 // An operator treats a node like a stock server. Each case ends without loss, with a refusal, or with an alarm.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { mysqldCommand } from '../../../mysqld/mysqld-command.ts';
@@ -114,6 +114,32 @@ test('a replica that gives the name of a deleted relay log to a new one is re-cl
   }
   await eventually('the data is set aside', 120_000, () => setAside(id).length === 1);
   await expectAllRows();
+});
+
+test('nodes that all start without their stores keep their data, and serve again when the stores are back', async () => {
+  const ids = [1, 2, 3];
+  const stores = ids.map((id) => `${cluster.nodeDir(id)}/store`);
+  const { datadir } = pathsOf((await cluster.master()).id);
+  const binlogs = () => globSync(`${datadir}/binlog.0*`).map((file) => [file, statSync(file).size]);
+  await write(3);
+  await cluster.killAll();
+  const before = { binlogs: binlogs(), setAside: ids.map(setAside) };
+  for (const store of stores) renameSync(store, `${store}.away`);
+  await cluster.refused('cluster', 'start', '--detach', '--timeout', '1');
+  for (const id of ids) {
+    await eventually(`node ${id} waits`, 120_000, async () => /keeps its data/.test((await cluster.node(id)).reason));
+  }
+  expect(binlogs()).toEqual(before.binlogs);
+  expect(JSON.stringify(await cluster.statusByCommand())).toContain('All nodes have lost the log');
+
+  await cluster.cli(['cluster', 'stop']);
+  for (const store of stores) {
+    rmSync(store, { recursive: true });
+    renameSync(`${store}.away`, store);
+  }
+  await cluster.resume();
+  await expectAllRows();
+  expect(ids.map(setAside)).toEqual(before.setAside);
 });
 
 /** Stops the node, and lets a mysqld with stock settings create a table in its directory. */
