@@ -60,7 +60,8 @@ export async function forceQuorum(survivors: readonly number[], flags: ForceOpti
   }
   if (flags.json) await printJson(memberList(last));
   else await print(listText(last));
-  say('Next, run `phxsql member add` until there are enough voters. A host that returns needs an empty data_dir.');
+  say('Next, run `phxsql member add` until there are enough voters.');
+  say('A host that returns needs an empty data_dir, and the line [join] at the end of its node.toml.');
   process.exit(0);
 }
 
