@@ -27,8 +27,7 @@ import {
 import { TUTORIAL } from './tutorial-script.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-/** The longest command is the probe reads.ts, which warms up and measures for up to six minutes. */
-const STEP_MS_MAX = 600_000;
+const STEP_MS_MAX = 300_000;
 /** The system-wide directories that the systemd unit and npm use on a separate host. */
 const OWN_INSTALL = {
   PHXSQL_CACHE: '/var/cache/phxsql',
@@ -122,12 +121,12 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
 
   async function type(host: string | null, folder: string, typed: readonly Step[]): Promise<void> {
     const place = host ?? 'this machine';
-    for (const { command, input, until, meanwhile, codes, prints } of typed) {
+    for (const { command, input, until, meanwhile, codes, prints, timeoutMs = STEP_MS_MAX } of typed) {
       if (command.startsWith('export ')) exported.set(place, command);
       const lines = [exported.get(place) ?? '', command.replace('…', '*')];
       const began = Date.now();
       const options = {
-        timeoutMs: STEP_MS_MAX,
+        timeoutMs,
         env: host === null ? {} : OWN_INSTALL,
         ...(input === undefined ? {} : { input }),
         ...(until === undefined ? {} : { interruptAfter: until }),

@@ -11,6 +11,8 @@ export type Step = Readonly<{
   prints?: RegExp;
   /** The exit codes that count as success. The default is 0. */
   codes?: readonly number[];
+  /** Replaces the usual time limit. */
+  timeoutMs?: number;
   /** Marks a step that no document shows. It prepares something, or simulates what happens in between. */
   aside?: true;
 }>;
@@ -451,8 +453,13 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/memory.ts', /The run takes/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
-  // It exits with 1 when a target is missed.
-  { command: 'node test/bench/probes/reads.ts', codes: [0, 1], prints: /Prepared:[\s\S]*MySQL Router/ },
+  // It measures for up to six minutes, and exits with 1 when a target is missed.
+  {
+    command: 'node test/bench/probes/reads.ts',
+    timeoutMs: 600_000,
+    codes: [0, 1],
+    prints: /Prepared:[\s\S]*MySQL Router/,
+  },
   ...plain(`
     node test/bench/probes/idle.ts
     node test/bench/probes/commit-stages.ts`),
