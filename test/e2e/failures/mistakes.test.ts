@@ -124,6 +124,7 @@ test('nodes that all start without their stores keep their data, and serve again
   await write(3);
   await cluster.killAll();
   const before = { binlogs: binlogs(), setAside: ids.map(setAside) };
+  expect(before.binlogs).not.toEqual([]);
   for (const store of stores) renameSync(store, `${store}.away`);
   await cluster.refused('cluster', 'start', '--detach', '--timeout', '1');
   for (const id of ids) {
