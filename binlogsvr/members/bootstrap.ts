@@ -63,7 +63,7 @@ const JOINING_REASON = 'joining: waiting for the cluster to add this node';
  * The reason for a node that is configured alone (node/main/lone-bootstrap.ts) and must wait for members to dial it.
  */
 const REJOINING_REASON =
-  'the store is empty: waiting for the members of its cluster to connect. To bootstrap a new cluster instead, empty data_dir and set found_until in the configuration to a future date';
+  'the store is empty: waiting for the members of its cluster to connect. To bootstrap a new cluster instead, move data_dir aside, because it may hold the only copy of the data, and set found_until in the configuration to a future date';
 
 export function decideBootstrap(bootstrap: Bootstrap, facts: BootstrapFacts): BootstrapStep {
   if (bootstrap.kind === 'confirmed') return { next: null, reason: '' };
