@@ -17,6 +17,8 @@ export class AgentState {
   ignored = '';
   /** While this is set, nothing is reported: the agent is still examining a mysqld that outlived the last agent. */
   adopting = false;
+  /** A promotion goes on for a moment after the role has become 'master'. */
+  promotes = false;
   stopping = false;
   readonly #log: Logger;
   #role: AgentRole = 'stopped';

@@ -157,12 +157,15 @@ class AgentRunner implements Agent {
       }
       state.adopting = false;
       this.#action = new AbortController();
+      state.promotes = action.do === 'promote' || action.do === 'resume';
       try {
         await perform(this.#parts, action, this.#action.signal, observe);
+        state.promotes = false;
         failures = 0;
         state.startFailure = '';
         await this.#rest.sleep(SETTLE_MS);
       } catch (error) {
+        state.promotes = false;
         if (error instanceof InvariantError) throw error;
         const told = error instanceof EndedAtStart && (await data.recloner?.startFailed(context, error));
         state.startFailure = error instanceof EndedAtStart && !state.stopping ? adviceOf(told || error) : '';

@@ -54,6 +54,7 @@ export class Reporter {
       repairs: data.repair.request,
       skipped: context.server.skipped.gtids,
       refusesWrites: mastership.refusesWrites,
+      finishesPromotion: state.promotes && state.role === 'master',
       stopping: state.stopping,
       slow: slowdown.factor > 1 || mastership.lease.unhealthy?.isSlow === true,
       readersWait: tasks.batchedApply.readersWait,

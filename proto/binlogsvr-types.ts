@@ -126,6 +126,7 @@ export type AgentReport = Message<
   | 'silent'
   | 'damageKept'
   | 'refusesWrites'
+  | 'finishesPromotion'
   | 'dataBytes',
   {
     room?: Room | '';

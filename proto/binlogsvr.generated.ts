@@ -151,6 +151,10 @@ export interface AgentReport {
    * True while this master has set read_only, because disks are nearly full.
    */
   'refusesWrites': (boolean);
+  /**
+   * True until the last step of a promotion has ended. Writes are accepted before that.
+   */
+  'finishesPromotion': (boolean);
 }
 
 export interface Answer {
