@@ -9,7 +9,7 @@ const LEASE_MS = 1500;
 const OVERLOAD_MS = 60_000;
 const RECOVERY_MS = 10_000;
 /** With seed 8, memory pressure on all nodes makes the next master miss a probe during its promotion. */
-const SEEDS = [8, 1, 2, 3, 4, 5, 6, 7].slice(0, count(8, 1));
+const SEEDS = [8, 1, 2, 3, 4, 5, 6, 7].slice(0, count(8, 2));
 
 /** How long a process waits at most before it runs, and for how long it runs then. */
 type Turns = Readonly<{ waitsMs: number; runsMs: number }>;
