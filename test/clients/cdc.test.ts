@@ -10,7 +10,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getProduct, type Product } from '../../examples/redis-cache/products.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { allPids } from '../../node/pids/pids-file.ts';
-import { kill, type NodeStatus, TestCluster } from '../support/cluster.ts';
+import type { NodeState } from '../../node/status/status.ts';
+import { kill, TestCluster } from '../support/cluster.ts';
 import { eventually } from '../support/wait.ts';
 import { Writers } from '../support/workloads/writers.ts';
 import { CacheExample } from './cdc/cache-example.ts';
@@ -37,8 +38,8 @@ const cleanup = new AsyncDisposableStack();
 const running = new Map<Tool, RunningTool>();
 let cluster: TestCluster;
 /** The tools are attached to the node `doomed` until it is lost. Applications use the ports of `survivor`. */
-let doomed: NodeStatus;
-let survivor: NodeStatus;
+let doomed: NodeState;
+let survivor: NodeState;
 let address: OneAddress;
 let writers: Writers;
 /** A tool that begins at the current position may lack these rows, and no others. */
@@ -54,7 +55,7 @@ beforeAll(async () => {
   );
   const commands = await Promise.all(tools.map((tool) => tool.install()));
   cluster = cleanup.use(await TestCluster.start());
-  [doomed, survivor] = (await cluster.replicas()) as [NodeStatus, NodeStatus];
+  [doomed, survivor] = (await cluster.replicas()) as [NodeState, NodeState];
   await createAccountsAndTables();
   address = cleanup.use(await OneAddress.open(doomed.dump));
   writers = await Writers.start(cluster, 4, [survivor.rw], 'shop.orders', WRITER_PAUSE_MS);
@@ -127,7 +128,7 @@ async function toolsFollow(): Promise<void> {
 }
 
 /** Returns the node's status as master. A busy machine may cause an election of its own, so it tries until then. */
-function makeMaster({ id }: NodeStatus): Promise<NodeStatus> {
+function makeMaster({ id }: NodeState): Promise<NodeState> {
   return eventually(`node ${id} as master`, WAIT_MS, async () => {
     const { master, nodes } = await cluster.healthy();
     if (master !== id) await cluster.cli(['switchover', String(id)]);
@@ -139,7 +140,7 @@ function makeMaster({ id }: NodeStatus): Promise<NodeStatus> {
  * Stops the master's binlogsvr and then inserts a row, which reaches the master's binlog and never the log. A reader of
  * that binlog would report it.
  */
-async function leaveUncommittedRow(master: NodeStatus): Promise<void> {
+async function leaveUncommittedRow(master: NodeState): Promise<void> {
   const session = await cluster.connect(master.mysql);
   session.on('error', () => {});
   const [rows] = await session.query('SELECT @@log_bin_basename AS path');

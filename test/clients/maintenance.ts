@@ -1,6 +1,7 @@
 /** Checks what each port promises during planned work, with real pools and no retries. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { NodeStatus, TestCluster } from '../support/cluster.ts';
+import type { NodeState } from '../../node/status/status.ts';
+import type { TestCluster } from '../support/cluster.ts';
 import { POOL_LIBRARIES } from './install.ts';
 import { type Request, SETUP_SQL, Traffic } from './traffic.ts';
 
@@ -46,7 +47,7 @@ export function describeMaintenance(clusterOf: () => TestCluster, short: boolean
       return requests.filter(hasFailed);
     }
 
-    const pidsOf = async (name: keyof NodeStatus['pids']): Promise<Set<unknown>> =>
+    const pidsOf = async (name: keyof NodeState['pids']): Promise<Set<unknown>> =>
       new Set((await cluster.healthy()).nodes.map(({ pids }) => pids[name]));
 
     it(`no request fails on the statement-aware port across ${switchovers} switchovers`, async () => {

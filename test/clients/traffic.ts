@@ -1,6 +1,6 @@
 /** Sends requests from each library through both writable ports of every node, with and without TLS. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { NodeStatus } from '../support/cluster.ts';
+import type { NodeState } from '../../node/status/status.ts';
 import { eventually } from '../support/wait.ts';
 import { type Answer, Application } from './application.ts';
 import type { PoolLibrary } from './install.ts';
@@ -34,7 +34,7 @@ export class Traffic implements Disposable {
   readonly #pools: Pool[] = [];
   #lastId = 0;
 
-  async add({ name: library, install, servesOneRequest }: PoolLibrary, nodes: readonly NodeStatus[]): Promise<void> {
+  async add({ name: library, install, servesOneRequest }: PoolLibrary, nodes: readonly NodeState[]): Promise<void> {
     const command = await install();
     const shared = servesOneRequest ? null : new Application(command, ENV);
     for (const node of nodes) {

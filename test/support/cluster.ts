@@ -16,14 +16,13 @@ import { snapshotFlags } from '../../node/entry.ts';
 import { readJournal } from '../../node/journal/journal-file.ts';
 import { allPids } from '../../node/pids/pids-file.ts';
 import type { CheckStatus } from '../../node/status/check-status.ts';
-import type { DamageStatus } from '../../node/status/damage-status.ts';
-import type { NodeState } from '../../node/status/status.ts';
+import type { ClusterStatus, NodeState } from '../../node/status/status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.ts';
 import { createWithCachedTemplate } from './cached-template.ts';
 import { nodeLogs, TEST_ROOT_PASSWORD } from './node-logs.ts';
-import { eventually } from './wait.ts';
+import { eventually, WAIT_MS_MAX } from './wait.ts';
 
 const run = promisify(execFile);
 export const BIN = fileURLToPath(new URL('../../bin/phxsql.js', import.meta.url));
@@ -33,53 +32,6 @@ export const program = (): string => process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
 const STATUS_MS = 5000;
 
 export type HostPort = Readonly<{ host: string; port: number }>;
-
-/** The output of `phxsql status --json`, which is a stable interface. */
-export type Status = Readonly<{
-  cluster: string;
-  epoch: number;
-  master: number | null;
-  lease: Readonly<{ holder: number | null; remainingMs: number }>;
-  gtid: string;
-  chosenIndex: number;
-  flow: Readonly<{
-    delayMs: number;
-    candidate: number | null;
-    candidateLagMs: number | null;
-    predictedFailoverMs: number | null;
-  }> | null;
-  check?: CheckStatus;
-  damage?: readonly DamageStatus[];
-  warnings: readonly string[];
-  nodes: readonly NodeStatus[];
-}>;
-export type NodeStatus = Pick<NodeState, 'notes' | 'suspect' | 'keepsData' | 'unlogged'> &
-  Readonly<{
-    id: number;
-    state: 'master' | 'slave' | 'recovering' | 'failed' | 'down';
-    reason: string;
-    reachable: boolean;
-    rw: HostPort;
-    ro: HostPort;
-    split: HostPort | null;
-    dump: HostPort;
-    rpc: HostPort;
-    mysql: HostPort;
-    http: HostPort;
-    gtidExecuted: string;
-    executedIndex: number;
-    chosenIndex: number;
-    lagMs: number;
-    pids: Readonly<{
-      supervisor: number | null;
-      mysqld: number | null;
-      binlogsvr: number | null;
-      agent: number | null;
-      sync: number | null;
-      monitor: number | null;
-      proxy: readonly number[];
-    }>;
-  }>;
 
 /** Keeps all ports out of the kernel's ephemeral range (32768-60999). */
 let portOffset = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);
@@ -144,6 +96,7 @@ export class TestCluster implements AsyncDisposable {
         cluster.#env = { ...cluster.#env, ...options.env(cluster.dir) };
         await cluster.resume();
       }
+      await cluster.healthy();
     } catch (error) {
       await cluster.cli(['cluster', 'stop']).catch(() => {});
       throw new Error(`cluster did not start (logs kept in ${cluster.dir}): ${String(error)}`);
@@ -189,12 +142,27 @@ export class TestCluster implements AsyncDisposable {
     return this.cliAt([...args, '--dir', this.dir], timeoutMs);
   }
 
-  /** Runs `phxsql ARGS --dir DIR`, which is expected to fail, and returns its output. */
-  refused(...args: string[]): Promise<string> {
-    return this.cli(args).then(
-      (output) => `NOT REFUSED: ${output}`,
-      ({ stdout = '', stderr = '' }: { stdout?: string; stderr?: string }) => `${stdout}${stderr}`,
-    );
+  /** Runs `phxsql ARGS --dir DIR` and returns its output. It throws if the command succeeds. */
+  async refused(...args: string[]): Promise<string> {
+    const { code, text } = await this.#exit(args);
+    if (code === 0) throw new Error(`phxsql ${args.join(' ')} should have failed, but exited with 0:\n${text}`);
+    return text;
+  }
+
+  /** Runs `phxsql ARGS --dir DIR` and returns its output, whatever its exit status is. */
+  async output(...args: string[]): Promise<string> {
+    return (await this.#exit(args)).text;
+  }
+
+  /** A command that hangs until it is killed has no exit status, so this throws. */
+  async #exit(args: readonly string[]): Promise<Readonly<{ code: number; text: string }>> {
+    try {
+      return { code: 0, text: await this.cli(args) };
+    } catch (error) {
+      const { code, killed, stdout = '', stderr = '' } = error as ExecFileException;
+      if (typeof code !== 'number' || killed) throw error;
+      return { code, text: `${stdout}${stderr}` };
+    }
   }
 
   /** Works like cli(), but does not add `--dir`. */
@@ -212,7 +180,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Returns what `phxsql status --json` prints, without starting a process, because tests poll it often. */
-  async status(): Promise<Status> {
+  async status(): Promise<ClusterStatus> {
     // The collector also depends on the cluster secret, which may be replaced.
     const written = ['cluster.json', 'cluster.secret']
       .map((name) => readFileSync(join(this.dir, name), 'utf8'))
@@ -223,36 +191,36 @@ export class TestCluster implements AsyncDisposable {
       this.#collector = { written, asks: new StatusCollector(source, systemClock) };
     }
     // The timeout is generous because tests share two cores with the cluster, and a slow node is not down.
-    return (await this.#collector.asks.collect(STATUS_MS)) as Status;
+    return await this.#collector.asks.collect(STATUS_MS);
   }
 
   /** Runs the real command, as a user's script would. It prints JSON even if it exits non-zero for lack of a master. */
-  async statusByCommand(): Promise<Status> {
+  async statusByCommand(): Promise<ClusterStatus> {
     const text = await this.cli(['status', '--json', '--timeout', '5'], 10_000).catch(
       (error: { stdout?: string }) => error.stdout ?? '',
     );
-    return JSON.parse(text) as Status;
+    return JSON.parse(text) as ClusterStatus;
   }
 
   resume(): Promise<string> {
     return this.cli(['cluster', 'start', '--detach']);
   }
 
-  async node(id: number): Promise<NodeStatus> {
+  async node(id: number): Promise<NodeState> {
     const status = await this.status();
     const node = status.nodes.find((each) => each.id === id);
     if (node === undefined) throw new Error(`no node ${id} in status`);
     return node;
   }
 
-  async master(timeoutMs = 30_000): Promise<NodeStatus> {
+  async master(timeoutMs = 30_000): Promise<NodeState> {
     return eventually('a master', timeoutMs, async () => {
       const status = await this.status();
       return status.nodes.find((node) => node.id === status.master);
     });
   }
 
-  async replicas(): Promise<NodeStatus[]> {
+  async replicas(): Promise<NodeState[]> {
     const status = await this.status();
     return status.nodes.filter((node) => node.id !== status.master);
   }
@@ -326,7 +294,7 @@ export class TestCluster implements AsyncDisposable {
   async #replyAt({ host, port }: HostPort): Promise<NodeReply> {
     const { security } = statusSourceOf(this.dir, existingCluster(this.dir));
     await using client = createBinlogsvrClient(`${host}:${port}`, security);
-    return await client.status(1000);
+    return await client.status(STATUS_MS);
   }
 
   /** The status is asked only about a node in another directory, because it waits for any node that a test has stopped. */
@@ -353,7 +321,7 @@ export class TestCluster implements AsyncDisposable {
   /**
    * Polls until the node reports its pids. On a busy machine a status request may fail, and nothing would be killed.
    */
-  #pids(id: number): Promise<NodeStatus['pids']> {
+  #pids(id: number): Promise<NodeState['pids']> {
     return eventually(`the pids of node ${id}`, 20_000, async () => {
       const { pids } = await this.node(id);
       return pids.supervisor !== null && pids.mysqld !== null && pids;
@@ -391,27 +359,41 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** Waits until every node is master or replica and lags by less than a second. Writes may continue. */
-  async healthy(timeoutMs = 60_000): Promise<Status> {
-    return eventually('all nodes healthy', timeoutMs, async () => {
-      const status = await this.status();
-      const { master, nodes } = status;
-      const well = nodes.every(({ state, lagMs }) => (state === 'master' || state === 'slave') && lagMs < 1000);
-      if (master !== null && well) return status;
-      throw new Error(nodes.map((n) => `${n.id} ${n.state} lag ${n.lagMs} ${n.reason}`).join('; '));
-    });
+  /**
+   * Waits until every node serves and is known to lag by less than a second, and the master's promotion has ended.
+   * Writes may continue. Call this before a fault, or the fault may hit a cluster that is still settling.
+   */
+  healthy(limitMs = WAIT_MS_MAX): Promise<ClusterStatus> {
+    const isWell = ({ serving, lagMs }: NodeState): boolean => serving && lagMs !== null && lagMs < 1000;
+    return this.#untilAll('all nodes healthy', isWell, limitMs);
   }
 
-  /** Waits until every node is master or replica and its MySQL has executed the whole log. */
-  async converged(timeoutMs = 60_000): Promise<Status> {
-    return eventually('convergence', timeoutMs, async () => {
+  /** Waits until the cluster is healthy, and returns its master. */
+  async healthyMaster(): Promise<NodeState> {
+    const { master, nodes } = await this.healthy();
+    return nodes.find(({ id }) => id === master) as NodeState;
+  }
+
+  /** Waits until every node is master or replica and has executed the whole log, and the promotion has ended. */
+  converged(limitMs = WAIT_MS_MAX): Promise<ClusterStatus> {
+    const hasAll = ({ state, gtidExecuted }: NodeState, { gtid }: ClusterStatus): boolean =>
+      (state === 'master' || state === 'slave') && gtidExecuted === gtid;
+    return this.#untilAll('convergence', hasAll, limitMs);
+  }
+
+  #untilAll(
+    what: string,
+    holds: (node: NodeState, status: ClusterStatus) => boolean,
+    limitMs: number,
+  ): Promise<ClusterStatus> {
+    return eventually(what, limitMs, async () => {
       const status = await this.status();
-      const settled = status.nodes.every(
-        (node) => (node.state === 'master' || node.state === 'slave') && node.gtidExecuted === status.gtid,
-      );
-      if (!settled || status.master === null) {
-        throw new Error(status.nodes.map((n) => `${n.id} ${n.state} ${n.gtidExecuted} ${n.reason}`).join('; '));
+      const master = status.nodes.find(({ id }) => id === status.master);
+      if (master === undefined || !status.nodes.every((node) => holds(node, status))) {
+        throw new Error(status.nodes.map(describeNode).join('; '));
       }
+      const report = await this.agentReportAt(master.rpc);
+      if (report?.finishesPromotion) throw new Error(`node ${master.id} is finishing its promotion`);
       return status;
     });
   }
@@ -521,6 +503,9 @@ export class TestCluster implements AsyncDisposable {
     await this.destroy();
   }
 }
+
+const describeNode = ({ id, state, lagMs, gtidExecuted, reason }: NodeState): string =>
+  `${id} ${state} lag ${lagMs} ${gtidExecuted} ${reason}`.trimEnd();
 
 export function kill(pid: number | null, signal: NodeJS.Signals = 'SIGKILL'): void {
   if (pid === null || pid <= 0) return;

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { findProgram } from '../../node/process/launcher.ts';
-import type { NodeStatus } from './cluster.ts';
+import type { NodeState } from '../../node/status/status.ts';
 
 export const HAPROXY = findProgram('haproxy');
 const EXAMPLE = fileURLToPath(new URL('../../deploy/loadbalancer/haproxy.cfg', import.meta.url));
@@ -22,7 +22,7 @@ export class Haproxy implements AsyncDisposable {
     this.#dir = dir;
   }
 
-  static start(nodes: readonly NodeStatus[], ports: Readonly<{ rw: number; ro: number }>): Haproxy {
+  static start(nodes: readonly NodeState[], ports: Readonly<{ rw: number; ro: number }>): Haproxy {
     let text = readFileSync(EXAMPLE, 'utf8');
     const replace = (from: string, to: string): void => {
       if (!text.includes(from)) throw new Error(`${EXAMPLE} has no ${from}`);

@@ -1,12 +1,12 @@
 // Measures the peak memory of a cluster's processes.
 
 import { readFileSync } from 'node:fs';
-import type { Status } from './cluster.ts';
+import type { ClusterStatus } from '../../node/status/status.ts';
 
 export const MiB = 1024 * 1024;
 
 /** Returns the peak resident memory (VmHWM) in bytes of each PhxSQL process, by name. mysqld is not included. */
-export function peakMemory({ nodes }: Status): Map<string, number> {
+export function peakMemory({ nodes }: ClusterStatus): Map<string, number> {
   const peaks = new Map<string, number>();
   for (const { id, pids } of nodes) {
     const named = [

@@ -2,6 +2,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 
+/** This is generous, so that a wait fails for a fault of the product and not for a slow machine. */
+export const WAIT_MS_MAX = 180_000;
+
 const SAID_MAX = 4;
 /** The last poll starts at the deadline and may take this long. */
 const LAST_LOOK_MS = 1_000;

@@ -7,7 +7,8 @@ import { parseArgs } from 'node:util';
 import { createConnection } from 'mysql2/promise';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
-import type { NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import type { TestCluster } from '../../support/cluster.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { median } from '../../support/workloads/writers.ts';
 import { positive } from '../flags.ts';
@@ -74,7 +75,7 @@ function liveMiB(dir: string, pid: number): readonly number[] {
     .map(Number);
 }
 
-async function connectOnce(nodes: readonly NodeStatus[], turn: number): Promise<void> {
+async function connectOnce(nodes: readonly NodeState[], turn: number): Promise<void> {
   const ports = nodes.flatMap(({ rw, ro, split }) => [rw, ro, split ?? rw]);
   const connection = await createConnection({ ...ports[turn % ports.length], ...ACCOUNT });
   await connection.query(`SELECT c FROM ${DATABASE}.sbtest1 WHERE id = ${turn % 1000}`);
@@ -83,7 +84,7 @@ async function connectOnce(nodes: readonly NodeStatus[], turn: number): Promise<
   else connection.destroy();
 }
 
-async function scrape(nodes: readonly NodeStatus[]): Promise<void> {
+async function scrape(nodes: readonly NodeState[]): Promise<void> {
   for (const { http } of nodes) {
     for (const path of ['metrics', 'page-data', 'health']) {
       const response = await fetch(`http://${http.host}:${http.port}/${path}`);
@@ -94,11 +95,11 @@ async function scrape(nodes: readonly NodeStatus[]): Promise<void> {
 }
 
 /** Resolves when the consumer has read the last row. */
-async function consume(cluster: TestCluster, { dump, gtidExecuted }: NodeStatus): Promise<void> {
+async function consume(cluster: TestCluster, { dump, gtidExecuted }: NodeState): Promise<void> {
   const { user, password } = JSON.parse(await cluster.cli(['account', 'replica', 'show', '--json']));
   const client = await RawMysql.open(dump, user, password);
   await client.run("SET @source_binlog_checksum = 'CRC32'");
-  const gtidSet = GtidSet.parse(gtidExecuted).encode();
+  const gtidSet = GtidSet.parse(gtidExecuted!).encode();
   client.send(encodeBinlogDumpGtid({ flags: 0, serverId: 5000, file: '', position: 4, gtidSet }));
   await client.skipTo(LAST_ROW).finally(() => client.close());
 }
@@ -158,7 +159,7 @@ try {
   };
   await Promise.all([
     write(),
-    consume(cluster, (await cluster.replicas())[0] as NodeStatus),
+    consume(cluster, (await cluster.replicas())[0] as NodeState),
     repeat(CONNECT_MS, (turn) => connectOnce(nodes, turn).catch((error) => failures.push(String(error)))),
     repeat(SCRAPE_MS, () => scrape(nodes).catch((error) => failures.push(String(error)))),
   ]);

@@ -6,7 +6,8 @@ import { fileURLToPath } from 'node:url';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { BUSY } from '../../../chaos/run/busy-readers.ts';
 import { starve } from '../../../chaos/run/starver.ts';
-import { type HostPort, kill, type NodeStatus } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { type HostPort, kill } from '../../support/cluster.ts';
 import { dedicateCpu, limitCpu } from '../../support/faults/cgroups.ts';
 import { eventually } from '../../support/wait.ts';
 import { linesOf } from '../hosts/host.ts';
@@ -28,7 +29,7 @@ function signalAll(pids: readonly number[], signal: NodeJS.Signals): void {
 }
 
 /** The other hosts get no packet from it, not even a reset, and its processes take no processor time from theirs. */
-export async function loseHost(sites: Sites, { id }: NodeStatus, roundTripMs: number): Promise<AsyncDisposable> {
+export async function loseHost(sites: Sites, { id }: NodeState, roundTripMs: number): Promise<AsyncDisposable> {
   const pids = await sites.processesOf(id);
   await sites.network.shape({ roundTripMs, isCut: true }, sites.hostOf(id));
   signalAll(pids, 'SIGSTOP');
@@ -38,7 +39,7 @@ export async function loseHost(sites: Sites, { id }: NodeStatus, roundTripMs: nu
   });
 }
 
-export async function hangMysqld(sites: Sites, { id, pids }: NodeStatus): Promise<AsyncDisposable> {
+export async function hangMysqld(sites: Sites, { id, pids }: NodeState): Promise<AsyncDisposable> {
   const host = sites.hostOf(id);
   const program = join(host.dir, 'hang-threads');
   if (!existsSync(program)) host.run('cc', HANG_THREADS, '-o', program);
@@ -48,7 +49,7 @@ export async function hangMysqld(sites: Sites, { id, pids }: NodeStatus): Promis
 }
 
 /** The readers connect to mysqld itself, so that no proxy moves them to another node. */
-export async function keepAtCpuLimit(sites: Sites, { id, mysql }: NodeStatus): Promise<AsyncDisposable> {
+export async function keepAtCpuLimit(sites: Sites, { id, mysql }: NodeState): Promise<AsyncDisposable> {
   await using making = new AsyncDisposableStack();
   making.defer(limitCpu(await sites.processesOf(id), BUSY.cores));
   const readers = Array.from({ length: BUSY.readers }, () => making.use(new Client(sites, mysql, BUSY.query, 0)));
@@ -61,7 +62,7 @@ export async function keepAtCpuLimit(sites: Sites, { id, mysql }: NodeStatus): P
 /** Does the same with many readers, each of which connects for every query. One query may then take minutes. */
 export async function crowdWithReaders(
   sites: Sites,
-  { id, mysql }: NodeStatus,
+  { id, mysql }: NodeState,
   count: number,
 ): Promise<AsyncDisposable> {
   await using making = new AsyncDisposableStack();

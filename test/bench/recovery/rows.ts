@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
-import type { NodeStatus } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
 import { eventually } from '../../support/wait.ts';
 import { longestGap } from '../../support/workloads/writers.ts';
 import { bytesCarried, type LinkShape } from '../hosts/links.ts';
@@ -51,7 +51,7 @@ const TIMED_COMMITS = 60;
 const failovers: Readonly<{ sites: Sites; at: number }>[] = [];
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
-const writerAt = (sites: Sites, { rw }: NodeStatus): Client =>
+const writerAt = (sites: Sites, { rw }: NodeState): Client =>
   new Client(sites, rw, 'INSERT INTO bench.light VALUES ()', PACE_MS);
 const longestPauseOf = ({ answers }: Client): number => longestGap(answers.map(({ at }) => at));
 
@@ -184,7 +184,7 @@ async function masterHangsAfterTrouble(sites: Sites): Promise<Result> {
 async function pauseAt(
   sites: Sites,
   { epoch, master, replicas }: Roles,
-  inflict: (master: NodeStatus) => Promise<AsyncDisposable>,
+  inflict: (master: NodeState) => Promise<AsyncDisposable>,
   warmUpMs = 0,
 ): Promise<Result> {
   using clients = new DisposableStack();

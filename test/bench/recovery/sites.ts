@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { passwordFileOf } from '../../../cli/local/cluster-dir.ts';
-import type { HostPort, NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import type { HostPort, TestCluster } from '../../support/cluster.ts';
 import type { Host } from '../hosts/host.ts';
 import { Network } from '../hosts/network.ts';
 import { whenInterrupted } from '../interrupt.ts';
@@ -22,7 +23,7 @@ export type SitesOptions = Readonly<{
   logs: string | undefined;
 }>;
 
-export type Roles = Readonly<{ epoch: number; master: NodeStatus; replicas: readonly NodeStatus[] }>;
+export type Roles = Readonly<{ epoch: number; master: NodeState; replicas: readonly NodeState[] }>;
 
 /** A cluster on three hosts whose links can be delayed, limited and cut. */
 export class Sites implements AsyncDisposable {

@@ -4,8 +4,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { parse, stringify, type TomlTable } from 'smol-toml';
 import { existingCluster, passwordFileOf } from '../../../cli/local/cluster-dir.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
 import { MachineTarget } from '../../chaos/machine-target.ts';
-import { BIN, kill, type Status, type TestCluster } from '../../support/cluster.ts';
+import { BIN, kill, type TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { startCluster } from '../start-cluster.ts';
 import { startOnHosts } from './cluster-on-hosts.ts';
@@ -84,7 +85,7 @@ class BorrowedTarget extends MachineTarget {
   protected override async destroyCluster(): Promise<void> {}
 }
 
-export function processesOf({ nodes, master }: Status): readonly RigProcess[] {
+export function processesOf({ nodes, master }: ClusterStatus): readonly RigProcess[] {
   return nodes.flatMap(({ id, pids }) => {
     const side = id === master ? 'master' : 'replicas';
     const named: readonly (readonly [string, number | null])[] = [

@@ -1,6 +1,7 @@
 // The cluster that `npm run bench:size` measures, with the pools that its steps share.
 
-import type { HostPort, Status, TestCluster } from '../../support/cluster.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
+import type { HostPort, TestCluster } from '../../support/cluster.ts';
 import { STEP_MS_MAX } from '../../support/reference/copies.ts';
 import { Pools } from '../../support/reference/pools.ts';
 import type { Size } from '../../support/reference/shape.ts';
@@ -30,7 +31,7 @@ export class Subject {
     return secondsOf(() => this.cluster.cli(args, STEP_MS_MAX));
   }
 
-  healthy(): Promise<Status> {
+  healthy(): Promise<ClusterStatus> {
     return this.cluster.healthy(SETTLE_MS_MAX);
   }
 

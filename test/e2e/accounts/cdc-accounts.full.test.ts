@@ -90,7 +90,7 @@ describe.runIf(FULL)('CDC accounts', () => {
       { name: 'every', databases: null, holdsLog: true },
       { name: 'some', databases: ['later', 'my_db'], holdsLog: false },
     ]);
-    const doctor = await cluster.cli(['doctor']).catch(({ stdout }: { stdout: string }) => stdout);
+    const doctor = await cluster.output('doctor');
     expect(doctor).not.toMatch(/'(some|every|phxsql_cdc)'/);
   });
 

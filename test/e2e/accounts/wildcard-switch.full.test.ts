@@ -44,7 +44,7 @@ describe.runIf(FULL)('a cluster with partial_revokes ON', () => {
       await expect(cluster.sql(rw, statement), statement).rejects.toThrow(/denied/);
     }
     await expect(appReads(rw)).rejects.toMatchObject({ errno: 1142 });
-    const said = await cluster.cli(['doctor']).catch(({ stdout }: { stdout: string }) => stdout);
+    const said = await cluster.output('doctor');
     expect(said).toContain("partial_revokes is ON: 'app'@'%' on `my\\_db`.*");
   });
 

@@ -91,6 +91,6 @@ describe('right data is never replaced with wrong data', { timeout: 600_000 }, (
     await cluster.cli(['config', 'set', 'recovery.clone_max_mib_per_s=0']);
     await cluster.cli(['repair', String(wrong), '--from', String(master)], 300_000);
     expect(setAside(wrong)).toEqual(kept);
-    expect(await cluster.refused('doctor')).toContain(kept[0]);
+    expect(await cluster.output('doctor')).toContain(kept[0]);
   });
 });

@@ -5,7 +5,8 @@ import type { Connection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { batchHoles } from '../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type HostPort, kill, type NodeStatus, runToEnd, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { type HostPort, kill, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
@@ -20,8 +21,8 @@ const ROWS = 'SELECT COUNT(*) AS count, COUNT(DISTINCT n) AS different, COALESCE
 
 describe.runIf(FULL)('replicas that are sent batches', () => {
   let cluster: TestCluster;
-  let master: NodeStatus;
-  let replica: NodeStatus;
+  let master: NodeState;
+  let replica: NodeState;
   let stopLoad = async (): Promise<void> => {};
   let inserted = 0;
   const scratch = mkdtempSync(join(tmpdir(), 'phx-seeds-'));
@@ -34,7 +35,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
   beforeEach(async () => {
     await cluster.converged();
     master = await cluster.master();
-    replica = (await cluster.replicas())[0] as NodeStatus;
+    replica = (await cluster.replicas())[0] as NodeState;
   });
   afterEach(() => stopLoad());
   afterAll(async () => {

@@ -9,14 +9,15 @@ import { shellWord } from '../../../base/text/wording.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import { allPids } from '../../../node/pids/pids-file.ts';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
-import { BIN, type HostPort, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { BIN, type HostPort, kill, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';
 
 let cluster: TestCluster;
-let master: NodeStatus;
-let successor: NodeStatus;
-let third: NodeStatus;
+let master: NodeState;
+let successor: NodeState;
+let third: NodeState;
 let lastRow = 0;
 
 beforeAll(async () => {
@@ -29,7 +30,7 @@ beforeEach(async () => {
   // Proxy workers that the previous test killed or froze may still be restarting.
   await eventually('every proxy', 60_000, () => Promise.all(nodes.map(({ rw }) => cluster.sql(rw, 'SELECT 1'))));
   master = await cluster.master();
-  [successor, third] = (await cluster.replicas()) as [NodeStatus, NodeStatus];
+  [successor, third] = (await cluster.replicas()) as [NodeState, NodeState];
 });
 
 async function connect(at: HostPort): Promise<Connection> {

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { kill, type Status, TestCluster } from '../../support/cluster.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { twoSlowTransactions } from '../../support/faults/slow-applier.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -21,9 +22,9 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
     await cluster?.destroy();
   });
 
-  const replicasOf = ({ nodes, master }: Status) => nodes.filter(({ id }) => id !== master);
+  const replicasOf = ({ nodes, master }: ClusterStatus) => nodes.filter(({ id }) => id !== master);
   /** Waits until `holds` returns true for the status. */
-  const flowThat = (what: string, timeoutMs: number, holds: (flow: NonNullable<Status['flow']>) => boolean) =>
+  const flowThat = (what: string, timeoutMs: number, holds: (flow: NonNullable<ClusterStatus['flow']>) => boolean) =>
     eventually(what, timeoutMs, async () => {
       const { flow } = await cluster.status();
       if (flow !== null && holds(flow)) return flow;

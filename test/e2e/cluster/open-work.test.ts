@@ -7,7 +7,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { CDC_ROLE } from '../../../base/accounts.ts';
 import { FEW_SESSIONS_MAX } from '../../../binlogsvr/drain/drainer.ts';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 
 type Path = Readonly<{ port: 'rw' | 'split' | 'dump' | 'mysql'; tls: boolean }>;
@@ -58,8 +59,8 @@ const STATE: readonly (readonly [begin: string, question: string, answer: string
 ];
 
 let cluster: TestCluster;
-let master: NodeStatus;
-let successor: NodeStatus;
+let master: NodeState;
+let successor: NodeState;
 
 beforeAll(async () => {
   cluster = await TestCluster.start({ config: '[mysqld]\nmax_connections = 500' });

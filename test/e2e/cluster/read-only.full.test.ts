@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
@@ -38,7 +39,7 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', { timeou
   });
 
   /** A replica that clients read from. */
-  async function replica(): Promise<NodeStatus & { server: number }> {
+  async function replica(): Promise<NodeState & { server: number }> {
     await cluster.healthy(BACK_MS_MAX);
     const [node] = await cluster.replicas();
     const [row] = await cluster.adminQuery<{ id: number }>(node!.id, 'SELECT @@server_id AS id');
@@ -57,7 +58,7 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', { timeou
     });
   }
 
-  async function backAgain(node: NodeStatus & { server: number }): Promise<void> {
+  async function backAgain(node: NodeState & { server: number }): Promise<void> {
     await cluster.converged(BACK_MS_MAX);
     const now = Date.now();
     await eventually('clients read from it again', BACK_MS_MAX, () => readers.from(node.server, now).length > 20);

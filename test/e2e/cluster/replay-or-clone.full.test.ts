@@ -1,14 +1,15 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
 test.runIf(FULL)('a node without data replays a short log, and clones where the replay is slow', async () => {
   await using cluster = await TestCluster.start({ config: '[flow]\nkill_blockers_after_ms = 0\n' });
   const master = await cluster.master();
-  const [{ id }] = (await cluster.replicas()) as [NodeStatus];
+  const [{ id }] = (await cluster.replicas()) as [NodeState];
   const inserts = Array.from({ length: 2000 }, (_, n) => `INSERT INTO d.t VALUES (${n})`).join('; ');
   await cluster.sql(master.rw, 'CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)');
   const events = (): Promise<string> => cluster.cli(['events', '--json']);

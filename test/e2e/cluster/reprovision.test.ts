@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { allPids } from '../../../node/pids/pids-file.ts';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { count, FULL } from '../../support/tier.ts';
@@ -37,9 +38,9 @@ describe('a node with unusable data recovers by itself', () => {
     await cluster?.destroy();
   });
 
-  const replica = async (): Promise<NodeStatus> => {
+  const replica = async (): Promise<NodeState> => {
     await cluster.converged();
-    return (await cluster.replicas())[0] as NodeStatus;
+    return (await cluster.replicas())[0] as NodeState;
   };
   const setAside = (id: number): readonly string[] =>
     readdirSync(cluster.nodeDir(id)).filter((name) => name.startsWith('mysql.set-aside-'));
@@ -72,7 +73,7 @@ describe('a node with unusable data recovers by itself', () => {
 
   test('a diverged replica sets its data aside and clones the other replica', async () => {
     const node = await replica();
-    const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeStatus;
+    const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeState;
     await diverge(cluster, node, 1000);
     expect(await reason(node.id, /clones from node \d: \d+ % \(/)).toContain(`clones from node ${other.id}`);
     await equal();
@@ -83,7 +84,7 @@ describe('a node with unusable data recovers by itself', () => {
     expect(existsSync(join(cluster.nodeDir(node.id), 'run', 'reprovision.json'))).toBe(false);
   });
 
-  const strikes: readonly [string, (node: NodeStatus) => Promise<void>][] = [
+  const strikes: readonly [string, (node: NodeState) => Promise<void>][] = [
     ['the whole recipient', async (node) => cluster.killNode(node.id)],
     ['the recipient’s mysqld', async (node) => cluster.killMysqld(node.id)],
     ['the recipient’s agent', async (node) => kill((await cluster.node(node.id)).pids.agent)],
@@ -190,7 +191,7 @@ describe('a node with unusable data recovers by itself', () => {
       const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);
       await eventually('nobody has the log any more that it needs', 60_000, async () => {
         const purged = await Promise.all(others.map(({ rpc }) => cluster.purgedAt(rpc)));
-        return purged.every((set) => !GtidSet.parse(set).isSubsetOf(GtidSet.parse(node.gtidExecuted)));
+        return purged.every((set) => !GtidSet.parse(set).isSubsetOf(GtidSet.parse(node.gtidExecuted!)));
       });
       await cluster.cli(['node', 'start', String(node.id)]);
       await equal();
@@ -200,7 +201,7 @@ describe('a node with unusable data recovers by itself', () => {
   );
 
   /** Runs the statements with all privileges while the agent is paused. */
-  async function tamper(node: NodeStatus, statements: string): Promise<void> {
+  async function tamper(node: NodeState, statements: string): Promise<void> {
     kill(node.pids.agent, 'SIGSTOP');
     try {
       await cluster.adminQuery(node.id, statements);
@@ -237,7 +238,7 @@ describe('a node with unusable data recovers by itself', () => {
 
   test.runIf(FULL)('a foreign replication channel disappears with the mysqld that had it', async () => {
     const node = await replica();
-    const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeStatus;
+    const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeState;
     await cluster.adminQuery(
       node.id,
       `CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${other.mysql.port}, SOURCE_USER = 'x', SOURCE_AUTO_POSITION = 1 FOR CHANNEL 'theirs'`,
@@ -258,7 +259,7 @@ describe('a node with unusable data recovers by itself', () => {
     async () => {
       const node = await replica();
       const { nodes, master } = await cluster.status();
-      const other = nodes.find(({ id }) => id !== node.id && id !== master) as NodeStatus;
+      const other = nodes.find(({ id }) => id !== node.id && id !== master) as NodeState;
       const log = join(cluster.nodeDir(node.id), 'log', 'agent.log');
       const known = readFileSync(log, 'utf8').length;
       const said = (): string => readFileSync(log, 'utf8').slice(known);
@@ -341,7 +342,7 @@ describe('a node with unusable data recovers by itself', () => {
  * The node's binlogsvr exits, and cannot restart while another process holds its port. The rest of the node keeps
  * running.
  */
-async function withoutBinlogsvr({ pids, rpc }: NodeStatus): Promise<{ free: () => void }> {
+async function withoutBinlogsvr({ pids, rpc }: NodeState): Promise<{ free: () => void }> {
   const other = createServer((socket) => socket.destroy());
   kill(pids.supervisor, 'SIGSTOP');
   try {

@@ -8,12 +8,13 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { awaitingRestart } from '../../../cli/local/restart-plan.ts';
 import { sourceOf } from '../../../cli/status-source.ts';
+import type { NodeState } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-type Address = NodeStatus['rw'];
+type Address = NodeState['rw'];
 
 describe.runIf(FULL)('a restart with clients', () => {
   let cluster: TestCluster;
@@ -23,9 +24,9 @@ describe.runIf(FULL)('a restart with clients', () => {
   const apply = (id: number): Promise<string> => cluster.cliAt(['config', 'apply', '--config', fileOf(id)]);
   const edit = (id: number, from: string, to: string): void =>
     writeFileSync(fileOf(id), readFileSync(fileOf(id), 'utf8').replace(from, to));
-  const aReplica = async (): Promise<NodeStatus> =>
+  const aReplica = async (): Promise<NodeState> =>
     (await cluster.healthy()).nodes.find(({ state }) => state === 'slave')!;
-  const others = ({ pids }: NodeStatus): unknown => [pids.supervisor, pids.binlogsvr, pids.proxy];
+  const others = ({ pids }: NodeState): unknown => [pids.supervisor, pids.binlogsvr, pids.proxy];
 
   async function session(at: Address): Promise<Connection> {
     const connection = await cluster.connect(at);

@@ -75,7 +75,8 @@ async function slowSwitchover(schema: string, isUndone: boolean): Promise<number
   const client = sessions.adopt(await cluster.connect(master.rw), (each) => each.destroy());
   const blocker = sessions.adopt(await cluster.admin(successor!.id), (each) => each.destroy());
   await client.query(`BEGIN; INSERT INTO ${schema}.runs (name) VALUES ('the client')`);
-  const switching = cluster.refused('switchover', String(successor!.id), '--drain', '30s', '--timeout', '60', '--json');
+  const switchover = ['switchover', String(successor!.id), '--drain', '30s', '--timeout', '60', '--json'];
+  const switching = isUndone ? cluster.refused(...switchover) : cluster.cli(switchover);
   const stoppedAt = await eventually('the scheduler has stopped', 60_000, async () => {
     const stopped = `SELECT since FROM ${LAST_RECORD} WHERE state = 'stopped'`;
     return (await cluster.adminQuery<{ since: number }>(master.id, stopped))[0]?.since;

@@ -109,7 +109,7 @@ export function describeSessionList(clusterOf: () => TestCluster): void {
       const [{ sessions }, text, doctor] = await Promise.all([
         listSessions(cluster),
         cluster.cli(['sessions', '--active']),
-        cluster.cli(['doctor', '--all']).catch(({ stdout }) => stdout),
+        cluster.output('doctor', '--all'),
       ]);
       await holder.connection.query('COMMIT');
       await Promise.all(waits);

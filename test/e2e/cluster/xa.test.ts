@@ -2,7 +2,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type HostPort, type NodeStatus, type Status, TestCluster } from '../../support/cluster.ts';
+import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import { type HostPort, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -160,7 +161,7 @@ describe('XA transactions that are prepared when the master changes', () => {
     // This transaction keeps the switchover in its drain.
     const client = (await cluster.connect(rw)).on('error', () => {});
     await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
-    const said = cluster.refused('switchover', String(before.id), '--timeout', '60', '--drain', '30s', '--yes');
+    const said = cluster.cli(['switchover', String(before.id), '--timeout', '60', '--drain', '30s', '--yes']);
     const restarted = await eventually('the restart', 60_000, async () => {
       const node = await cluster.node(before.id);
       return node.state === 'slave' && node.pids.mysqld !== before.pids.mysqld && node.pids.mysqld;
@@ -233,7 +234,7 @@ describe('XA transactions that are prepared when the master changes', () => {
     'an XA transaction that is prepared on a replica without writes is not logged, and a restart rolls it back',
     async () => {
       const [replica] = await cluster.replicas();
-      const { ro, id, pids } = replica as NodeStatus;
+      const { ro, id, pids } = replica as NodeState;
       const app = await cluster.connect(ro, undefined, APP);
       for (const statement of ["XA START 'read'", 'SELECT COUNT(*) FROM xa.t', "XA END 'read'", "XA PREPARE 'read'"]) {
         await app.query(statement);
@@ -254,7 +255,7 @@ describe('XA transactions that are prepared when the master changes', () => {
     await useXa(20);
     const { xid, id } = await prepare();
     const [replica] = await cluster.replicas();
-    const { ro, id: node } = replica as NodeStatus;
+    const { ro, id: node } = replica as NodeState;
     const app = await cluster.connect(ro, undefined, APP);
     const port = (await cluster.node(node)).mysql.port;
     const [rows] = await app.query('SELECT @@port AS port');
@@ -285,7 +286,7 @@ describe('XA transactions that are prepared when the master changes', () => {
    */
   describe.runIf(FULL)('once XA transactions were used', () => {
     /** Of XA transactions in the log half are committed, the other half rolled back; the last two stay prepared. */
-    async function used(): Promise<Readonly<{ before: Status; master: number; replicas: readonly number[] }>> {
+    async function used(): Promise<Readonly<{ before: ClusterStatus; master: number; replicas: readonly number[] }>> {
       await useXa(60);
       await prepare();
       await prepare({ compressed: true });

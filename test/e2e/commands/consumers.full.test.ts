@@ -33,7 +33,7 @@ describe.runIf(FULL)('consumers', () => {
   const status = async (): Promise<ClusterStatus> => (await cluster.status()) as unknown as ClusterStatus;
   const text = async ({ host, port }: HostPort, path: string): Promise<string> =>
     (await fetch(`http://${host}:${port}${path}`)).text();
-  const doctor = (): Promise<string> => cluster.cli(['doctor']).catch(({ stdout }: { stdout: string }) => stdout);
+  const doctor = (): Promise<string> => cluster.output('doctor');
 
   /** Commits rows one by one, and returns a text that only the last of them contains. */
   async function write(mib: number): Promise<string> {

@@ -4,14 +4,15 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { HOOK_NAMES } from '../../../node/config/hook-names.ts';
 import { allPids } from '../../../node/pids/pids-file.ts';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { HAPROXY, Haproxy } from '../../support/haproxy.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-const ask = (node: NodeStatus, path: string): Promise<Response> =>
+const ask = (node: NodeState, path: string): Promise<Response> =>
   fetch(`http://${node.http.host}:${node.http.port}${path}`, { signal: AbortSignal.timeout(5_000) });
-const codeOf = async (node: NodeStatus, path: string): Promise<number> => (await ask(node, path)).status;
+const codeOf = async (node: NodeState, path: string): Promise<number> => (await ask(node, path)).status;
 
 describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, () => {
   let cluster: TestCluster;
@@ -90,7 +91,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
         const [row] = await cluster.sql<{ id: number }>(at(port), 'SELECT @@server_id AS id');
         return row!.id;
       });
-    const mysqldOf = async (node: NodeStatus): Promise<number> => {
+    const mysqldOf = async (node: NodeState): Promise<number> => {
       const [row] = await cluster.adminQuery<{ id: number }>(node.id, 'SELECT @@server_id AS id');
       return row!.id;
     };
@@ -194,7 +195,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     await eventually('out of the rotation', 20_000, async () => (await codeOf(node, '/replica')) === 503);
     expect(node.reason).toContain('in maintenance');
     const other = nodes.find(({ id }) => id !== resting && id !== master)!;
-    const serves = async (at: NodeStatus['ro']) => (await cluster.sql<{ p: number }>(at, 'SELECT @@port AS p'))[0]!.p;
+    const serves = async (at: NodeState['ro']) => (await cluster.sql<{ p: number }>(at, 'SELECT @@port AS p'))[0]!.p;
     for (let i = 0; i < 6; i += 1) expect(await serves(node.ro)).not.toBe(node.mysql.port);
     await cluster.killMysqld(master!);
     const next = await eventually('a master again', 60_000, async () => {

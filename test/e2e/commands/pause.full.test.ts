@@ -84,7 +84,7 @@ describe.runIf(FULL)('a paused cluster', () => {
     const waits = [writer!.query('UPDATE d.t SET id = 2')];
     await pause(300);
     waits.push(altering!.query('ALTER TABLE d.t ADD n INT'));
-    const doctor = () => cluster.cli(['doctor', '--all']).catch(({ stdout }) => stdout);
+    const doctor = () => cluster.output('doctor', '--all');
     const said = await eventually('both warnings', 30_000, async () => {
       const text = await doctor();
       return text.match(/warning +activity/g)?.length === 2 ? text : null;

@@ -12,8 +12,9 @@ import { rpcAddress } from '../../../base/topology.ts';
 import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.ts';
 import { createAuthority, issue, loadAuthority } from '../../../node/pki/authority.ts';
 import { mysqlRequest } from '../../../node/pki/certificates.ts';
+import type { NodeState } from '../../../node/status/status.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
-import { type HostPort, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { type HostPort, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
@@ -108,7 +109,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
 
   test('rotated certificates are used without a restart, also those of another authority', async () => {
     const before = await cluster.healthy();
-    const pids = ({ nodes }: { nodes: readonly NodeStatus[] }) =>
+    const pids = ({ nodes }: { nodes: readonly NodeState[] }) =>
       nodes.map(({ pids: each }) => [each.mysqld, each.binlogsvr, each.agent]);
     const serials = async (): Promise<string[]> => {
       const shown = JSON.parse(await cluster.cli(['ca', 'show', '--json'])) as { file: string; serial: string }[];

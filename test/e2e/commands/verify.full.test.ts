@@ -2,7 +2,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -39,7 +40,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       return { code, found: read(stdout), said: stderr };
     }
   };
-  const replicaOf = async (): Promise<NodeStatus> => {
+  const replicaOf = async (): Promise<NodeState> => {
     const { nodes, master } = await cluster.healthy();
     return nodes.find(({ id }) => id !== master)!;
   };

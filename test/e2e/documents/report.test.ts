@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { configFileOf, secretFileOf } from '../../../cli/local/cluster-dir.ts';
-import { type NodeStatus, program, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { program, TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -32,7 +33,7 @@ test('a report holds no secrets, keys or row values, whether the cluster is up o
   await cluster.converged();
 
   // One replica fails at a row, and the other at a statement of several lines.
-  const [first, second] = (await cluster.replicas()) as [NodeStatus, NodeStatus];
+  const [first, second] = (await cluster.replicas()) as [NodeState, NodeState];
   const insert = `INSERT INTO shop.t VALUES (${ROW_KEY}, '${PLANTED}''s row')`;
   const create = `CREATE TABLE shop.u (id INT PRIMARY KEY,\nv CHAR(50) DEFAULT '${PLANTED}-default')`;
   await writeUnlogged(cluster, first.id, insert);

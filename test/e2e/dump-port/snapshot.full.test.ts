@@ -4,7 +4,8 @@ import type { Connection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { batchHoles } from '../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import type { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { CDC, Load, readToEnd, rowsOf, type Status, startSourceCluster, statusOf } from './source-cluster.ts';
@@ -13,7 +14,7 @@ const BEGIN = 'START TRANSACTION /*!40100 WITH CONSISTENT SNAPSHOT */';
 
 describe.runIf(FULL)('a snapshot through the dump port', () => {
   let cluster: TestCluster;
-  let master: NodeStatus;
+  let master: NodeState;
   const open: Connection[] = [];
 
   beforeAll(async () => {
@@ -28,7 +29,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
   });
   afterAll(() => cluster?.destroy());
 
-  async function connect(node: NodeStatus): Promise<Connection> {
+  async function connect(node: NodeState): Promise<Connection> {
     const connection = await cluster.connect(node.dump, 's', CDC);
     open.push(connection.on('error', () => {}));
     return connection;
@@ -52,7 +53,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
   }
 
   /** The node on which the CDC account has its only session. */
-  async function readerNode(): Promise<NodeStatus> {
+  async function readerNode(): Promise<NodeState> {
     const sql = `SELECT id FROM information_schema.processlist WHERE user = '${CDC.user}'`;
     for (const node of await cluster.replicas()) if ((await cluster.adminQuery(node.id, sql)).length > 0) return node;
     throw new Error('no replica has a session of the CDC account');
@@ -62,7 +63,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
     const taken: [number[], Status][] = [];
     {
       await using load = new Load(cluster, master.rw, 48);
-      const [replica] = (await cluster.replicas()) as [NodeStatus];
+      const [replica] = (await cluster.replicas()) as [NodeState];
       await eventually('a batch', 60_000, async () => {
         const [row] = await cluster.adminQuery(replica.id, 'SELECT @@gtid_executed AS executed');
         return !batchHoles(GtidSet.parse(String(row?.['executed']))).isEmpty;
@@ -110,7 +111,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
     const blocked = await readerNode();
     await cluster.sql(master.rw, 'ALTER TABLE s.altered ADD v INT; INSERT INTO s.altered VALUES (2, 2)');
     // Any other session is killed after a second.
-    await eventually('a blocked applier', 30_000, async () => (await cluster.node(blocked.id)).lagMs > 4000);
+    await eventually('a blocked applier', 30_000, async () => (await cluster.node(blocked.id)).lagMs! > 4000);
     await cluster.cli(['switchover']);
     expect(await rowsOf(connection, 'SELECT * FROM altered')).toEqual([{ id: 1 }]);
     await cluster.cli(['maintenance', 'on', String(master.id)]);
@@ -128,7 +129,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
     await connection.query('FLUSH TABLES WITH READ LOCK');
     const held = await readerNode();
     await cluster.sql(master.rw, 'INSERT INTO s.t VALUES (2)');
-    const other = (await cluster.replicas()).find(({ id }) => id !== held.id) as NodeStatus;
+    const other = (await cluster.replicas()).find(({ id }) => id !== held.id) as NodeState;
     await cluster.cli(['maintenance', 'on', String(other.id)]);
     await eventually('the row on the replica', 30_000, async () => {
       return (await cluster.adminQuery(held.id, 'SELECT id FROM s.t WHERE id = 2')).length === 1;

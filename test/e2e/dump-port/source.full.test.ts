@@ -7,7 +7,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { CDC_ROLE, INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { EVENT_TYPE } from '../../../mysql/binlog/binlog-event.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
-import type { NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import type { TestCluster } from '../../support/cluster.ts';
 import { encodeBinlogDump } from '../../support/fakes/other-side.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { FULL } from '../../support/tier.ts';
@@ -16,8 +17,8 @@ import { BinlogReader, CDC, readToEnd, rowsOf, type Status, startSourceCluster, 
 
 describe.runIf(FULL)('the dump port as a source', () => {
   let cluster: TestCluster;
-  let master: NodeStatus;
-  let replica: NodeStatus;
+  let master: NodeState;
+  let replica: NodeState;
   let repl: typeof CDC;
   const open: Connection[] = [];
   let lastId = 0;
@@ -29,14 +30,14 @@ describe.runIf(FULL)('the dump port as a source', () => {
   });
   beforeEach(async () => {
     master = await cluster.master();
-    replica = (await cluster.replicas())[0] as NodeStatus;
+    replica = (await cluster.replicas())[0] as NodeState;
   });
   afterEach(() => {
     for (const connection of open.splice(0)) connection.destroy();
   });
   afterAll(() => cluster?.destroy());
 
-  async function connect(node: NodeStatus, account = CDC): Promise<Connection> {
+  async function connect(node: NodeState, account = CDC): Promise<Connection> {
     const connection = await cluster.connect(node.dump, undefined, account);
     open.push(connection.on('error', () => {}));
     return connection;

@@ -2,7 +2,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeQuery } from '../../../mysql/protocol/command.ts';
 import { isErr, isResultEnd, parseErr } from '../../../mysql/protocol/result.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { median, Writers } from '../../support/workloads/writers.ts';
@@ -45,7 +46,7 @@ describe('clients during a change of master', () => {
     await cluster?.destroy();
   });
 
-  const open = ({ rw }: NodeStatus): Promise<RawSession> => RawSession.open(rw.port, { ...ROOT, database: 'd' });
+  const open = ({ rw }: NodeState): Promise<RawSession> => RawSession.open(rw.port, { ...ROOT, database: 'd' });
 
   async function untilClosed(node: number, session: RawSession): Promise<End> {
     let [last, packets]: [Buffer | null, number] = [null, 0];
@@ -60,7 +61,7 @@ describe('clients during a change of master', () => {
   }
 
   /** Connects and writes. The client is never refused, however long there is no master. */
-  async function come(node: NodeStatus): Promise<Served> {
+  async function come(node: NodeState): Promise<Served> {
     newcomers += 1;
     const id = newcomers;
     using session = await open(node);
@@ -78,7 +79,7 @@ describe('clients during a change of master', () => {
   }
 
   /** Sessions of the master through `nodes`, and how they end. */
-  async function sessions(nodes: readonly NodeStatus[]) {
+  async function sessions(nodes: readonly NodeState[]) {
     const idle: Promise<End>[] = [];
     const reading: Promise<End>[] = [];
     for (const node of nodes) {
@@ -92,7 +93,7 @@ describe('clients during a change of master', () => {
   }
 
   /** Opens a transaction that has written. `commit` sends a COMMIT that will get no answer. */
-  async function writing(node: NodeStatus) {
+  async function writing(node: NodeState) {
     const session = await open(node);
     newcomers += 1;
     for (const sql of ['BEGIN', `INSERT INTO came VALUES (${newcomers}, 0)`]) {

@@ -18,7 +18,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
-import { BIN, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { BIN, kill, TestCluster } from '../../support/cluster.ts';
 import { WAIT_FOR_ONE_ACK } from '../../support/faults/diverge.ts';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
@@ -47,9 +48,9 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     await cluster?.destroy();
   });
 
-  const masterAndReplica = async (): Promise<[NodeStatus, NodeStatus]> => {
+  const masterAndReplica = async (): Promise<[NodeState, NodeState]> => {
     const { nodes, master } = await cluster.converged();
-    return [nodes.find(({ id }) => id === master) as NodeStatus, nodes.find(({ id }) => id !== master) as NodeStatus];
+    return [nodes.find(({ id }) => id === master) as NodeState, nodes.find(({ id }) => id !== master) as NodeState];
   };
   const events = (): Promise<string> => cluster.cli(['events', '--since', '1m']);
   const write = async (): Promise<number> => {
@@ -59,7 +60,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     return row;
   };
   /** Kills the node's mysqld, and runs `act` before its agent can notice. */
-  const whileDown = async ({ pids }: NodeStatus, act: () => Promise<void>): Promise<void> => {
+  const whileDown = async ({ pids }: NodeState, act: () => Promise<void>): Promise<void> => {
     kill(pids.agent, 'SIGSTOP');
     try {
       kill(pids.mysqld);
@@ -186,8 +187,8 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
 
   test('10: the nodes stay equal when a replica with the master’s auto.cnf takes over while a commit waits', async () => {
     const { nodes, master } = await cluster.converged();
-    const [slave, third] = nodes.filter(({ id }) => id !== master) as [NodeStatus, NodeStatus];
-    const old = nodes.find(({ id }) => id === master) as NodeStatus;
+    const [slave, third] = nodes.filter(({ id }) => id !== master) as [NodeState, NodeState];
+    const old = nodes.find(({ id }) => id === master) as NodeState;
     const autoCnf = (id: number): string => join(cluster.nodeDir(id), 'mysql', 'auto.cnf');
     await whileDown(slave, async () => {
       // Without the comment that names its node, as earlier releases have it: otherwise the agent would replace it.
@@ -476,7 +477,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
   });
 
   /** The next number the server will give to a transaction of its own. */
-  async function nextOwn(node: NodeStatus): Promise<string> {
+  async function nextOwn(node: NodeState): Promise<string> {
     const [found] = await cluster.adminQuery<{ uuid: string; executed: string }>(
       node.id,
       'SELECT @@server_uuid AS uuid, @@global.gtid_executed AS executed',

@@ -1,11 +1,12 @@
 import { afterAll, beforeAll, describe, test } from 'vitest';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { FRESH_TABLE, FreshReads } from '../../support/workloads/fresh-reads.ts';
 
 const BACK_MS_MAX = 90_000;
 
-type Pids = (pids: NodeStatus['pids']) => readonly (number | null)[];
+type Pids = (pids: NodeState['pids']) => readonly (number | null)[];
 const all: Pids = ({ supervisor, agent, binlogsvr, mysqld, proxy }) => [...proxy, supervisor, agent, binlogsvr, mysqld];
 const signal = (pids: readonly (number | null)[], name: NodeJS.Signals): void => {
   for (const pid of pids) kill(pid, name);
@@ -39,7 +40,7 @@ describe.each(['lease', 'quorum'] as const)('fresh_reads = %s', (mode) => {
   /** Stops the `frozen` processes of the master's node, and resumes them in the order of `thaw`. */
   async function freeze(frozen: Pids, thaw: readonly Pids[]): Promise<void> {
     const { nodes, master } = await cluster.healthy(BACK_MS_MAX);
-    const victim = nodes.find(({ id }) => id === master) as NodeStatus;
+    const victim = nodes.find(({ id }) => id === master) as NodeState;
     const [row] = await cluster.adminQuery<{ id: number }>(victim.id, 'SELECT @@server_id AS id');
     const goOn = (some: Pids) => (): void => signal(some(victim.pids), 'SIGCONT');
     await clients.survive({

@@ -1,7 +1,8 @@
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LastFailover } from '../../../node/status/last-failover.ts';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { type Fault, GreyFaults } from '../../support/faults/grey.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -36,7 +37,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
     await cluster?.destroy();
   });
 
-  type Pick = (pids: NodeStatus['pids']) => number | null;
+  type Pick = (pids: NodeState['pids']) => number | null;
   const frozen = (pick: Pick): Fault => ({ inflict: ({ pids }) => kill(pick(pids), 'SIGSTOP') });
   const frozenAndThawed = (pick: Pick): Fault => ({
     ...frozen(pick),
@@ -176,7 +177,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
   test('a master is elected although readers block the appliers of both replicas', async () => {
     await cluster.sql((await cluster.master()).rw, 'CREATE TABLE IF NOT EXISTS grey.blocked (v INT)');
     const readers: Connection[] = [];
-    const block = async (master: NodeStatus): Promise<void> => {
+    const block = async (master: NodeState): Promise<void> => {
       for (const { id, mysql } of (await cluster.healthy()).nodes) {
         if (id === master.id) continue;
         // A former master has to be a replica for the takeover time before it admits readers.
@@ -187,7 +188,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
       }
       await cluster.sql(master.rw, 'ALTER TABLE grey.blocked ADD COLUMN w INT');
     };
-    const signal = ({ pids: { supervisor, binlogsvr, agent, mysqld } }: NodeStatus, name: NodeJS.Signals): void => {
+    const signal = ({ pids: { supervisor, binlogsvr, agent, mysqld } }: NodeState, name: NodeJS.Signals): void => {
       for (const pid of [supervisor, binlogsvr, agent, mysqld]) kill(pid, name);
     };
     await grey.failsOver('readers block the replicas', LEASE_ENDS_MS_MAX + READERS_END_MS_MAX, {

@@ -3,7 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { type Status, TestCluster } from '../../support/cluster.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
+import { TestCluster } from '../../support/cluster.ts';
 import { beyond, MiB, peakMemory } from '../../support/memory.ts';
 import { FULL } from '../../support/tier.ts';
 
@@ -17,7 +18,7 @@ const timeout = 3_600_000;
 
 describe.runIf(FULL)('Large work commits without a failover or a re-clone', () => {
   let cluster: TestCluster;
-  let before: Status;
+  let before: ClusterStatus;
   const login = { user: 'root', password: 'test root password', database: 'big' };
   const onEach = (sql: string) => Promise.all(before.nodes.map(({ id }) => cluster.adminQuery(id, sql)));
   /** Clients use the port of a replica's node, so their traffic crosses a proxy to another node. */
@@ -36,7 +37,7 @@ describe.runIf(FULL)('Large work commits without a failover or a re-clone', () =
     console.log(`The largest of our processes has used ${Math.round(Math.max(...peaks.values()) / MiB)} MiB.`);
     const events = await cluster.cli(['events']);
     // A re-clone would have restarted mysqld.
-    const facts = ({ epoch, nodes }: Status) => ({ epoch, pids: nodes.map(({ pids }) => pids) });
+    const facts = ({ epoch, nodes }: ClusterStatus) => ({ epoch, pids: nodes.map(({ pids }) => pids) });
     expect(facts(after), events).toEqual(facts(before));
     expect(beyond(peaks, 500 * MiB)).toEqual([]);
   }, timeout);

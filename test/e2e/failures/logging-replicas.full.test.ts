@@ -2,7 +2,8 @@
 
 import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type NodeStatus, type Status, TestCluster } from '../../support/cluster.ts';
+import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { XaWriters } from '../../support/workloads/xa-writers.ts';
@@ -27,13 +28,14 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
   const wasRecloned = (id: number): boolean =>
     readdirSync(cluster.nodeDir(id)).some((name) => name.startsWith('mysql.set-aside-'));
 
-  async function commitsGoOn(): Promise<Status> {
+  async function commitsGoOn(): Promise<ClusterStatus> {
     const before = writers.ackTimes.length;
     await eventually('more XA commits', WAIT_MS, () => writers.ackTimes.length > before + 20);
     return await cluster.healthy(WAIT_MS);
   }
 
-  const replicasIn = ({ nodes, master }: Status): readonly NodeStatus[] => nodes.filter(({ id }) => id !== master);
+  const replicasIn = ({ nodes, master }: ClusterStatus): readonly NodeState[] =>
+    nodes.filter(({ id }) => id !== master);
 
   test('every replica serves reads', async () => {
     for (const { ro, mysql } of replicasIn(await commitsGoOn())) {
@@ -58,7 +60,7 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
   });
 
   test('a replica whose mysqld is killed keeps its data', async () => {
-    const [{ id, pids }] = replicasIn(await commitsGoOn()) as [NodeStatus];
+    const [{ id, pids }] = replicasIn(await commitsGoOn()) as [NodeState];
     await cluster.killMysqld(id);
     await eventually('another mysqld', WAIT_MS, async () => {
       const now = await cluster.node(id);
@@ -69,7 +71,7 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
   });
 
   test('a replica on which a client has committed is re-cloned, and can become master afterwards', async () => {
-    const [{ id, ro }] = replicasIn(await commitsGoOn()) as [NodeStatus];
+    const [{ id, ro }] = replicasIn(await commitsGoOn()) as [NodeState];
     await cluster.sql(ro, 'FLUSH PRIVILEGES');
     await eventually('its data is set aside', WAIT_MS, () => wasRecloned(id));
     await commitsGoOn();

@@ -98,7 +98,7 @@ describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP bega
     await cluster.converged();
     expect(await rowsOn(cluster, id)).toBe(rows);
     for (const command of ['status', 'doctor', 'events']) {
-      const said = await cluster.refused(command);
+      const said = await cluster.output(command);
       expect(said.replaceAll(/\s+/g, ' '), command).toContain(LOST);
     }
   });

@@ -7,8 +7,9 @@ import { join } from 'node:path';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
 import { bestNetworkKind, Network, networkObstacle } from '../../bench/hosts/network.ts';
-import { kill, program, type Status } from '../../support/cluster.ts';
+import { kill, program } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 
 const IDS = [1, 2, 3];
@@ -32,8 +33,8 @@ test.skipIf(networkObstacle() !== null)('a failover and `status` do not wait for
   expect(made.status, made.stderr).toBe(0);
   const env = { ...process.env, PHXSQL_SERVER_MEMORY: '1G', PHXSQL_MYSQL_TEMPLATE_DIR: join(dir, 'template') };
   for (const id of IDS) hosts[id - 1]!.spawn(['unshare', ...phxsql, 'node', ...config(id)], { stdio: 'ignore', env });
-  const healthy = (): Status | false => {
-    const status = JSON.parse(run('status', '--json', ...config(1)).stdout) as Status;
+  const healthy = (): ClusterStatus | false => {
+    const status = JSON.parse(run('status', '--json', ...config(1)).stdout) as ClusterStatus;
     return status.master !== null && status.nodes.every(({ state }) => /master|slave/.test(state)) && status;
   };
   const { master, nodes } = await eventually('a healthy cluster', 180_000, healthy, 3000);

@@ -3,7 +3,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import type { MergedEntry } from '../../../node/journal/merge.ts';
 import { allPids } from '../../../node/pids/pids-file.ts';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { GreyFaults } from '../../support/faults/grey.ts';
 import { twoSlowTransactions } from '../../support/faults/slow-applier.ts';
 import { StallingDisk } from '../../support/faults/stalling-disk.ts';
@@ -21,8 +22,8 @@ const noStall = FULL ? StallingDisk.obstacle : 'only in the full tier';
 describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
   let cluster: TestCluster;
   const disks = new Map<string, StallingDisk>();
-  let master: NodeStatus;
-  let replicas: NodeStatus[];
+  let master: NodeState;
+  let replicas: NodeState[];
   let writers: Writers;
 
   beforeAll(async () => {

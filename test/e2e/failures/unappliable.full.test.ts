@@ -4,7 +4,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { allPids } from '../../../node/pids/pids-file.ts';
-import { kill, type NodeStatus, type Status, TestCluster } from '../../support/cluster.ts';
+import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import { kill, TestCluster } from '../../support/cluster.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -58,7 +59,7 @@ function withCluster(config: string) {
       await cluster.converged(180_000);
       expect(new Set(await cluster.checksums(schema)).size).toBe(1);
     },
-    until: (what: string, holds: (status: Status) => boolean): Promise<Status> =>
+    until: (what: string, holds: (status: ClusterStatus) => boolean): Promise<ClusterStatus> =>
       eventually(what, 120_000, async () => {
         const status = await cluster.status();
         if (holds(status)) return status;
@@ -118,7 +119,7 @@ describe.runIf(FULL).each([
     const { cluster } = scene;
     await scene.run('damaged', FAMILY);
     await cluster.converged();
-    const [{ id, pids }] = (await cluster.replicas()) as [NodeStatus];
+    const [{ id, pids }] = (await cluster.replicas()) as [NodeState];
     const admin = await cluster.admin(id);
     kill(pids.agent, 'SIGSTOP');
     await admin
@@ -164,7 +165,7 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
       const { warnings } = await scene.until('the blocker', (status) => blocked.test(status.warnings.join()));
       const [, gtid = ''] = NAMED.exec(warnings.join()) ?? [];
       expect(await cluster.refused('doctor')).toMatch(NAMED);
-      const { host, port } = ((await cluster.replicas()).find(({ id }) => id !== former.id) as NodeStatus).http;
+      const { host, port } = ((await cluster.replicas()).find(({ id }) => id !== former.id) as NodeState).http;
       expect(await (await fetch(`http://${host}:${port}/metrics`)).text()).toContain(
         `phxsql_applier_error{gtid="${gtid}",table="gone.t",errno="13146"} 1`,
       );

@@ -5,10 +5,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { type HostPort, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { type HostPort, TestCluster } from '../../support/cluster.ts';
 
 let cluster: TestCluster;
-let master: NodeStatus;
+let master: NodeState;
 
 beforeAll(async () => {
   cluster = await TestCluster.start();

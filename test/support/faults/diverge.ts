@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
-import { kill, type NodeStatus, type TestCluster } from '../cluster.ts';
+import type { NodeState } from '../../../node/status/status.ts';
+import { kill, type TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
 
 /** Lets waiting commits through: at once if mysqld has standing acks, or else at its shutdown (SCHEDULES.md 9.6). */
@@ -11,7 +12,7 @@ export const WAIT_FOR_ONE_ACK = 'SET GLOBAL rpl_semi_sync_source_wait_for_replic
  */
 export async function diverge(
   cluster: TestCluster,
-  node: NodeStatus,
+  node: NodeState,
   row: number,
   unseen = (): void => {},
 ): Promise<void> {

@@ -1,7 +1,8 @@
 // Helpers for tests of grey failures.
 
 import { expect } from 'vitest';
-import type { NodeStatus, Status, TestCluster } from '../cluster.ts';
+import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
+import type { TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
 import { longestGap, type Writers } from '../workloads/writers.ts';
 
@@ -9,11 +10,11 @@ import { longestGap, type Writers } from '../workloads/writers.ts';
 export const BACK_MS_MAX = 90_000;
 
 export type Fault = Readonly<{
-  inflict: (master: NodeStatus) => void | Promise<void>;
+  inflict: (master: NodeState) => void | Promise<void>;
   /** Waits for anything else that must happen before the fault is healed. */
   meanwhile?: () => Promise<unknown>;
   /** If this is absent, the test never heals the fault. */
-  heal?: (master: NodeStatus) => void;
+  heal?: (master: NodeState) => void;
 }>;
 
 /**
@@ -30,7 +31,7 @@ export class GreyFaults {
   }
 
   /** Waits until the cluster is healthy and node `id` is master, switching over if necessary. */
-  async makeMaster(id: number): Promise<Status> {
+  async makeMaster(id: number): Promise<ClusterStatus> {
     return await eventually(`node ${id} is master`, BACK_MS_MAX, async () => {
       const status = await this.#cluster.healthy();
       if (status.master === id) return status;
@@ -39,7 +40,7 @@ export class GreyFaults {
     });
   }
 
-  async victim(): Promise<Readonly<{ before: Status; master: NodeStatus }>> {
+  async victim(): Promise<Readonly<{ before: ClusterStatus; master: NodeState }>> {
     const before = await this.#cluster.healthy();
     await this.#writers().firstAckAfter(Date.now(), 10_000);
     return { before, master: before.nodes.find((node) => node.id === before.master)! };
@@ -49,7 +50,7 @@ export class GreyFaults {
    * Injects the fault and expects another node to become master, with a gap in acknowledged writes of at most
    * `withinMs`. `heal` runs after that and after `meanwhile`, whether or not they succeeded.
    */
-  async failsOver(what: string, withinMs: number, fault: Fault): Promise<Status> {
+  async failsOver(what: string, withinMs: number, fault: Fault): Promise<ClusterStatus> {
     const { before, master } = await this.victim();
     const began = Date.now();
     try {
@@ -71,14 +72,14 @@ export class GreyFaults {
   }
 
   /** Waits until all nodes, including `id`, are healthy, and checks that no row was lost or invented. */
-  async comesBack(id: number): Promise<Status> {
+  async comesBack(id: number): Promise<ClusterStatus> {
     const after = await this.#cluster.healthy(BACK_MS_MAX);
     expect(after.nodes.find((node) => node.id === id)?.state).toMatch(/slave|master/);
     await this.nothingLost(after);
     return after;
   }
 
-  async nothingLost(status: Status): Promise<void> {
+  async nothingLost(status: ClusterStatus): Promise<void> {
     for (const node of status.nodes) {
       // Retry, because a status request that times out on a busy machine says nothing about the rows.
       const { lost, invented } = await eventually(`rows of node ${node.id}`, 30_000, () =>

@@ -2,7 +2,7 @@
 
 import type { Prng } from '../../../base/prng.ts';
 import { allPids } from '../../../node/pids/pids-file.ts';
-import type { NodeStatus, Status } from '../cluster.ts';
+import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 
 /** `supervisor` kills only the supervisor, and the kernel ends its children. `node` kills all processes at once. */
 export const KILL_KINDS = ['mysqld', 'binlogsvr', 'agent', 'proxy', 'monitor', 'supervisor', 'node'] as const;
@@ -10,7 +10,7 @@ export type KillKind = (typeof KILL_KINDS)[number];
 export type Victim = Readonly<{ node: number; kind: KillKind; pids: readonly number[] }>;
 
 /** Returns the pids to kill, or none if no such process runs. sync has no kind, because it runs inside binlogsvr. */
-export function pidsOf({ pids }: NodeStatus, kind: KillKind, random: Prng): readonly number[] {
+export function pidsOf({ pids }: NodeState, kind: KillKind, random: Prng): readonly number[] {
   switch (kind) {
     case 'proxy':
       return pids.proxy.length === 0 ? [] : [random.pick(pids.proxy)];
@@ -28,7 +28,7 @@ export function pidsOf({ pids }: NodeStatus, kind: KillKind, random: Prng): read
  * Picks the next victim among the processes that `phxsql status --json` lists. All kinds and nodes are equally likely.
  * If a process is still down after an earlier kill, another one is picked. Returns null if none is listed.
  */
-export function pickVictim(status: Status, random: Prng): Victim | null {
+export function pickVictim(status: ClusterStatus, random: Prng): Victim | null {
   const kinds = shuffled(KILL_KINDS, random);
   const nodes = shuffled(status.nodes, random);
   for (const node of nodes) {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
-import type { Status } from '../../support/cluster.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
 import { KILL_KINDS, pickVictim } from '../../support/faults/kill-schedule.ts';
 
 const nodeWith = (id: number, running: boolean) => ({
@@ -15,8 +15,8 @@ const nodeWith = (id: number, running: boolean) => ({
     proxy: running ? [id * 10 + 5, id * 10 + 6] : [],
   },
 });
-const statusOf = (...running: boolean[]): Status =>
-  ({ nodes: running.map((each, i) => nodeWith(i + 1, each)) }) as unknown as Status;
+const statusOf = (...running: boolean[]): ClusterStatus =>
+  ({ nodes: running.map((each, i) => nodeWith(i + 1, each)) }) as unknown as ClusterStatus;
 
 test('every process of every node has its turn, and a seed is a schedule', () => {
   const draw = (seed: number): string[] => {
