@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { keepCompiledCode } from './cli/compile-cache.ts';
 import { SlowestFiles } from './test/support/slowest-files.ts';
+import { WAIT_MS_MAX } from './test/support/wait.ts';
 
 /*
  * This file divides the tests into tiers and projects, and sets their time limits. PHXSQL_TIER chooses the files:
@@ -112,6 +113,7 @@ const e2e = {
   setupFiles: ['test/support/on-failure.ts'],
   testTimeout: full || large ? 3_600_000 : 300_000,
   hookTimeout: 300_000,
+  expect: { poll: { timeout: WAIT_MS_MAX } },
 };
 
 /**

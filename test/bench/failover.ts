@@ -73,7 +73,7 @@ async function write(link: Link, acks: number[], over: AbortSignal): Promise<voi
 async function gapAt(kind: string, target: ChaosTarget, acks: readonly number[]): Promise<number> {
   const steady = async (): Promise<void> => {
     const wanted = acks.length + STEADY_WRITES;
-    await eventually(`${kind}: writes are acknowledged`, WAIT_MS_MAX, () => acks.length >= wanted);
+    await eventually(`${kind}: writes are acknowledged`, () => acks.length >= wanted, { limitMs: WAIT_MS_MAX });
   };
   const unwell = await untilWell(target, WAIT_MS_MAX);
   if (unwell !== '') throw new Error(`not well before ${kind}: ${unwell}`);
@@ -82,7 +82,10 @@ async function gapAt(kind: string, target: ChaosTarget, acks: readonly number[])
   const lastBefore = acks.length - 1;
   const fault = await new Injector(target).begin({ id: 1, kind, who: 'master', draw: 1, beginMs: 0, endMs: 0 });
   try {
-    await eventually(`${kind}: a new master`, WAIT_MS_MAX, async () => (await target.view()).epoch > epoch, LOOK_MS);
+    await eventually(`${kind}: a new master`, async () => (await target.view()).epoch > epoch, {
+      limitMs: WAIT_MS_MAX,
+      everyMs: LOOK_MS,
+    });
     await steady();
     return Math.round(longestGap(acks.slice(lastBefore)));
   } finally {

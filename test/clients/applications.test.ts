@@ -51,7 +51,7 @@ describe.skipIf(process.env['PHXSQL_CLIENTS'] === 'short')('real applications', 
       for (const each of installed) await each.use('Switched');
       const { epoch, master } = await cluster.healthy();
       await cluster.killMysqld(master!);
-      await expect.poll(async () => (await cluster.healthy()).epoch, { timeout: 120_000 }).toBeGreaterThan(epoch);
+      await expect.poll(async () => (await cluster.healthy()).epoch).toBeGreaterThan(epoch);
       for (const each of installed) await each.use('Crashed');
     });
   });

@@ -60,7 +60,7 @@ beforeAll(async () => {
   address = cleanup.use(await OneAddress.open(doomed.dump));
   writers = await Writers.start(cluster, 4, [survivor.rw], 'shop.orders', WRITER_PAUSE_MS);
   cleanup.defer(() => writers.stop());
-  await eventually('rows for a snapshot', WAIT_MS, () => writers.acked.size >= 100);
+  await eventually('rows for a snapshot', () => writers.acked.size >= 100);
 
   const env = { DB_PORT: String(address.port), DB_USER: CDC.user, DB_PASSWORD: CDC.password };
   tools.forEach((tool, i) => void running.set(tool, cleanup.use(new RunningTool(tool, commands[i] ?? [], dir, env))));
@@ -103,7 +103,7 @@ async function startCache(): Promise<void> {
 async function startMigration(): Promise<void> {
   historyWriters = await Writers.start(cluster, 1, [survivor.rw], 'shop.history', HISTORY_PAUSE_MS);
   cleanup.defer(() => historyWriters.stop());
-  await eventually('rows to copy', WAIT_MS, () => historyWriters.acked.size >= 5);
+  await eventually('rows to copy', () => historyWriters.acked.size >= 5);
   const postpone = join(dir, 'gh-ost.postpone');
   writeFileSync(postpone, '');
   ghOst = runGhOst(`--postpone-cut-over-flag-file=${postpone}`);
@@ -114,7 +114,7 @@ const runGhOst = (...options: readonly string[]): GhOst =>
 
 /** Waits until `check` holds for every tool. A failure shows the logs of the tools that it does not hold for. */
 function everyTool(what: string, check: (tool: RunningTool) => boolean): Promise<true> {
-  return eventually(what, WAIT_MS, () => {
+  return eventually(what, () => {
     const behind = [...running].filter(([, tool]) => !check(tool));
     if (behind.length === 0) return true;
     throw new Error(behind.map(([{ name }, { log }]) => `${name} is behind:\n${log}`).join('\n'));
@@ -129,7 +129,7 @@ async function toolsFollow(): Promise<void> {
 
 /** Returns the node's status as master. A busy machine may cause an election of its own, so it tries until then. */
 function makeMaster({ id }: NodeState): Promise<NodeState> {
-  return eventually(`node ${id} as master`, WAIT_MS, async () => {
+  return eventually(`node ${id} as master`, async () => {
     const { master, nodes } = await cluster.healthy();
     if (master !== id) await cluster.cli(['switchover', String(id)]);
     return nodes.find((node) => node.id === id && node.state === 'master' && node.pids.binlogsvr !== null);
@@ -152,7 +152,7 @@ async function leaveUncommittedRow(master: NodeState): Promise<void> {
     readdirSync(binlogs)
       .filter((name) => /\.\d{6}$/.test(name))
       .some((name) => readFileSync(join(binlogs, name)).includes('never committed'));
-  await eventually('the row in the binlog', WAIT_MS, () => refused || isInBinlog());
+  await eventually('the row in the binlog', () => refused || isInBinlog());
 }
 
 const padType = async (): Promise<string> =>
@@ -167,13 +167,13 @@ describe('under load', () => {
   });
 
   it.skipIf(SHORT)('the cache is built', async () => {
-    cacheGeneration = await eventually('the cache', WAIT_MS, generation);
+    cacheGeneration = await eventually('the cache', generation);
     cache.startApplication();
   });
 
   it('gh-ost copies the table', async ({ skip }) => {
     skip(!MIGRATES, NO_MIGRATION);
-    await expect.poll(() => ghOst.output, { timeout: WAIT_MS }).toMatch(/postponing cut-over|FATAL/);
+    await expect.poll(() => ghOst.output).toMatch(/postponing cut-over|FATAL/);
     expect(ghOst.output).not.toMatch(/FATAL/);
   });
 
@@ -185,7 +185,7 @@ describe('under load', () => {
   it("every tool follows when the master's mysqld is killed, on the node that it is attached to", async () => {
     const { epoch } = await cluster.status();
     await cluster.killMysqld(doomed.id);
-    await eventually('a new master', WAIT_MS, async () => (await cluster.status()).epoch > epoch);
+    await eventually('a new master', async () => (await cluster.status()).epoch > epoch);
     await toolsFollow();
   });
 
@@ -206,7 +206,7 @@ describe('under load', () => {
 
   it('gh-ost has given up, because its GET_LOCK did not survive, and has left the table alone', async ({ skip }) => {
     skip(!MIGRATES, NO_MIGRATION);
-    await expect.poll(() => ghOst.output, { timeout: WAIT_MS }).toMatch(/FATAL migration lock .* connection lost/);
+    await expect.poll(() => ghOst.output).toMatch(/FATAL migration lock .* connection lost/);
     expect(await ghOst.exitStatus()).toBe(1);
     expect(await padType()).toBe('varchar(100)');
   });
@@ -262,7 +262,7 @@ describe('afterwards', () => {
     await cluster.sql(survivor.rw, 'CREATE TABLE shop.other (id INT PRIMARY KEY); INSERT INTO shop.other VALUES (1)');
     const written = GtidSet.parse((await cluster.status()).gtid);
     let id = 1;
-    await eventually('the saved position', WAIT_MS, async () => {
+    await eventually('the saved position', async () => {
       await cluster.sql(survivor.rw, 'INSERT INTO shop.other VALUES (?)', [++id]);
       const [, saved = ''] = /"gtids":"([^"]*)"/.exec(readFileSync(join(dir, 'offsets.dat'), 'latin1')) ?? [];
       return written.isSubsetOf(GtidSet.parse(saved));
@@ -284,7 +284,7 @@ describe.skipIf(SHORT)('the Redis example', () => {
   async function invalidatorCatchesUp(): Promise<void> {
     await cluster.sql(survivor.rw, "INSERT INTO shop.orders SELECT 100, MAX(n) + 1, '' FROM shop.orders");
     const executed = (await cluster.sql(survivor.rw, 'SELECT @@gtid_executed AS gtids'))[0]?.['gtids'];
-    await eventually('the saved position', WAIT_MS, async () => {
+    await eventually('the saved position', async () => {
       const position = await cache.store.position();
       const [row] = await cluster.sql(survivor.rw, 'SELECT GTID_SUBSET(?, ?) AS yes', [executed, position ?? '']);
       if (row?.['yes'] !== 1) throw new Error(`it is ${position}, after the errors: ${cache.errors.slice(-3)}`);

@@ -121,7 +121,7 @@ async function expectRouting(client: TestClient): Promise<void> {
     return rows === undefined ? `error: ${message}` : rows[0] === master ? 'master' : 'replica';
   };
   expect([await server('rw'), await server('ro')]).toEqual(['master', 'replica']);
-  await expect.poll(() => server('split'), { timeout: 15_000 }).toBe('replica');
+  await expect.poll(() => server('split')).toBe('replica');
 }
 
 async function runWordPress(port: PortName, site: PortName, action: string, title = ''): Promise<unknown> {

@@ -45,7 +45,7 @@ class Migration implements AsyncDisposable {
   /** Freezes the tool when it has created its triggers and begins to copy, and lets it continue after `act`. */
   async whenCopyBegins(act: () => Promise<unknown>): Promise<void> {
     const hasBegun = (): boolean => this.output.includes('Copying approximately');
-    await eventually('the copy', WAIT_MS, () => hasBegun() || this.#child.exitCode !== null, 1);
+    await eventually('the copy', () => hasBegun() || this.#child.exitCode !== null, { everyMs: 1 });
     this.#child.kill('SIGSTOP');
     expect(hasBegun(), this.output).toBe(true);
     await act();
@@ -97,7 +97,7 @@ describe.skipIf(SHORT)('pt-online-schema-change under writes', () => {
   async function failOver(): Promise<void> {
     const { epoch } = await cluster.status();
     await cluster.killMysqld((await cluster.master()).id);
-    await eventually('a new master', WAIT_MS, async () => (await cluster.status()).epoch > epoch);
+    await eventually('a new master', async () => (await cluster.status()).epoch > epoch);
     await writers.firstAckAfter(Date.now(), WAIT_MS);
   }
 
@@ -134,7 +134,7 @@ describe.skipIf(SHORT)('pt-online-schema-change under writes', () => {
     const lockRow = 'BEGIN; SELECT n FROM shop.orders WHERE w = -1 AND n = ? FOR UPDATE';
     await migration.whenCopyBegins(() => blocker.query(lockRow, [OLD_ROWS]));
     const waits = "SELECT 1 FROM performance_schema.data_locks WHERE lock_status = 'WAITING' AND lock_mode LIKE 'S%'";
-    await eventually('a chunk that waits for the row', WAIT_MS, async () => (await column(waits)).length > 0);
+    await eventually('a chunk that waits for the row', async () => (await column(waits)).length > 0);
     // Earlier chunks are committed, unless the tool has misjudged the table's size and copies it in one statement.
     expect(await column('SELECT MIN(n) FROM shop._orders_new WHERE w = -1')).toEqual([1]);
     await failOver();

@@ -71,7 +71,7 @@ describe.skipIf(SHORT)('two shards behind the engine', { timeout: TEST_MS_MAX },
     const blocker = await connect(await local.root(b));
     const transfers = await duringTransfers(async () => {
       // This holds up the XA statements on shard b, so that transactions stay between their two phases.
-      await eventually('a transaction stays prepared', 120_000, async () => {
+      await eventually('a transaction stays prepared', async () => {
         await blocker.query('UNLOCK TABLES');
         await blocker.query('FLUSH LOCAL TABLES WITH READ LOCK');
         return (await preparedOn(b)) > 0;
@@ -79,7 +79,7 @@ describe.skipIf(SHORT)('two shards behind the engine', { timeout: TEST_MS_MAX },
       await local.stopEngine();
       // A statement that waits for the lock does not notice that its client is gone, and would still commit.
       const direct = { ...local.login, port: (await local.root(b)).port };
-      await eventually("the engine's sessions have ended", 30_000, async () => {
+      await eventually("the engine's sessions have ended", async () => {
         const others = await sql(direct, 'SELECT ID FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()');
         await sql(direct, ...others.map(({ ID }) => `KILL ${ID}`));
         return others.length === 0;
@@ -108,7 +108,7 @@ describe.skipIf(SHORT)('two shards behind the engine', { timeout: TEST_MS_MAX },
     });
     expect(before.errors).toEqual([]);
 
-    await eventually('nothing is prepared', 120_000, async () => (await preparedOn(a)) + (await preparedOn(b)) === 0);
+    await eventually('nothing is prepared', async () => (await preparedOn(a)) + (await preparedOn(b)) === 0);
     await local.stopEngine();
     await phxsql('promote', '--dir', c.dir);
     await sql(await local.root(c), `DROP TABLE IF EXISTS ${local.login.database}.kinds`);
@@ -144,7 +144,7 @@ describe.skipIf(SHORT)('two shards behind the engine', { timeout: TEST_MS_MAX },
       await session.query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED');
       for (const [table, key] of Object.entries(SHARDED)) {
         const batch = `DELETE FROM ${table} WHERE ${key} % ${shard.modulus} <> ${shard.remainder} LIMIT 100`;
-        await eventually(`${table} has only its own rows`, 120_000, async () => {
+        await eventually(`${table} has only its own rows`, async () => {
           const [result] = await session.query(batch);
           return 'affectedRows' in result && result.affectedRows === 0;
         });

@@ -73,7 +73,7 @@ export class Traffic implements Disposable {
     });
     const everyPoolWorks = async (): Promise<void> => {
       since = this.#lastId;
-      await eventually('a commit from every pool', 90_000, () => {
+      await eventually('a commit from every pool', () => {
         for (const pool of this.#pools) {
           if (!works(pool)) throw new Error(JSON.stringify(newest.get(pool) ?? pool.name));
         }

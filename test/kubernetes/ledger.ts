@@ -60,7 +60,7 @@ export class Ledger {
 
   async nextRows(): Promise<void> {
     const wanted = this.count + 20;
-    await eventually('the writer has more rows acknowledged', WAIT_MS / 4, () => this.count >= wanted);
+    await eventually('the writer has more rows acknowledged', () => this.count >= wanted, { limitMs: WAIT_MS / 4 });
   }
 
   /** Returns the gaps between acknowledgements since the ledger had `count` rows, the longest first. */

@@ -94,7 +94,7 @@ export class Namespace {
       );
       return podOf(release, status.master);
     };
-    return eventually(`${release} is healthy with ${size} voters`, WAIT_MS, look, 3000);
+    return eventually(`${release} is healthy with ${size} voters`, look, { limitMs: WAIT_MS, everyMs: 3000 });
   }
 
   /** Removes a release with its volumes and Secrets, as docs/KUBERNETES.md says. */

@@ -26,7 +26,7 @@ const restore: Step = {
       const { backup } = await namespace.status(DB);
       return backup !== undefined && backup.lastBackupAt !== null && backup.archiveLagMs === 0;
     };
-    await eventually('the archive has every row', WAIT_MS, isArchived, 3000);
+    await eventually('the archive has every row', isArchived, { limitMs: WAIT_MS, everyMs: 3000 });
     const { backup } = JSON.parse(await namespace.helm(['get', 'values', DB, '-o', 'json']));
     await namespace.erase(DB);
     const values = {
@@ -48,7 +48,7 @@ const restore: Step = {
       const { nodes } = JSON.parse(text) as ClusterStatus;
       return nodes.filter(({ reason }) => reason.includes('joining: waiting for the cluster')).length === 3;
     };
-    await eventually('all three pods only wait to join', WAIT_MS, allWait, 3000);
+    await eventually('all three pods only wait to join', allWait, { limitMs: WAIT_MS, everyMs: 3000 });
     await namespace.helm(['uninstall', 'copy', ...WAIT]);
     await namespace.kubectl('delete', ...claims);
     await assert.rejects(install(), /has existed here before, but its volumes are gone/);
@@ -82,7 +82,7 @@ async function requireRenewalWithoutRestart(
     const [row = ''] = await namespace.sql(release, "SHOW GLOBAL STATUS LIKE 'Ssl_server_not_before'");
     return new Date(row.split('\t')[1] ?? '').toISOString() === renewed;
   };
-  await eventually('mysqld shows the renewed certificate', WAIT_MS, showsRenewed, 5000);
+  await eventually('mysqld shows the renewed certificate', showsRenewed, { limitMs: WAIT_MS, everyMs: 5000 });
   assert.deepEqual(await pids(), before);
   assert.match(
     await namespace.kubectl('get', 'pods', '-l', selectorOf(release), '-o', 'jsonpath={..restartCount}'),
@@ -139,7 +139,10 @@ const certManager: Step = {
       const patch = JSON.stringify([{ op: 'add', path: '/status/conditions/-', value }]);
       const first = await field('.status.notBefore');
       await namespace.kubectl('patch', `certificate/${name}`, '--subresource=status', '--type=json', '--patch', patch);
-      await eventually('a new certificate', WAIT_MS, async () => (await field('.status.notBefore')) !== first, 1000);
+      await eventually('a new certificate', async () => (await field('.status.notBefore')) !== first, {
+        limitMs: WAIT_MS,
+        everyMs: 1000,
+      });
       return new Date(await field('.status.notBefore')).toISOString();
     });
     // The new master's mysqld must be trusted too, now that all nodes have the second certificate.

@@ -168,7 +168,7 @@ export const UNDER_LOAD: Readonly<Record<string, Step>> = {
       await namespace.kubectl('scale', 'statefulset', DB, '--replicas=3');
       const advice = `kubectl scale statefulset ${DB} --replicas=5`;
       const advises = async (): Promise<boolean> => (await namespace.phxsql(podOf(DB, 1), 'status')).includes(advice);
-      await eventually('status says what to do', WAIT_MS, advises, 3000);
+      await eventually('status says what to do', advises, { limitMs: WAIT_MS, everyMs: 3000 });
       const machine = await machineOf(namespace, replica);
       await whileCordoned(namespace, machine, () =>
         assert.rejects(drain(namespace, machine, '8s'), /disruption budget/),

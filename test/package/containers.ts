@@ -47,7 +47,7 @@ export class Containers implements AsyncDisposable {
       );
     }
     for (const host of hosts) {
-      await eventually(`sshd on ${host}`, 120_000, () => this.run(host, 'systemctl is-active ssh'), 500);
+      await eventually(`sshd on ${host}`, () => this.run(host, 'systemctl is-active ssh'), { everyMs: 500 });
     }
   }
 

@@ -56,7 +56,7 @@ async function healthy(): Promise<Readonly<{ master: string; epoch: number }>> {
     const status = JSON.parse(await hosts.run('db1', `phxsql status --json --timeout 15 ${CONFIG}`)) as ClusterStatus;
     return status.nodes.every(({ serving }) => serving) ? status : null;
   };
-  const status = await eventually('all nodes serve', 300_000, look, 1000);
+  const status = await eventually('all nodes serve', look, { limitMs: 300_000, everyMs: 1000 });
   return { master: `db${status.master}`, epoch: status.epoch };
 }
 
@@ -79,7 +79,7 @@ async function underWrites(body: () => Promise<void>): Promise<void> {
   const ledger = async (): Promise<number[][]> =>
     (await hosts.run(ADMIN, 'cat ledger')).split('\n').map((line) => line.split(' ').map(Number));
   const written = (since: number): Promise<unknown> =>
-    eventually('a write', 60_000, async () => (await ledger()).some(([, at = 0]) => at > since), 200);
+    eventually('a write', async () => (await ledger()).some(([, at = 0]) => at > since), { everyMs: 200 });
   const writer = hosts.attempt(ADMIN, `bash /shared/writer.sh ${HOSTS.join(' ')}`);
   try {
     await written(0);
@@ -160,7 +160,7 @@ await step("MySQL is sized for the host's memory", async () => {
 await step('logrotate rotates the slow query log', async () => {
   await hosts.run('db1', `phxsql config set slow_query_log=ON ${CONFIG}`);
   const log = '/var/lib/phxsql/mysql/db1-slow.log';
-  await eventually('the slow query log', 30_000, () => hosts.run('db1', `test -s ${log} && echo there`), 500);
+  await eventually('the slow query log', () => hosts.run('db1', `test -s ${log} && echo there`), { everyMs: 500 });
   await hosts.run('db1', 'logrotate --force /etc/logrotate.d/phxsql');
   assert.match(await hosts.run('db1', `zcat ${log}.1.gz`), /mysqld/);
 });

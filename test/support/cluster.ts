@@ -213,8 +213,8 @@ export class TestCluster implements AsyncDisposable {
     return node;
   }
 
-  async master(timeoutMs = 30_000): Promise<NodeState> {
-    return eventually('a master', timeoutMs, async () => {
+  async master(): Promise<NodeState> {
+    return eventually('a master', async () => {
       const status = await this.status();
       return status.nodes.find((node) => node.id === status.master);
     });
@@ -322,7 +322,7 @@ export class TestCluster implements AsyncDisposable {
    * Polls until the node reports its pids. On a busy machine a status request may fail, and nothing would be killed.
    */
   #pids(id: number): Promise<NodeState['pids']> {
-    return eventually(`the pids of node ${id}`, 20_000, async () => {
+    return eventually(`the pids of node ${id}`, async () => {
       const { pids } = await this.node(id);
       return pids.supervisor !== null && pids.mysqld !== null && pids;
     });
@@ -332,7 +332,7 @@ export class TestCluster implements AsyncDisposable {
   async killAll(isSpared = (_pid: number) => false): Promise<void> {
     const victims = async () => (await this.processes()).filter((pid) => !isSpared(pid));
     for (const pid of await victims()) kill(pid);
-    await eventually('all processes gone', 10_000, async () => (await victims()).length === 0);
+    await eventually('all processes gone', async () => (await victims()).length === 0);
   }
 
   /** The pid of the manager, which acts as the nodes' init system and restarts a node whose supervisor died. */
@@ -386,16 +386,20 @@ export class TestCluster implements AsyncDisposable {
     holds: (node: NodeState, status: ClusterStatus) => boolean,
     limitMs: number,
   ): Promise<ClusterStatus> {
-    return eventually(what, limitMs, async () => {
-      const status = await this.status();
-      const master = status.nodes.find(({ id }) => id === status.master);
-      if (master === undefined || !status.nodes.every((node) => holds(node, status))) {
-        throw new Error(status.nodes.map(describeNode).join('; '));
-      }
-      const report = await this.agentReportAt(master.rpc);
-      if (report?.finishesPromotion) throw new Error(`node ${master.id} is finishing its promotion`);
-      return status;
-    });
+    return eventually(
+      what,
+      async () => {
+        const status = await this.status();
+        const master = status.nodes.find(({ id }) => id === status.master);
+        if (master === undefined || !status.nodes.every((node) => holds(node, status))) {
+          throw new Error(status.nodes.map(describeNode).join('; '));
+        }
+        const report = await this.agentReportAt(master.rpc);
+        if (report?.finishesPromotion) throw new Error(`node ${master.id} is finishing its promotion`);
+        return status;
+      },
+      { limitMs },
+    );
   }
 
   /** Runs CHECKSUM TABLE for every table of `schema` directly on each mysqld. */
@@ -446,7 +450,7 @@ export class TestCluster implements AsyncDisposable {
       if (check !== undefined && holds(check)) return check;
       throw new Error(JSON.stringify(check));
     };
-    return eventually(what, 240_000, look, 200);
+    return eventually(what, look, { limitMs: 240_000, everyMs: 200 });
   }
 
   /** Throws if a journal holds an alarm or a FULLTEXT warning that was not expected. `destroy` calls it. */

@@ -243,14 +243,18 @@ export class ComposeCluster implements AsyncDisposable {
 
   /** Polls slowly, because each poll may start a process. */
   #patiently<T>(what: string, timeoutMs: number, look: () => Promise<T>): Promise<T> {
-    return eventually(what, timeoutMs, async () => {
-      try {
-        return await look();
-      } catch (error) {
-        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-        throw error;
-      }
-    });
+    return eventually(
+      what,
+      async () => {
+        try {
+          return await look();
+        } catch (error) {
+          await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+          throw error;
+        }
+      },
+      { limitMs: timeoutMs },
+    );
   }
 
   /** Waits until the image's HEALTHCHECK passes in every container. */

@@ -188,7 +188,7 @@ export class Hosts implements Disposable {
     let said = '';
     child.stdout.on('data', (chunk) => (said += chunk));
     child.stderr.on('data', (chunk) => (said += chunk));
-    await eventually('a host', 10_000, () => {
+    await eventually('a host', () => {
       if (child.exitCode !== null) throw new Error(`it ended: ${said}`);
       return said.includes('ready');
     });

@@ -31,7 +31,6 @@ import { eventually } from './wait.ts';
 export const TEST_AGENT_PASSWORD = 'test agent password';
 export const TEST_SYNC_PASSWORD = 'test sync password';
 
-const START_MS_MAX = 60_000;
 const DIR_PREFIX = 'phx-mysqld-';
 
 const install = await findMysqld({ env: process.env, progress: (line) => console.log(`[provision] ${line}`) });
@@ -176,7 +175,7 @@ export class TestMysqld implements AsyncDisposable {
       });
     });
     this.#pool = createPool(this.connectionOptions());
-    await eventually(`mysqld ${this.dir} accepts connections`, START_MS_MAX, async () => {
+    await eventually(`mysqld ${this.dir} accepts connections`, async () => {
       if (this.#child === null) return 'ended';
       await this.query('SELECT 1');
       return 'ready';

@@ -57,7 +57,7 @@ export class PlainServer {
       if (this.#child === child) this.#child = null;
     });
     this.#child = child;
-    await eventually('the plain server answers', 120_000, async () => {
+    await eventually('the plain server answers', async () => {
       await this.query('SELECT 1');
       return true;
     });
@@ -88,6 +88,6 @@ export class PlainServer {
     const child = this.#child;
     if (child === null) return;
     child.kill(signal);
-    await eventually('the plain server ends', 120_000, () => this.#child === null);
+    await eventually('the plain server ends', () => this.#child === null);
   }
 }

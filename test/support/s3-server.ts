@@ -78,7 +78,7 @@ export async function startS3Server(): Promise<S3Server> {
       await client.send(new CreateBucketCommand({ Bucket: BUCKET })).catch(() => {});
       return client.send(new PutObjectCommand({ Bucket: BUCKET, Key: 'ready', Body: 'x'.repeat(10_000) }));
     };
-    await eventually(`SeaweedFS takes writes (its log is in ${dir})`, 120_000, takesWrites, 250);
+    await eventually(`SeaweedFS takes writes (its log is in ${dir})`, takesWrites, { everyMs: 250 });
   } catch (error) {
     child.kill('SIGKILL');
     throw error;

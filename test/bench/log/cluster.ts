@@ -82,9 +82,13 @@ export class LogCluster implements AsyncDisposable {
   /** Resolves when `node` has applied this many appends, and therefore has them on disk. */
   async applied(node: number, appends: number): Promise<void> {
     await using client = this.#clientOf(node);
-    await eventually(`node ${node} has ${appends} appends`, CAUGHT_UP_MS_MAX, async () => {
-      return (await client.status(CALL_MS_MAX)).view.appendSeq >= appends;
-    });
+    await eventually(
+      `node ${node} has ${appends} appends`,
+      async () => {
+        return (await client.status(CALL_MS_MAX)).view.appendSeq >= appends;
+      },
+      { limitMs: CAUGHT_UP_MS_MAX },
+    );
   }
 
   /** Returns the result of `work`, and the CPU seconds that each node used meanwhile. */
@@ -102,7 +106,9 @@ export class LogCluster implements AsyncDisposable {
 
   async #elect(): Promise<void> {
     const client = this.#renewals.use(this.#clientOf(1));
-    await eventually('node 1 votes', FOUNDED_MS_MAX, async () => (await client.status(CALL_MS_MAX)).view.voting);
+    await eventually('node 1 votes', async () => (await client.status(CALL_MS_MAX)).view.voting, {
+      limitMs: FOUNDED_MS_MAX,
+    });
     await client.baseline('', CALL_MS_MAX);
     const { epoch } = await client.campaign('', 0, CALL_MS_MAX);
     this.#renewals.use(setInterval(() => void client.renew(epoch, 1000).catch(() => {}), DEFAULT_LEASE.renewMs));

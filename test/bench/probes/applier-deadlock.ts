@@ -61,11 +61,9 @@ async function measure(cluster: TestCluster): Promise<readonly number[]> {
   const results: number[] = [];
   for (let attempt = 0; results.length < runs; attempt += 1) {
     if (attempt >= 3 * runs) throw new Error(`Only ${results.length} of ${attempt} runs had a deadlock.`);
-    await eventually(
-      'all workers run',
-      WAIT_MS,
-      async () => (await withNode(cluster, replica.id, readWorkers)).length > 1,
-    );
+    await eventually('all workers run', async () => (await withNode(cluster, replica.id, readWorkers)).length > 1, {
+      limitMs: WAIT_MS,
+    });
     if (attempt > 0) await pause(BETWEEN_RUNS_MS);
     const ms = await withNode(cluster, replica.id, async (query) => {
       await withBacklog(cluster, () => cluster.adminQuery(master.id, deadlocks(`bench.t${attempt}`, count)));

@@ -75,7 +75,7 @@ async function load(): Promise<void> {
     for (let round = 0; round < Number(flags.rounds); round += 1) {
       for (const enabled of round % 2 === 0 ? [false, true] : [true, false]) {
         await set(`check.enabled=${enabled}`);
-        await eventually('the setting', 60_000, async () => ((await cluster.status()).check?.off === null) === enabled);
+        await eventually('the setting', async () => ((await cluster.status()).check?.off === null) === enabled);
         const result = await measure(endpoint, 'oltp_write_only', threads, Number(flags.seconds), tables);
         results.set(enabled, [...(results.get(enabled) ?? []), result]);
         await rig.catchUp();
@@ -108,7 +108,6 @@ async function pass(): Promise<void> {
   const poll = (since: number): Promise<unknown> =>
     eventually(
       'the pass',
-      HOUR_MS,
       async () => {
         const { lastPass } = (await cluster.status()).check ?? {};
         if (lastPass && lastPass.rows > 0)
@@ -117,7 +116,7 @@ async function pass(): Promise<void> {
           );
         return (lastPass?.rows ?? 0) > 0 || Date.now() > since;
       },
-      POLL_MS,
+      { limitMs: HOUR_MS, everyMs: POLL_MS },
     );
   // InnoDB is still writing the new rows out.
   await pause(30_000);

@@ -135,13 +135,13 @@ async function measure(name: string, setUp: SetUp): Promise<number> {
   const writers = ports.map((at) => write(at, acks, stop.signal));
   let before: number;
   try {
-    await eventually('the master takes writes', WAIT_MS_MAX, () => acks.size > 0);
+    await eventually('the master takes writes', () => acks.size > 0, { limitMs: WAIT_MS_MAX });
     await pause(STEADY_MS);
     before = acks.size;
     await switchTo(to);
     // Each client may still get one answer from the former master.
     const enough = acks.size + ports.length;
-    await eventually('the new master takes writes', WAIT_MS_MAX, () => acks.size > enough);
+    await eventually('the new master takes writes', () => acks.size > enough, { limitMs: WAIT_MS_MAX });
   } finally {
     stop.abort();
   }

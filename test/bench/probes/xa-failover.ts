@@ -34,9 +34,12 @@ async function gapOfOneKill(cluster: TestCluster, writers: XaWriters): Promise<n
   await pause(Number(flags['steady-ms']));
   const lastBefore = Math.max(0, writers.ackTimes.length - 1);
   await cluster.killMysqld(master as number);
-  await eventually('a new epoch', WAIT_MS, async () => (await cluster.status()).epoch > epoch, 100);
+  await eventually('a new epoch', async () => (await cluster.status()).epoch > epoch, {
+    limitMs: WAIT_MS,
+    everyMs: 100,
+  });
   const elected = writers.ackTimes.length;
-  await eventually('an XA COMMIT', WAIT_MS, () => writers.ackTimes.length > elected);
+  await eventually('an XA COMMIT', () => writers.ackTimes.length > elected, { limitMs: WAIT_MS });
   return longestGap(writers.ackTimes.slice(lastBefore));
 }
 

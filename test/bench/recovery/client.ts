@@ -26,10 +26,14 @@ export class Client implements Disposable {
   /** Waits until the statement has succeeded `count` more times. */
   async untilAnswered(count: number): Promise<void> {
     const wanted = this.answers.length + count;
-    await eventually('a client is answered', WAIT_MS_MAX, () => {
-      if (this.answers.length < wanted) throw this.#lastError;
-      return true;
-    });
+    await eventually(
+      'a client is answered',
+      () => {
+        if (this.answers.length < wanted) throw this.#lastError;
+        return true;
+      },
+      { limitMs: WAIT_MS_MAX },
+    );
   }
 
   [Symbol.dispose](): void {

@@ -66,17 +66,17 @@ export async function crowdWithReaders(
   count: number,
 ): Promise<AsyncDisposable> {
   await using making = new AsyncDisposableStack();
-  const opening = eventually('a former master admits readers again', WAIT_MS_MAX, () => sites.connect(mysql));
+  const opening = eventually('a former master admits readers again', () => sites.connect(mysql), {
+    limitMs: WAIT_MS_MAX,
+  });
   const watcher = making.adopt(await opening, (connection) => connection.destroy());
   making.defer(() => untilReadsHaveEnded(sites, mysql));
   making.defer(dedicateCpu(await sites.processesOf(id), BUSY.cores));
   for (let i = 0; i < count; i += 1) making.use(new Client(sites, mysql, HEAVY_READ, 0, true));
-  await eventually(
-    'the readers run',
-    WAIT_MS_MAX,
-    async () => (await heavyReadsOn(watcher)) >= count * RUNNING_SHARE_MIN,
-    LOOK_MS,
-  );
+  await eventually('the readers run', async () => (await heavyReadsOn(watcher)) >= count * RUNNING_SHARE_MIN, {
+    limitMs: WAIT_MS_MAX,
+    everyMs: LOOK_MS,
+  });
   const fault = making.move();
   whenInterrupted(() => fault.disposeAsync());
   return fault;
@@ -93,7 +93,7 @@ async function untilReadsHaveEnded(sites: Sites, at: HostPort): Promise<void> {
     const connection = await sites.connect(at);
     return (await heavyReadsOn(connection).finally(() => connection.destroy())) === 0;
   };
-  await eventually('the reads have ended', 3 * WAIT_MS_MAX, haveEnded, LOOK_MS);
+  await eventually('the reads have ended', haveEnded, { limitMs: 3 * WAIT_MS_MAX, everyMs: LOOK_MS });
 }
 
 export async function overloadAll({ cluster }: Sites): Promise<AsyncDisposable> {

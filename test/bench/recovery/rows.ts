@@ -216,11 +216,11 @@ async function replicaHangs(sites: Sites): Promise<Result> {
     const node = await sites.cluster.node(victim.id);
     return 'serving' in node && node.serving === false && node.reason !== '';
   };
-  await eventually('the replica serves', WAIT_MS_MAX, async () => !(await isReported()));
+  await eventually('the replica serves', async () => !(await isReported()), { limitMs: WAIT_MS_MAX });
   await using _fault = await hangMysqld(sites, victim);
   const began = performance.now();
   const timeUntil = (what: string, holds: () => Promise<boolean>): Promise<number> =>
-    eventually(what, WAIT_MS_MAX, holds, LOOK_MS).then(() => performance.now() - began);
+    eventually(what, holds, { limitMs: WAIT_MS_MAX, everyMs: LOOK_MS }).then(() => performance.now() - began);
   const [reportedMs, avoidedMs] = await Promise.all([
     timeUntil('the status reports the replica', isReported),
     timeUntil('its read-only port answers', () => sites.run(victim.ro, 'SELECT 1', 500).then(() => true)),

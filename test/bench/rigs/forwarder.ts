@@ -19,7 +19,7 @@ export async function startForwarder(
   let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream?.on('data', (chunk) => (output = (output + chunk).slice(-OUTPUT_MAX)));
-  const began = await eventually(`${argv[0]} listens`, 15_000, async () => {
+  const began = await eventually(`${argv[0]} listens`, async () => {
     if (child.exitCode !== null) return 'ended';
     const open = await new Promise<boolean>((resolve) => {
       const socket = connect({ host: '127.0.0.1', port });

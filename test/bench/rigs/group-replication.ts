@@ -49,12 +49,16 @@ async function formGroup(servers: readonly PeerMysqld[]): Promise<void> {
       'SET GLOBAL group_replication_bootstrap_group=OFF',
     );
   }
-  await eventually('all members are online', JOIN_MS_MAX, async () => {
-    const [row] = await servers[0]!.query<{ n: number }>(
-      "SELECT COUNT(*) AS n FROM performance_schema.replication_group_members WHERE MEMBER_STATE='ONLINE'",
-    );
-    return row?.n === servers.length;
-  });
+  await eventually(
+    'all members are online',
+    async () => {
+      const [row] = await servers[0]!.query<{ n: number }>(
+        "SELECT COUNT(*) AS n FROM performance_schema.replication_group_members WHERE MEMBER_STATE='ONLINE'",
+      );
+      return row?.n === servers.length;
+    },
+    { limitMs: JOIN_MS_MAX },
+  );
 }
 
 /** A single-primary group with otherwise default settings. */

@@ -129,7 +129,10 @@ async function timeToExecute(replicas: readonly Connection[], gtids: string): Pr
   };
   await Promise.all(
     replicas.map((replica) =>
-      eventually('a replica catches up', CATCH_UP_MS_MAX, () => hasAll(replica), CATCH_UP_POLL_MS),
+      eventually('a replica catches up', () => hasAll(replica), {
+        limitMs: CATCH_UP_MS_MAX,
+        everyMs: CATCH_UP_POLL_MS,
+      }),
     ),
   );
   return Math.round(performance.now() - began);
@@ -160,7 +163,7 @@ async function withReplicaStopped(cluster: TestCluster, write: () => Promise<voi
     if ((await sourcePortOf(stopped)) !== port) throw new Error('The replica did not stay away from the log.');
     await stopped.query('STOP REPLICA');
     const attached = async (): Promise<boolean> => ![port, null].includes(await sourcePortOf(stopped));
-    await eventually('the replica runs again', CATCH_UP_MS_MAX, attached, START_POLL_MS);
+    await eventually('the replica runs again', attached, { limitMs: CATCH_UP_MS_MAX, everyMs: START_POLL_MS });
     return await timeToExecute([stopped], gtids);
   } finally {
     nowhere.close();

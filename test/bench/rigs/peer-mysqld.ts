@@ -141,11 +141,15 @@ export class PeerMysqld {
       if (this.#child === child) this.#child = null;
     });
     this.#child = child;
-    const began = await eventually(`mysqld in ${this.dir} answers`, START_MS_MAX, async () => {
-      if (this.#child === null) return 'ended';
-      await this.query('SELECT 1');
-      return 'answers';
-    });
+    const began = await eventually(
+      `mysqld in ${this.dir} answers`,
+      async () => {
+        if (this.#child === null) return 'ended';
+        await this.query('SELECT 1');
+        return 'answers';
+      },
+      { limitMs: START_MS_MAX },
+    );
     if (began === 'ended') throw new Error(`mysqld ended: see ${join(this.dir, 'error.log')}`);
   }
 
@@ -193,7 +197,7 @@ export class PeerMysqld {
     (await this.#root?.catch(() => null))?.destroy();
     this.#root = null;
     this.kill('SIGKILL');
-    await eventually('mysqld ends', STOP_MS_MAX, () => this.#child === null);
+    await eventually('mysqld ends', () => this.#child === null, { limitMs: STOP_MS_MAX });
     rmSync(this.dir, { recursive: true, force: true });
   }
 }

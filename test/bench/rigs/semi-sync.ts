@@ -57,7 +57,7 @@ async function trio({ env, hosts }: UpOptions, { relaxed = [], channel = '' }: V
     );
   }
   await source.query('SET GLOBAL rpl_semi_sync_source_enabled=ON');
-  await eventually('both replicas are attached', 30_000, async () => {
+  await eventually('both replicas are attached', async () => {
     const rows = await source.query<{ Value: string }>("SHOW STATUS LIKE 'Rpl_semi_sync_source_clients'");
     return rows[0]?.Value === '2';
   });

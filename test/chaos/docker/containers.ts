@@ -170,10 +170,14 @@ export class Containers implements AsyncDisposable {
     // A paused container does not handle signals.
     for (const node of nodes) await this.thaw(node).catch(() => {});
     await shell(['docker', 'kill', '--signal', signal, ...names]).catch(() => {});
-    await eventually('the containers end', GONE_MS_MAX, async () => {
-      const states = await Promise.all(names.map(stateOf));
-      return states.every(({ running }) => !running);
-    });
+    await eventually(
+      'the containers end',
+      async () => {
+        const states = await Promise.all(names.map(stateOf));
+        return states.every(({ running }) => !running);
+      },
+      { limitMs: GONE_MS_MAX },
+    );
     await shell(['docker', 'start', ...names]);
   }
 
@@ -181,10 +185,14 @@ export class Containers implements AsyncDisposable {
   async freeze(node: number): Promise<void> {
     await this.#runs(node);
     // Retry, because runc reports "unable to freeze" while processes are busy forking.
-    await eventually(`node ${node} is paused`, PAUSED_MS_MAX, async () => {
-      if ((await this.#state(node)) !== 'paused') await shell(['docker', 'pause', this.nameOf(node)]);
-      return true;
-    });
+    await eventually(
+      `node ${node} is paused`,
+      async () => {
+        if ((await this.#state(node)) !== 'paused') await shell(['docker', 'pause', this.nameOf(node)]);
+        return true;
+      },
+      { limitMs: PAUSED_MS_MAX },
+    );
   }
 
   /** Unpauses a container. Does nothing if it was restarted or removed in the meantime. */
@@ -196,10 +204,14 @@ export class Containers implements AsyncDisposable {
   /** Null removes the limit. It retries, because another fault may be restarting or removing the container. */
   async limitCpu(node: number, cores: number | null): Promise<void> {
     const quota = cores === null ? -1 : Math.round(cores * CPU_PERIOD_US);
-    await eventually(`the CPU limit of node ${node} changes`, GONE_MS_MAX, async () => {
-      if (this.nodes.includes(node)) await shell(['docker', 'update', `--cpu-quota=${quota}`, this.nameOf(node)]);
-      return true;
-    });
+    await eventually(
+      `the CPU limit of node ${node} changes`,
+      async () => {
+        if (this.nodes.includes(node)) await shell(['docker', 'update', `--cpu-quota=${quota}`, this.nameOf(node)]);
+        return true;
+      },
+      { limitMs: GONE_MS_MAX },
+    );
   }
 
   async #state(node: number): Promise<string> {
@@ -258,11 +270,15 @@ export class Containers implements AsyncDisposable {
   /** Runs `phxsql member add`, and repeats it if another fault stopped the container while it ran. */
   async #join(node: number): Promise<void> {
     const command = ['docker', 'exec', this.nameOf(node), 'phxsql', 'member', 'add', '--timeout', '200'];
-    const { refusal } = await eventually(`node ${node} joins`, MEMBERS_MS_MAX, async () => {
-      const said = await shell(command, MEMBERS_MS_MAX).then(() => '', reasonOf);
-      if (endedWithContainer(said)) throw new Error(said);
-      return { refusal: said };
-    });
+    const { refusal } = await eventually(
+      `node ${node} joins`,
+      async () => {
+        const said = await shell(command, MEMBERS_MS_MAX).then(() => '', reasonOf);
+        if (endedWithContainer(said)) throw new Error(said);
+        return { refusal: said };
+      },
+      { limitMs: MEMBERS_MS_MAX },
+    );
     if (refusal !== '') throw new Error(refusal);
   }
 
@@ -270,16 +286,20 @@ export class Containers implements AsyncDisposable {
   async removeNode(node: number): Promise<void> {
     const command = ['phxsql', 'member', 'remove', String(node), '--timeout', '60'];
     const others = this.nodes.filter((each) => each !== node);
-    await eventually(`node ${node} is removed`, MEMBERS_MS_MAX, async () => {
-      const refusals: string[] = [];
-      for (const other of others) {
-        const refusal = await shell(['docker', 'exec', this.nameOf(other), ...command]).then(() => null, reasonOf);
-        if (refusal === null) return true;
-        refusals.push(refusal);
-      }
-      if (isGone(refusals)) return true;
-      throw new Error(refusals.at(-1));
-    });
+    await eventually(
+      `node ${node} is removed`,
+      async () => {
+        const refusals: string[] = [];
+        for (const other of others) {
+          const refusal = await shell(['docker', 'exec', this.nameOf(other), ...command]).then(() => null, reasonOf);
+          if (refusal === null) return true;
+          refusals.push(refusal);
+        }
+        if (isGone(refusals)) return true;
+        throw new Error(refusals.at(-1));
+      },
+      { limitMs: MEMBERS_MS_MAX },
+    );
     this.nodes = this.nodes.filter((each) => each !== node);
     await shell(['docker', 'rm', '--force', this.nameOf(node)]);
     // Free its data, because the disks are in memory and a long run adds many nodes.

@@ -96,10 +96,14 @@ function meansOf(
       if (pids.length === 0) return false;
       if (signal === 'SIGCONT') {
         // Retry, because another fault may have paused the whole container.
-        await eventually(`${kind} of node ${node} goes on`, CONTINUED_MS_MAX, async () => {
-          if (containers.nodes.includes(node)) await containers.signal(node, pids, signal);
-          return true;
-        });
+        await eventually(
+          `${kind} of node ${node} goes on`,
+          async () => {
+            if (containers.nodes.includes(node)) await containers.signal(node, pids, signal);
+            return true;
+          },
+          { limitMs: CONTINUED_MS_MAX },
+        );
         stopped.delete(name);
         return true;
       }

@@ -33,7 +33,7 @@ export async function installGitea(site: Site): Promise<Installed> {
   };
   const names: string[] = [];
   const use = async (name: string): Promise<void> => {
-    await expect.poll(() => api('version'), { timeout: 60_000 }).toHaveProperty('version');
+    await expect.poll(() => api('version')).toHaveProperty('version');
     expect(await api('user/repos', { name })).toMatchObject({ name });
     await api(`repos/owner/${name}/issues`, { title: name });
     names.push(name);

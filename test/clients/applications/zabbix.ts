@@ -38,7 +38,7 @@ export async function installZabbix(site: Site): Promise<Installed> {
   const use = async (): Promise<void> => {
     const before = await values();
     expect(before).toBeGreaterThanOrEqual(stored);
-    await expect.poll(values, { timeout: 90_000, interval: 500 }).toBeGreaterThan(before);
+    await expect.poll(values, { interval: 500 }).toBeGreaterThan(before);
     stored = await values();
   };
   return { ...server, use };

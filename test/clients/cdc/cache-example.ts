@@ -41,7 +41,7 @@ export class CacheExample implements AsyncDisposable {
     const args = ['--port', '0', '--unixsocket', socket, '--save', ''];
     const server = spawn('redis-server', args, { cwd: dir, stdio: 'ignore' });
     await once(server, 'spawn');
-    await eventually('the socket of Redis', 30_000, () => existsSync(socket));
+    await eventually('the socket of Redis', () => existsSync(socket));
     const example = new CacheExample(server, socket, ports);
     await example.redis.connect();
     example.startInvalidator();

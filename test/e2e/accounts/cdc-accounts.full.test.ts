@@ -84,7 +84,7 @@ describe.runIf(FULL)('CDC accounts', () => {
     await cluster.cli(['account', 'wildcards', 'enable', '--yes']);
     await cluster.cli(['account', 'cdc', 'add', 'some', ...password, '--databases', 'my_db,later']);
     await cluster.cli(['account', 'cdc', 'add', 'every', ...password, '--hold-log']);
-    await expect.poll(() => expectReadsOnlyMyDb('some').then(() => true), { timeout: 30_000 }).toBe(true);
+    await expect.poll(() => expectReadsOnlyMyDb('some').then(() => true)).toBe(true);
     expect(await as('every', 'SELECT COUNT(*) FROM myxdb.t')).toBe(0);
     expect(await listed()).toMatchObject([
       { name: 'every', databases: null, holdsLog: true },

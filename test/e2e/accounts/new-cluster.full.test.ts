@@ -32,14 +32,14 @@ describe.runIf(FULL)('a new cluster', () => {
 
   /** The first row of the answer of each node's MySQL, once all have applied the log. */
   async function onAll(sql: string): Promise<unknown[]> {
-    const { nodes } = await cluster.converged(120_000);
+    const { nodes } = await cluster.converged();
     return Promise.all(nodes.map(async ({ id }) => (await cluster.adminQuery(id, sql))[0]));
   }
   const thrice = (row: object): object[] => [row, row, row];
 
   async function expectAppToRead(...tables: readonly string[]): Promise<void> {
-    for (const { mysql } of (await cluster.converged(120_000)).nodes) {
-      await eventually(`app reads on port ${mysql.port}`, 30_000, async () => {
+    for (const { mysql } of (await cluster.converged()).nodes) {
+      await eventually(`app reads on port ${mysql.port}`, async () => {
         const connection = await cluster.connect(mysql, undefined, APP);
         const sql = tables.map((table) => `SELECT * FROM ${table}`).join(';');
         return await connection.query(sql).finally(() => connection.destroy());
@@ -78,7 +78,7 @@ describe.runIf(FULL)('a new cluster', () => {
     await cluster.sql(rw, 'CREATE RESOURCE GROUP mine TYPE = USER');
     const warnings = async (): Promise<string[]> =>
       (await cluster.status()).warnings.filter((each) => /component|resource group/.test(each));
-    await eventually('a warning', 30_000, async () => (await warnings()).length > 0);
+    await eventually('a warning', async () => (await warnings()).length > 0);
     expect(await warnings()).toEqual([expect.stringContaining('resource group mine is not replicated')]);
     await cluster.sql(rw, 'DROP RESOURCE GROUP mine');
   });
@@ -109,7 +109,7 @@ describe.runIf(FULL)('a new cluster', () => {
     const { id } = await cluster.master();
     const logged = `SELECT 1 FROM performance_schema.events_statements_summary_by_user_by_event_name
       WHERE USER = 'phxsql_agent' AND EVENT_NAME = 'statement/sql/alter_event' AND COUNT_STAR > 0`;
-    await eventually('the master corrects the log', 30_000, async () => (await cluster.adminQuery(id, logged))[0]);
+    await eventually('the master corrects the log', async () => (await cluster.adminQuery(id, logged))[0]);
     await cluster.sql(rw, 'ALTER EVENT my_db.past ON SCHEDULE EVERY 1 DAY');
     await cluster.sql(
       rw,
@@ -120,7 +120,7 @@ describe.runIf(FULL)('a new cluster', () => {
     await cluster.cli(['switchover']);
     await expect(cluster.sql(rw, 'DO 1')).rejects.toMatchObject({ errno: 3118 });
     await cluster.cli(['account', 'admin', 'restore']);
-    const events = await eventually('the events have their states', 30_000, async () => {
+    const events = await eventually('the events have their states', async () => {
       const rows = await cluster.sql<{ name: string; status: string }>(
         rw,
         'SELECT EVENT_NAME AS name, STATUS AS status FROM information_schema.EVENTS ORDER BY 1',
@@ -178,9 +178,7 @@ describe.runIf(FULL)('a new cluster', () => {
     // Root is refused the dump's SET GLOBAL, which `mysql --force` passes over.
     const allowed = dump.replaceAll(/^.*SET GLOBAL .*$/gm, '');
     await cluster.sql(rw, allowed.replaceAll('FLUSH PRIVILEGES', 'CALL mysql.phxsql_flush_privileges()'));
-    await eventually('the repair', 60_000, async () =>
-      /repaired the cluster's accounts/.test(await cluster.cli(['events'])),
-    );
+    await eventually('the repair', async () => /repaired the cluster's accounts/.test(await cluster.cli(['events'])));
     await expect(cluster.sql(rw, 'SET sql_log_bin = 0')).rejects.toMatchObject({ errno: 1227 });
     await expectAppToRead('my_db.t');
     expect((await cluster.status()).epoch).toBe(before.epoch);
@@ -195,14 +193,14 @@ describe.runIf(FULL)('a new cluster', () => {
     const sql = "SELECT COUNT(*) AS n FROM mysql.user WHERE User LIKE 'phxsql%' OR User LIKE 'mysql.%'";
     // The master puts the repair off for as long as this session is at work in schema mysql.
     await session.query("DELETE FROM user WHERE User <> 'root' AND User <> 'app'");
-    await eventually('every node has the damage', 20_000, async () => {
+    await eventually('every node has the damage', async () => {
       await session.query('DO 1');
       const counts = await Promise.all(nodes.map(({ mysql }) => cluster.sql<{ n: number }>(mysql, sql)));
       return counts.every(([row]) => row?.n === 0);
     });
     await cluster.killAll();
     await cluster.resume();
-    await eventually('the repair', 60_000, async () => (await cluster.sql<{ n: number }>(rw, sql))[0]?.n === 8);
+    await eventually('the repair', async () => (await cluster.sql<{ n: number }>(rw, sql))[0]?.n === 8);
     expect(await onAll(sql)).toEqual(thrice({ n: 8 }));
     expect(await cluster.cli(['verify'])).toContain('no difference');
     expect((await cluster.status()).warnings.join()).not.toMatch(/sql_log_bin|accounts/);

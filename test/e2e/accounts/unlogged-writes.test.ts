@@ -3,7 +3,7 @@
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -31,7 +31,7 @@ async function obey(words: string): Promise<void> {
 
 test('a new grant is revoked with advice, also from a role, and one that was not used marks nothing', async () => {
   await asRoot(`CREATE ROLE "o'neil"; ${GRANT} root, "o'neil"; GRANT BACKUP_ADMIN ON *.* TO root`);
-  await eventually('the REVOKE', 30_000, async () => !(await holds('root')) && !(await holds(`"o'neil"`)));
+  await promisedWithin(30_000, 'the REVOKE', async () => !(await holds('root')) && !(await holds(`"o'neil"`)));
   expect(await cluster.cli(['events'])).toMatch(/evoked SYSTEM_VARIABLES_ADMIN from 'root'@'%'.*phxsql import/s);
   expect(JSON.stringify(await asRoot('SHOW GRANTS'))).toContain('BACKUP_ADMIN');
   await cluster.cli(['switchover', '--yes', '--timeout', '60']);
@@ -41,7 +41,7 @@ test('a new grant is revoked with advice, also from a role, and one that was not
 test('an account that the setting names keeps the privilege', async () => {
   await cluster.cli(['config', 'set', 'server.privileged_accounts=["root@%"]']);
   await asRoot(`CREATE USER other; ${GRANT} root, other`);
-  await eventually('the REVOKE', 30_000, async () => !(await holds('other')));
+  await promisedWithin(30_000, 'the REVOKE', async () => !(await holds('other')));
   expect(await holds('root')).toBe(true);
 });
 
@@ -83,10 +83,10 @@ test('a load is ended with its privilege, a failover still happens, and only the
   // The node cannot start its mysqld again, so another one has to take over.
   kill(supervisor, 'SIGSTOP');
   await cluster.killMysqld(id);
-  await eventually('another master', 90_000, async () => (await cluster.master()).id !== id);
+  await eventually('another master', async () => (await cluster.master()).id !== id);
   await asRoot('CREATE DATABASE lost');
   if (cluster.owns(supervisor!)) kill(supervisor, 'SIGCONT');
-  await eventually('the node keeps its data', 120_000, async () => (await cluster.node(id)).keepsData);
+  await eventually('the node keeps its data', async () => (await cluster.node(id)).keepsData);
   await obey('no longer fits the log. Run');
   expect(await marked()).toEqual([]);
   expect(globSync(`${cluster.nodeDir(id)}/mysql.set-aside-*/lost/t.ibd`)).toHaveLength(1);
@@ -97,11 +97,9 @@ test("a dump that sets another server's GTID_PURGED costs no node its data or it
   const { id, pids } = await cluster.master();
   await asRoot(`${GRANT} root`);
   await asRoot(`${load('dumped')}; SET GLOBAL gtid_purged = '+3e11fa47-71ca-11e1-9e33-c80aa9429562:1-3'`);
-  await eventually('a restart', 60_000, () => !cluster.owns(pids.mysqld!));
-  await eventually('the GTIDs are removed', 120_000, async () =>
-    (await cluster.cli(['events'])).includes('GTID_PURGED'),
-  );
-  expect((await cluster.converged(120_000)).gtid).not.toContain('3e11fa47');
+  await eventually('a restart', () => !cluster.owns(pids.mysqld!));
+  await eventually('the GTIDs are removed', async () => (await cluster.cli(['events'])).includes('GTID_PURGED'));
+  expect((await cluster.converged()).gtid).not.toContain('3e11fa47');
   expect(await marked()).toEqual([id]);
   expect(await cluster.adminQuery(id, 'TABLE dumped.t')).toEqual([{ id: 1 }]);
 });

@@ -21,7 +21,7 @@ describe.runIf(FULL)('a cluster with partial_revokes ON', () => {
   afterAll(() => cluster?.destroy());
 
   async function values(): Promise<unknown[]> {
-    const { nodes } = await cluster.converged(120_000);
+    const { nodes } = await cluster.converged();
     const sql = 'SELECT @@partial_revokes AS enabled';
     return Promise.all(nodes.map(async ({ id }) => (await cluster.adminQuery(id, sql))[0]?.['enabled']));
   }
@@ -71,12 +71,12 @@ describe.runIf(FULL)('a cluster with partial_revokes ON', () => {
 
   test('after the switch the grant works on every node, also on one that replays the whole log', async () => {
     const allOff = (): Promise<unknown> =>
-      eventually('OFF on all nodes', 30_000, async () => (await values()).every((value) => value === 0));
+      eventually('OFF on all nodes', async () => (await values()).every((value) => value === 0));
     const { nodes } = await cluster.converged();
     for (const { mysql } of nodes) await expect(appReads(mysql)).rejects.toMatchObject({ errno: 1142 });
     await cluster.cli(['account', 'wildcards', 'enable', '--yes']);
     await allOff();
-    for (const { mysql } of nodes) await eventually('app reads', 10_000, () => appReads(mysql));
+    for (const { mysql } of nodes) await eventually('app reads', () => appReads(mysql));
     await wipeReplica();
     await allOff();
     expect(await cluster.cli(['verify'])).toMatch(/1 table,[\s\S]*no difference/);

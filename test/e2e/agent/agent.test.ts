@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { SECRET, TestNode } from './test-node.ts';
 
 const uuidOf = (node: TestNode): string => readFileSync(node.paths.autoCnf, 'utf8').trim();
@@ -81,9 +81,9 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.waiters(1);
     const began = performance.now();
     node.kill9();
-    await eventually(
-      'epoch released',
+    await promisedWithin(
       5_000,
+      'epoch released',
       () => !node.store.log.state.open || node.store.log.state.epoch > before.epoch,
     );
     const releasedMs = performance.now() - began;
@@ -105,7 +105,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
   test('after kill -9 with no waiting commit, nothing is truncated, and the server_uuid stays if the binlog does', async () => {
     const before = { uuid: uuidOf(node), set: node.store.gtidSet, cuts: node.said('truncated the binlog').length };
     node.kill9();
-    await eventually('mysqld died', 5_000, () => node.store.lastReport?.role !== 'master');
+    await eventually('mysqld died', () => node.store.lastReport?.role !== 'master');
     await node.isMaster();
     expect(uuidOf(node) === before.uuid).toBe(syncMaster);
     expect(node.said('discarded the binlog of a master that did not sync it').length === 0).toBe(syncMaster);
@@ -117,7 +117,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     // This happens after a container restarts, because its pids begin again at 1.
     writeFileSync(`${node.paths.socket}.lock`, `${process.ppid}\n`);
     node.kill9();
-    await eventually('mysqld died', 5_000, () => node.store.lastReport?.role !== 'master');
+    await eventually('mysqld died', () => node.store.lastReport?.role !== 'master');
     await node.isMaster();
   });
 
@@ -129,9 +129,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     node.store.quorum = false;
     const starts = node.host.starts;
     node.kill9();
-    await eventually('waiting for a majority', 10_000, () =>
-      node.store.lastReport?.reason.includes('waiting for a majority'),
-    );
+    await eventually('waiting for a majority', () => node.store.lastReport?.reason.includes('waiting for a majority'));
     expect(node.host.current()).toBeNull();
     expect(node.host.starts).toBe(starts);
     node.store.quorum = true;
@@ -152,7 +150,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     node.hang(second, "INSERT INTO bank.t VALUES (9, 'never acked')");
     await node.waiters(2);
     node.kill9();
-    await eventually('epoch released', 5_000, () => node.store.calls.at(-1) !== 'renew');
+    await promisedWithin(5_000, 'epoch released', () => node.store.calls.at(-1) !== 'renew');
     release();
     await node.isMaster();
     expect(await executed(node)).toBe(before.set);
@@ -166,7 +164,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     const accounts = () => node.store.lastReport?.turns?.filter(({ side }) => side === 'former') ?? [];
     const before = accounts().at(-1)?.epoch ?? 0;
     // A promotion goes on after writes have opened. A freeze at that time ends in a kill without a demotion.
-    await eventually('the end of the promotion', 20_000, () =>
+    await eventually('the end of the promotion', () =>
       node.said('promoted').some(({ fields }) => fields['epoch'] === node.store.log.state.epoch),
     );
     process.kill(node.host.current()!.pid, 'SIGSTOP');
@@ -213,7 +211,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.waiters(1);
     node.store.electOther(2);
     release();
-    await eventually('killed', 10_000, () => node.host.current()?.pid !== before.pid);
+    await promisedWithin(10_000, 'killed', () => node.host.current()?.pid !== before.pid);
     await node.isReplica();
     expect(waiting.done).toBe(false);
     expect(await executed(node)).toBe(before.set);
@@ -228,7 +226,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     const pid = node.host.current()?.pid;
     const root = await node.root();
     node.hang(root, 'FLUSH STATUS');
-    await eventually('killed', 10_000, () => node.host.current()?.pid !== pid);
+    await promisedWithin(10_000, 'killed', () => node.host.current()?.pid !== pid);
     await node.isReplica();
     const [line] = node.said('this statement waits for an ack and will be rolled back');
     expect(line?.fields).toMatchObject({ user: 'root', statement: 'FLUSH STATUS' });
@@ -243,7 +241,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.stopAgent('abandon');
     await session.query("INSERT INTO bank.t VALUES (7, 'acked while no agent ran')");
     await node.startAgent();
-    await eventually('adopted', 10_000, () => node.agent.report().servingWrites);
+    await eventually('adopted', () => node.agent.report().servingWrites);
     await session.query("INSERT INTO bank.t VALUES (8, 'acked')");
     expect(node.host.current()?.pid).toBe(before.pid);
     expect(node.store.log.state.epoch).toBe(before.epoch);
@@ -254,7 +252,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.stopAgent('abandon');
     node.store.electOther(2);
     await node.startAgent();
-    await eventually('killed', 10_000, () => node.host.current()?.pid !== pid);
+    await promisedWithin(10_000, 'killed', () => node.host.current()?.pid !== pid);
     await node.isReplica();
     node.store.fenceByOther();
     await node.isMaster();
@@ -264,18 +262,18 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     const before = { set: node.store.gtidSet, cuts: node.said('truncated the binlog').length };
     await node.stopAgent('abandon');
     node.kill9();
-    await eventually('reaped', 10_000, () => node.host.current() === null);
+    await eventually('reaped', () => node.host.current() === null);
     const { epoch } = node.store.log.state;
     const orphan = StrayMysqld.start(node.paths, SECRET);
     onTestFinished(() => orphan.kill());
     const release = stall();
     await orphan.write("INSERT INTO bank.t VALUES (9, 'never acked')");
     await node.startAgent();
-    await eventually('the orphan is gone', 20_000, () => orphan.ended);
+    await promisedWithin(20_000, 'the orphan is gone', () => orphan.ended);
     // sync has read the insert from the orphan, and the log would accept it for as long as the epoch is open.
-    await eventually(
-      'the epoch is over',
+    await promisedWithin(
       20_000,
+      'the epoch is over',
       () => !node.store.log.state.open || node.store.log.state.epoch > epoch,
     );
     release();
@@ -290,7 +288,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     const pid = node.host.current()?.pid;
     const admin = await node.admin();
     node.hang(admin, 'SET GLOBAL rpl_semi_sync_source_timeout = 100');
-    await eventually('killed', 10_000, () => node.host.current()?.pid !== pid);
+    await promisedWithin(10_000, 'killed', () => node.host.current()?.pid !== pid);
     expect(node.store.reports.some(({ reason }) => reason.includes('rpl_semi_sync_source_timeout is 100'))).toBe(true);
     await node.isMaster();
     expect(await node.one('SELECT @@GLOBAL.rpl_semi_sync_source_timeout')).toBe('1000000000000000000');
@@ -309,9 +307,9 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
       basedOnEpoch: epoch,
       executedUpTo: node.store.log.state.appliedIndex,
     });
-    await eventually(
-      'released',
+    await promisedWithin(
       10_000,
+      'released',
       () => node.store.calls.includes('release') && node.store.log.state.epoch > epoch,
     );
     await node.isMaster();
@@ -355,7 +353,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     // The orphan's start has marked this node, and a marked node would drop such a GTID.
     rmSync(node.paths.unlogged, { force: true });
     await admin.query("SET GLOBAL gtid_purged = '+00000000-0000-0000-0000-0000000000ee:7'");
-    await eventually('failed', 10_000, () => node.store.lastReport?.role === 'failed');
+    await eventually('failed', () => node.store.lastReport?.role === 'failed');
     expect(node.store.lastReport?.reason).toContain('00000000-0000-0000-0000-0000000000ee:7');
     expect(node.store.lastReport?.servingReads).toBe(false);
   });

@@ -145,7 +145,7 @@ test('we compute the same times as the scheduler, which makes up for a run after
     await query(`ALTER EVENT d.${row['e']} ENABLE`);
   }
   await query('SET timestamp = DEFAULT');
-  await eventually('the missed runs', 30_000, async () => {
+  await eventually('the missed runs', async () => {
     const runs = (await query('SELECT name FROM d.runs')).map(({ name }) => name);
     expect(runs.sort().join()).toBe(
       intervals

@@ -10,7 +10,6 @@ import { eventually } from '../../support/wait.ts';
 import { MortalLife } from './mortal-life.ts';
 import { TestNode } from './test-node.ts';
 
-const WELL_MS_MAX = 120_000;
 /** Recovery has about thirty steps. A second agent that needs many more is in a loop. */
 const STEPS_MAX = 80;
 const KEPT = ['mysql', 'run', 'cut'];
@@ -60,13 +59,13 @@ describe.runIf(FULL).each([false, true])(
       node.hang(second, "INSERT INTO d.t VALUES (2, 'never acked')");
       await node.waiters(2);
       node.hang(packed, "INSERT INTO d.t VALUES (3, REPEAT('never acked ', 100))");
-      await eventually('the compressed transaction is written', 10_000, () =>
+      await eventually('the compressed transaction is written', () =>
         eventTypes(join(node.paths.datadir, binlogs().at(-1) as string)).includes(EVENT_TYPE.TRANSACTION_PAYLOAD),
       );
       cutFile = binlogs().at(-2) as string;
       await node.stopAgent('abandon');
       node.kill9();
-      await eventually('mysqld is reaped', 10_000, () => node.host.current() === null);
+      await eventually('mysqld is reaped', () => node.host.current() === null);
       // The log must refuse what sync still holds, so this node gets a new epoch.
       ownEpochAnew();
       node.store.log.gate = null;
@@ -91,7 +90,7 @@ describe.runIf(FULL).each([false, true])(
 
     const restore = async (): Promise<void> => {
       if (node.host.current() !== null) node.kill9();
-      await eventually('mysqld is reaped', 10_000, () => node.host.current() === null);
+      await eventually('mysqld is reaped', () => node.host.current() === null);
       for (const folder of KEPT) {
         execFileSync('rm', ['-rf', join(node.dir, folder)]);
         execFileSync('cp', ['-a', join(snapshot, folder), node.dir]);
@@ -102,7 +101,7 @@ describe.runIf(FULL).each([false, true])(
     /** Returns true if the agent died. */
     const live = async (life: MortalLife): Promise<boolean> => {
       await node.startAgent(life);
-      return eventually('the end of this life, or a master', WELL_MS_MAX, () => {
+      return eventually('the end of this life, or a master', () => {
         if (life.dead) return 'died';
         const report = node.store.lastReport;
         if (report?.servingWrites && report.epoch === node.store.log.state.epoch) return 'lives';
@@ -190,7 +189,7 @@ describe.runIf(FULL).each([false, true])(
       writeFileSync(file, bytes);
       const starts = node.host.starts;
       await node.startAgent();
-      await eventually('refused', WELL_MS_MAX, () => node.store.lastReport?.role === 'failed');
+      await eventually('refused', () => node.store.lastReport?.role === 'failed');
       expect(node.store.lastReport?.reason).toMatch(/cannot judge the local binlog: .*encrypted/i);
       expect(node.host.starts).toBe(starts);
       expect(readFileSync(file).equals(bytes)).toBe(true);

@@ -159,16 +159,16 @@ export class TestNode implements AsyncDisposable {
     return this.lines.filter((line) => line.message === message);
   }
 
-  async isMaster(timeoutMs = 120_000): Promise<void> {
-    await eventually('node is the open master', timeoutMs, () => {
+  async isMaster(): Promise<void> {
+    await eventually('node is the open master', () => {
       const report = this.store.lastReport;
       if (report?.servingWrites && report.epoch === this.store.log.state.epoch) return true;
       throw new Error(`${report?.role}: ${report?.reason}`);
     });
   }
 
-  async isReplica(timeoutMs = 120_000): Promise<void> {
-    await eventually('node is a serving replica', timeoutMs, () => {
+  async isReplica(): Promise<void> {
+    await eventually('node is a serving replica', () => {
       const report = this.store.lastReport;
       if (report?.role === 'replica' && report.servingReads) return true;
       throw new Error(`${report?.role}: ${report?.reason}`);
@@ -224,7 +224,7 @@ export class TestNode implements AsyncDisposable {
 
   /** Waits until `count` commits wait for an ack, each of them in the local binlog but not in the store. */
   async waiters(count: number): Promise<void> {
-    await eventually(`${count} commits wait`, 20_000, async () => {
+    await eventually(`${count} commits wait`, async () => {
       const acks = await this.one(
         `SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_source_wait_sessions'`,
       );
@@ -257,7 +257,7 @@ export class TestNode implements AsyncDisposable {
     host.signal(0, 'SIGSTOP');
     if (this.#agent !== null) await this.stopAgent('abandon');
     host.signal(0, 'SIGKILL');
-    await eventually('mysqld is reaped', 10_000, () => host.current() === null);
+    await eventually('mysqld is reaped', () => host.current() === null);
     this.store.lastReport = null;
     return this.#disk.cut('mysql', cut);
   }
@@ -270,7 +270,7 @@ export class TestNode implements AsyncDisposable {
     const { host } = this;
     if (host.current() !== null) {
       host.signal(0, 'SIGKILL');
-      await eventually('mysqld is reaped', 10_000, () => host.current() === null);
+      await eventually('mysqld is reaped', () => host.current() === null);
     }
     this.#disk?.[Symbol.dispose]();
     nodeLogs.release(this.dir);

@@ -81,7 +81,7 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
     expect(await rows()).toBe(inserted);
     expect(await node.one('SELECT @@GLOBAL.gtid_executed')).toBe(node.store.gtidSet);
     expect(warnings()).toHaveLength(1);
-    await eventually('the status warns', 30_000, () => node.agent.report().warnings?.join().includes('lost the GTIDs'));
+    await eventually('the status warns', () => node.agent.report().warnings?.join().includes('lost the GTIDs'));
     rmSync(node.paths.lostGtids);
   });
 
@@ -110,7 +110,7 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
         await loader.query("INSERT INTO d.bulk VALUES (REPEAT('x', 1 << 15))");
         return false;
       };
-      await eventually('the files are spare', 30_000, writeMore, 10);
+      await eventually('the files are spare', writeMore, { everyMs: 10 });
       const spare = readdirSync(folder).filter((name) => name.endsWith('_tmp'));
       // InnoDB may take an older spare file into use at this moment, which renames it.
       expect(spare.map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.ino)).toContain(inode);
@@ -131,11 +131,10 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
 
   test('asks to be re-cloned if the cluster has another node, also after a further restart', async () => {
     node.store.alone = false;
-    const failure = () =>
-      eventually('failed', 60_000, () => node.store.lastReport?.role === 'failed' && node.store.lastReport);
+    const failure = () => eventually('failed', () => node.store.lastReport?.role === 'failed' && node.store.lastReport);
     await crash(flush, KILL_9);
     const failed = { reason: expect.stringMatching(/lost the GTIDs.* has to be cloned/), servingReads: false };
-    await eventually('it asks for a clone', 60_000, () => node.store.lastReport?.reason.includes('cloned'));
+    await eventually('it asks for a clone', () => node.store.lastReport?.reason.includes('cloned'));
     expect(await failure()).toMatchObject(failed);
     await node.cutPower(KILL_9);
     await node.startAgent();

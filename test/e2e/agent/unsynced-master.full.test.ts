@@ -9,7 +9,6 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestNode } from './test-node.ts';
 
-const WELL_MS_MAX = 60_000;
 /** InnoDB syncs its redo log every second, so now and then a cut finds nothing to take. */
 const TRIES_MAX = 8;
 
@@ -99,7 +98,7 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
     const release = await waiting(statement);
     node.host.signal(0, 'SIGSTOP');
     release();
-    await eventually('the log has it', 10_000, () => node.store.gtidSet !== before);
+    await eventually('the log has it', () => node.store.gtidSet !== before);
     expect(await cutAndRecover(ALL_KEPT)).toBeGreaterThan(0);
     expect(await node.one('SELECT @@GLOBAL.gtid_executed')).toBe(node.store.gtidSet);
   };
@@ -126,7 +125,7 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
     expect(await syncing()).toBe('0 2');
     await survivesAfter(() => run(...inserts(30), 'FLUSH LOCAL BINARY LOGS', ...inserts(60)), cut);
     expect(await uuid()).not.toBe(before);
-    await eventually('the old files are deleted', 10_000, () =>
+    await eventually('the old files are deleted', () =>
       readdirSync(node.paths.datadir).every((name) => !name.endsWith('.discarded')),
     );
   });
@@ -195,7 +194,6 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
     await run('DROP TABLE IF EXISTS d.missing');
     await eventually(
       'every GTID is in the note',
-      WELL_MS_MAX,
       () => readFileSync(node.paths.noted, 'utf8').trim() === node.store.gtidSet,
     );
     await survives(BINLOG_KEPT);
@@ -237,7 +235,7 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
     await node.stopAgent('abandon');
     node.syncMaster = false;
     await node.startAgent();
-    await eventually('adopted', 10_000, () => node.agent.report().servingWrites);
+    await eventually('adopted', () => node.agent.report().servingWrites);
     await run(...inserts(30));
     expect([node.host.current()?.pid, await syncing()]).toEqual([before.pid, '1 1']);
     expect(await survives({ mercy: 'none', seed: 1 })).toBe(0);
@@ -256,10 +254,10 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
       await stopper.query(WAIT_FOR_ONE_ACK);
       await stopper.end();
       node.host.signal(0, 'SIGTERM');
-      await eventually('mysqld has ended', WELL_MS_MAX, () => node.host.current() === null);
+      await eventually('mysqld has ended', () => node.host.current() === null);
       await node.cutPower(cut);
       await node.startAgent();
-      await eventually('failed', WELL_MS_MAX, () => node.store.lastReport?.role === 'failed');
+      await eventually('failed', () => node.store.lastReport?.role === 'failed');
       expect(node.store.lastReport).toMatchObject({
         reason: expect.stringContaining('transactions that are not in the log'),
         servingReads: false,

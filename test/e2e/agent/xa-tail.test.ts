@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { TestNode } from './test-node.ts';
 
 describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master = %s', (syncMaster) => {
@@ -31,7 +31,11 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
   async function killedAndBack(): Promise<void> {
     node.kill9();
     const { epoch } = node.store.log.state;
-    await eventually('epoch released', 10_000, () => !node.store.log.state.open || node.store.log.state.epoch > epoch);
+    await promisedWithin(
+      10_000,
+      'epoch released',
+      () => !node.store.log.state.open || node.store.log.state.epoch > epoch,
+    );
   }
 
   const preparedNow = async (): Promise<number> => {
@@ -96,11 +100,11 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
     await node.isReplica();
     const inLog = node.store.gtidSet;
     const caughtUp = (): Promise<unknown> =>
-      eventually('all is executed', 20_000, async () => (await node.one('SELECT @@GLOBAL.gtid_executed')) === inLog);
+      eventually('all is executed', async () => (await node.one('SELECT @@GLOBAL.gtid_executed')) === inLog);
     await caughtUp();
     // InnoDB's persister writes them there a moment after the commit.
     const onDisk = (missing: number): Promise<unknown> =>
-      eventually(`all but ${missing} GTIDs are in the table`, 20_000, async () => {
+      eventually(`all but ${missing} GTIDs are in the table`, async () => {
         const there = await node.one('SELECT SUM(interval_end - interval_start + 1) FROM mysql.gtid_executed');
         return Number(there) === GtidSet.parse(inLog).count() - missing;
       });
@@ -108,7 +112,6 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
     node.kill9();
     await eventually(
       'filled in',
-      60_000,
       () => node.said('closed holes in gtid_executed: mysqld has these transactions but did not list them').length > 0,
     );
     await node.isReplica();

@@ -57,7 +57,7 @@ describe.runIf(FULL)('an archive whose target is away for too long', () => {
     target = join(work, 'disk', 'target');
     const log = `[log]\nkeep_gib = 0.001\ncap_gib = ${CAP_MIB / 1024}\n`;
     cluster = await TestCluster.start({ config: `${log}[backup]\nmax_lag_ms = "3s"\ntarget = "${target}"\n` });
-    await eventually('the first backup', 120_000, async () => (await status()).backup?.lastBackupAt, 250);
+    await eventually('the first backup', async () => (await status()).backup?.lastBackupAt, { everyMs: 250 });
     await cluster.sql(
       (await cluster.master()).rw,
       `CREATE DATABASE d; CREATE TABLE d.notes (id SERIAL, note TEXT); CREATE TABLE d.filler (id SERIAL, v MEDIUMBLOB)`,
@@ -80,14 +80,16 @@ describe.runIf(FULL)('an archive whose target is away for too long', () => {
       await session.query(`INSERT INTO d.filler (v) VALUES (REPEAT('x', ${ROW_BYTES}))`);
     }
     session.destroy();
-    await eventually('every node purges', 120_000, async () => (await status()).holds[0]?.cutOffOn.length === 3, 250);
+    await eventually('every node purges', async () => (await status()).holds[0]?.cutOffOn.length === 3, {
+      everyMs: 250,
+    });
     expect((await status()).warnings.join('\n')).toContain('cannot archive the log');
 
     rmSync(disk);
     renameSync(away, disk);
-    await eventually('a second backup', 120_000, async () => (await backups()).length === 2, 1000);
+    await eventually('a second backup', async () => (await backups()).length === 2, { everyMs: 1000 });
     expect(await cluster.cli(['events', '--kind', 'backup'])).toMatch(/the archive has a gap/i);
-    await expect.poll(async () => (await status()).warnings, { timeout: 90_000, interval: 500 }).toEqual([]);
+    await expect.poll(async () => (await status()).warnings, { interval: 500 }).toEqual([]);
     await writeNotes('c', 'd');
     await cluster.cli(['cluster', 'stop']);
   });

@@ -20,7 +20,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { type S3Server, startS3Server } from '../../support/s3-server.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 import { json } from './commands.ts';
 
@@ -73,7 +73,7 @@ describe.runIf(FULL)('a cluster with [backup]', () => {
 
   async function archiveCatchesUp(): Promise<void> {
     const logged = GtidSet.parse((await status()).gtid);
-    await eventually('the archive has the log', 60_000, async () => logged.isSubsetOf(await archived()), 250);
+    await eventually('the archive has the log', async () => logged.isSubsetOf(await archived()), { everyMs: 250 });
   }
 
   beforeAll(async () => {
@@ -95,7 +95,7 @@ describe.runIf(FULL)('a cluster with [backup]', () => {
     expect([await archivers(), (await status()).backup]).toEqual([[], undefined]);
     const endpoint = `http://127.0.0.1:${await relay.listen(s3.port)}`;
     await cluster.cli(['config', 'set', `backup.target=s3://backups/shop?endpoint=${endpoint}`]);
-    await eventually('a backup', 120_000, async () => (await status()).backup?.lastBackupAt, 250);
+    await eventually('a backup', async () => (await status()).backup?.lastBackupAt, { everyMs: 250 });
     expect(await archivers()).toHaveLength(3);
     expect(JSON.parse(await cluster.cli(['backup', 'list', '--json']))).toMatchObject([{ state: 'complete' }]);
     await cluster.cli(['backup', 'archive']);
@@ -124,27 +124,26 @@ describe.runIf(FULL)('a cluster with [backup]', () => {
       const logs = async (): Promise<PurgeStatus[]> => (await status()).nodes.map(({ log }) => log as PurgeStatus);
       const passed = await eventually(
         'commits go on, and no MySQL needs them any more',
-        120_000,
         async () => {
           const all = await logs();
           return all.every(({ needs }) => needs.every(({ executed }) => executed > chosenIndex + 1000)) && all;
         },
-        250,
+        { everyMs: 250 },
       );
       // A node measures its log each time it decides what to purge.
       const decided = async (): Promise<boolean> => (await logs()).every(({ bytes }, i) => bytes !== passed[i]?.bytes);
-      await eventually('every node decides what to purge', 60_000, decided, 250);
+      await eventually('every node decides what to purge', decided, { everyMs: 250 });
       for (const { bytes, keepBytes } of await logs()) expect(bytes).toBeGreaterThan(2 * keepBytes);
       const kept = await archived();
       for (const { rpc } of nodes) expect(GtidSet.parse(await cluster.purgedAt(rpc)).isSubsetOf(kept)).toBe(true);
       const warnings = /the archive is .* behind.*cannot archive the log/is;
-      await eventually('warnings', 60_000, async () => warnings.test((await status()).warnings.join('\n')), 250);
+      await eventually('warnings', async () => warnings.test((await status()).warnings.join('\n')), { everyMs: 250 });
       expect(await cluster.refused('doctor')).toMatch(warnings);
 
       relay.stall(false);
       await archiveCatchesUp();
       await cluster.killNode((await cluster.master()).id);
-      await eventually('another master', 60_000, async () => (await status()).epoch > 1);
+      await eventually('another master', async () => (await status()).epoch > 1);
       await writers.firstAckAfter(Date.now(), 60_000);
     } finally {
       await writers.stop();
@@ -173,10 +172,10 @@ describe.runIf(FULL)('a cluster with [backup]', () => {
   });
 
   it('ends its archivers and its hold when the target is unset', async () => {
-    await cluster.healthy(120_000);
+    await cluster.healthy();
     await cluster.cli(['config', 'unset', 'backup.target']);
-    await eventually('no archiver', 60_000, async () => (await archivers()).length === 0, 250);
-    await eventually('no hold', 30_000, async () => (await status()).holds.length === 0, 250);
+    await eventually('no archiver', async () => (await archivers()).length === 0, { everyMs: 250 });
+    await promisedWithin(30_000, 'no hold', async () => (await status()).holds.length === 0, { everyMs: 250 });
     expect((await status()).backup).toBeUndefined();
   });
 

@@ -31,7 +31,7 @@ test('a restore has every row and event as they were before the accident', async
       `ALTER EVENT shop.old RENAME TO shop.renamed;
        SET @t = NOW(); CREATE EVENT shop.later ON SCHEDULE EVERY 1 DAY STARTS @t DISABLE DO DO 1`,
     );
-    await eventually('rows after the backup', 30_000, () => writers.acked.size > inBackup + 100);
+    await eventually('rows after the backup', () => writers.acked.size > inBackup + 100);
   } finally {
     await writers.stop();
   }
@@ -64,7 +64,7 @@ test('a restore has every row and event as they were before the accident', async
     { name: 'renamed', status: 'DISABLED' },
     { name: 'tidy', status: tidy },
   ];
-  await eventually('the warning', 30_000, async () =>
+  await eventually('the warning', async () =>
     JSON.stringify(await restored.status()).includes(
       'paused 1 scheduled event (shop.tidy); run phxsql scheduler resume',
     ),

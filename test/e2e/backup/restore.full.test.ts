@@ -63,7 +63,7 @@ describe.runIf(FULL)('backup and restore', () => {
       await cluster.sql(master.rw, "XA COMMIT 'open'");
 
       await cluster.killNode(master.id);
-      const successor = await eventually('another master', 60_000, async () => {
+      const successor = await eventually('another master', async () => {
         const { epoch, master: id, nodes: all } = await cluster.status();
         return epoch > 1 && all.find((node) => node.id === id);
       });
@@ -75,7 +75,7 @@ describe.runIf(FULL)('backup and restore', () => {
       old.othersBeforeDrop = othersBeforeDrop;
       await others.firstAckAfter(Date.now(), 30_000);
 
-      await cluster.healthy(120_000);
+      await cluster.healthy();
       const onMaster = ['--config', join(cluster.nodeDir((await cluster.master()).id), 'node.toml')];
       const second = await json<Manifest>('backup', 'create', ...to, ...onMaster, '--scratch', join(work, 'scratch'));
       expect(second.node).not.toBe((await cluster.master()).id);
@@ -90,7 +90,7 @@ describe.runIf(FULL)('backup and restore', () => {
     const slow = [PROGRAM, 'backup', 'create', ...to, '--dir', cluster.dir, '--node', '1', '--max-bandwidth', '1'];
     const interrupted = spawn(process.execPath, slow, { stdio: 'ignore' });
     const copy = join(cluster.nodeDir(1), 'backup-copy', 'data');
-    await eventually('the copy begins', 60_000, () => existsSync(copy));
+    await eventually('the copy begins', () => existsSync(copy));
     expect((await phxsql(...slow.slice(1))).stderr).toContain('Another backup is running on node 1.');
     interrupted.kill('SIGINT');
     expect((await once(interrupted, 'exit'))[0]).toBe(130);
@@ -150,7 +150,7 @@ describe.runIf(FULL)('backup and restore', () => {
     expect(JSON.parse(await cluster.cli(['scheduler', 'resume', '--json'])).resumed).toEqual(['shop.runs']);
     const events = 'SELECT EVENT_NAME AS name, STATUS AS status FROM information_schema.EVENTS ORDER BY 1';
     await expect
-      .poll(() => cluster.adminQuery(1, events), { timeout: 30_000 })
+      .poll(() => cluster.adminQuery(1, events))
       .toEqual([
         { name: 'rests', status: 'DISABLED' },
         { name: 'runs', status: 'ENABLED' },

@@ -57,7 +57,7 @@ describe.runIf(FULL)('a backup in S3', () => {
     await cluster.sql(rw, insert(2));
     const stopMs = Date.now() + 1;
     stopAt = new Date(stopMs).toISOString().replace('T', ' ').replace('Z', '');
-    await eventually('a later time', 1000, () => Date.now() > stopMs + 1);
+    await eventually('a later time', () => Date.now() > stopMs + 1);
     await cluster.sql(rw, insert(3));
     await cluster.sql(rw, "INSERT INTO shop.notes VALUES (1, 'vitamin c'), (2, 'vitamin d')");
     await cluster.sql(
@@ -97,7 +97,7 @@ describe.runIf(FULL)('a backup in S3', () => {
     onTestFinished(async () => void (running.kill('SIGTERM') && (await ended)));
     const password = readFileSync(join(work, 'new', 'node-1', 'root.password'), 'utf8').trim();
     const login = { host: '127.0.0.1', port: node?.rw ?? 0, user: 'root', password };
-    const session = await eventually('the restored node serves', 90_000, () => createConnection(login), 250);
+    const session = await eventually('the restored node serves', () => createConnection(login), { everyMs: 250 });
     await session.query('INSERT INTO SHOP.ORDERS VALUES (4, 4)');
     expect((await session.query('SELECT id FROM shop.orders ORDER BY id'))[0]).toEqual([
       { id: 1 },

@@ -23,7 +23,7 @@ test.runIf(FULL)('restore offers --skip-gtid for a transaction that it cannot ap
      INSERT INTO t VALUES (1, POINT(1, 1)), (2, POINT(2, 2));
      DELETE FROM t WHERE id = 1; DELETE FROM t WHERE id = 2; INSERT INTO t VALUES (3, POINT(3, 3))`,
   );
-  await cluster.converged(180_000);
+  await cluster.converged();
   expect(new Set(await cluster.checksums('d')).size).toBe(1);
   await cluster.cli(['backup', 'archive', '--to', target]);
   await cluster.cli(['cluster', 'stop']);

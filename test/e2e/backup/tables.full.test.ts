@@ -125,7 +125,7 @@ describe.runIf(FULL)('one target', () => {
       );
     }
     await cluster.cli(['config', 'set', `backup.target=${target}`]);
-    await eventually('the warning', 60_000, async () =>
+    await eventually('the warning', async () =>
       /cannot archive the log: .* holds another history/.test(JSON.stringify(await cluster.status())),
     );
     expect(await json('backup', 'verify', '--from', target)).toMatchObject({ gtidSet });

@@ -27,7 +27,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
   const differing = (...nodes: number[]): Promise<CheckStatus> =>
     cluster.untilCheck(`nodes ${nodes} differ`, (check) => check.differing.join() === nodes.toSorted().join());
   const roles = async (): Promise<[master: number, first: number, second: number]> => {
-    const { master, nodes } = await cluster.converged(120_000);
+    const { master, nodes } = await cluster.converged();
     return [master, ...nodes.map(({ id }) => id).filter((id) => id !== master)] as [number, number, number];
   };
   const plant = (node: number, n: number): Promise<void> => writeUnlogged(cluster, node, `UPDATE s.t SET n = ${n}`);
@@ -82,7 +82,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
     await differing();
 
     await plant(replica, 3);
-    await eventually('the refusal', 120_000, () =>
+    await eventually('the refusal', () =>
       readFileSync(join(cluster.nodeDir(replica), 'log', 'agent.log'), 'utf8').includes('set aside earlier'),
     );
     expect((await values())[replica - 1]).toBe(3);
@@ -103,9 +103,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
       expect(text).toContain(alarm);
       expect(text).toContain(command);
     }
-    await eventually('the metric', 10_000, async () =>
-      /^phxsql_check_node_differs\S* 1$/m.test(await http(wrong, '/metrics')),
-    );
+    await eventually('the metric', async () => /^phxsql_check_node_differs\S* 1$/m.test(await http(wrong, '/metrics')));
     expect(await http(right, '/metrics')).toMatch(/^phxsql_check_node_differs\S* 0$/m);
 
     // It would otherwise come first in both cases.
@@ -114,7 +112,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
     expect((await roles())[0]).toBe(right);
     const { epoch } = await cluster.status();
     await cluster.killNode(right);
-    await eventually('a failover', 60_000, async () => (await cluster.status()).epoch > epoch);
+    await eventually('a failover', async () => (await cluster.status()).epoch > epoch);
     expect((await roles())[0]).not.toBe(wrong);
     expect((await cluster.status()).check?.differing).toEqual([wrong]);
     await cluster.cli(['member', 'set', String(wrong), '--election', 'neutral']);
@@ -156,12 +154,12 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', { ti
     await differing(...replicas);
     const { epoch } = await cluster.status();
     await cluster.killMysqld(master);
-    await eventually('the next epoch', 60_000, async () => (await cluster.status()).epoch > epoch);
+    await eventually('the next epoch', async () => (await cluster.status()).epoch > epoch);
     expect((await roles())[0]).toBe(master);
 
     expect(await cluster.refused('node', 'stop', String(master))).toContain('takes over only with phxsql switchover');
     await cluster.cli(['node', 'stop', String(master), '--force']);
-    expect(replicas).toContain((await cluster.master(60_000)).id);
+    expect(replicas).toContain((await cluster.master()).id);
     await cluster.cli(['node', 'start', String(master)]);
     await roles();
     await differing(master);

@@ -44,7 +44,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     expect(await cluster.nextPass()).toMatchObject({ differences: [], lastPass: { skipped: [] } });
     await cluster.cli(['switchover', '--timeout', '60']);
     await cluster.killMysqld(before);
-    await eventually('its restart', 30_000, async () => (await cluster.node(before)).state !== 'slave');
+    await eventually('its restart', async () => (await cluster.node(before)).state !== 'slave');
     await cluster.converged();
     expect(await compareNodes(cluster)).toMatchObject({ differences: [], leftOut: new Map(), skipped: new Map() });
     await sql('DROP DATABASE v; DROP DATABASE h');
@@ -191,7 +191,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
   test('a table without a key that is too large for one snapshot is reported, and verify compares it', async () => {
     await sql(`CREATE DATABASE k; CREATE TABLE k.bag (n INT, v TEXT); CREATE TABLE k.keyed (n INT PRIMARY KEY, v TEXT);
       INSERT INTO k.bag ${numbers(200_000)} SELECT n, 'x' FROM s; INSERT INTO k.keyed SELECT * FROM k.bag`);
-    await cluster.converged(120_000);
+    await cluster.converged();
     await cluster.cli(['config', 'set', 'check.max_snapshot_ms=100']);
     const why = 'it has no usable primary key, and is too large to be read in one snapshot';
     await cluster.untilCheck(
@@ -216,11 +216,13 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
       const { pass } = JSON.parse(await cluster.checkStateAt((await cluster.master()).rpc));
       return pass?.position ? pass.beganAt : null;
     };
-    const beganAt = new Date(await eventually('a position within the table', 240_000, position)).toISOString();
+    const beganAt = new Date(
+      await eventually('a position within the table', position, { limitMs: 240_000 }),
+    ).toISOString();
     const { epoch, master } = await cluster.status();
     await cluster.killNode(master as number);
-    await eventually('a failover', 60_000, async () => (await cluster.status()).epoch > epoch);
-    await cluster.healthy(120_000);
+    await eventually('a failover', async () => (await cluster.status()).epoch > epoch);
+    await cluster.healthy();
     await cluster.cli(['config', 'set', 'check.max_cpu_percent=50']);
     const { lastPass } = await cluster.untilCheck(
       'the end of that pass',

@@ -49,7 +49,7 @@ describe.runIf(FULL)('a node that cannot read a table', { timeout: 600_000 }, ()
     await whileStopped(first, () => {});
     await cluster.converged();
     expect((await cluster.nextPass()).lastPass).toMatchObject({ tables: 1, skippedCount: 3 });
-    await eventually('the reason', 30_000, async () => (await cluster.cli(['status'])).includes('reprovision is off'));
+    await eventually('the reason', async () => (await cluster.cli(['status'])).includes('reprovision is off'));
     await cluster.cli(['switchover', '--timeout', '60']);
     expect((await cluster.master()).id).toBe(second);
     await cluster.cli(['config', 'set', 'recovery.reprovision=auto']);

@@ -20,7 +20,6 @@ const FIRST_SEED = Number(process.env['PHXSQL_SCHEMA_SEED'] ?? 1);
 const SCHEMAS = Number(process.env['PHXSQL_SCHEMAS'] ?? count(20, 3));
 /** At full load, `verify` would leave little of two cores to the workload. */
 const VERIFY_LOAD = 15;
-const CONVERGE_MS_MAX = 180_000;
 const TEST_MS_MAX = 1_800_000;
 
 let cluster: TestCluster;
@@ -57,7 +56,7 @@ async function runWithFaults(schemas: readonly Schema[], random: Prng): Promise<
     const fault = faults[(stretch + shift) % faults.length];
     // The workload's sessions do not survive a change of master, so they begin after it.
     if (fault === 'switchover') await cluster.cli(['switchover', '--timeout', '120']);
-    await cluster.converged(CONVERGE_MS_MAX);
+    await cluster.converged();
     const master = (await cluster.master()).id;
     const replica = String(random.pick(await cluster.replicas()).id);
     const write = async (): Promise<void> => {
@@ -71,7 +70,7 @@ async function runWithFaults(schemas: readonly Schema[], random: Prng): Promise<
       fault === 'restart' && cluster.cli(['node', 'restart', replica]),
       fault === 're-clone' && cluster.cli(['repair', replica, '--from', String(master)]),
     ]);
-    await cluster.converged(CONVERGE_MS_MAX);
+    await cluster.converged();
   }
   return rows;
 }
@@ -138,7 +137,7 @@ test.each(rounds)(
     expect((await whileComparing(runWithFaults(schemas, random))) / schemas.length).toBeGreaterThan(200);
     const changes = [];
     for (const schema of schemas) changes.push(await prepareChange(schema));
-    await cluster.converged(CONVERGE_MS_MAX);
+    await cluster.converged();
     // The check looks at each warning again every second, which would make its passes take minutes.
     for (const table of await expectTrueWarnings()) {
       await cluster.adminQuery((await cluster.master()).id, `${NO_SIDE_EFFECTS}; ALTER TABLE ${table} FORCE`);

@@ -34,7 +34,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
       writeFileSync(`${config}.plain`, readFileSync(config));
       await run(id, bin);
     }
-    await cluster.converged(180_000);
+    await cluster.converged();
   };
   /** Starts the node anew. An older build would refuse the settings of the check. */
   const run = async (id: number, bin: string, edit = (text: string): string => text): Promise<void> => {
@@ -46,9 +46,8 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
   };
   const sql = async (text: string): Promise<unknown> => cluster.sql((await cluster.master()).rw, text);
   const makeMaster = async (id: number): Promise<void> => {
-    if ((await cluster.converged(180_000)).master !== id)
-      await cluster.cli(['switchover', String(id), '--timeout', '60']);
-    await cluster.converged(180_000);
+    if ((await cluster.converged()).master !== id) await cluster.cli(['switchover', String(id), '--timeout', '60']);
+    await cluster.converged();
   };
 
   for (const commit of [SECOND_RELEASE, FIRST_RELEASE]) {
@@ -62,7 +61,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
         await makeMaster(3);
         for (const id of [1, 2]) {
           await run(id, BIN);
-          await cluster.converged(180_000);
+          await cluster.converged();
         }
         // Under an older master, this build's verify compares the tables, and says what it cannot compare.
         const mixed = await compareNodes(cluster);
@@ -79,7 +78,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
         expect(await cluster.cli(['verify'])).toContain('no difference');
 
         await run(3, BIN);
-        await cluster.converged(180_000);
+        await cluster.converged();
         const upgraded = await cluster.untilCheck('a pass over all', ({ lastPass }) => lastPass?.leftOut.length === 0);
         expect(upgraded.survivesFailover).toBe(false);
         const current = TestCluster.at(cluster.dir, cluster.offset);
@@ -87,7 +86,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
           for (const bin of [older, BIN]) {
             await run(3, bin);
             await sql('INSERT INTO s.t SELECT MAX(id) + 1 FROM s.t');
-            await cluster.converged(180_000);
+            await cluster.converged();
           }
           expect(await current.cli(['status'])).toContain('until you run `phxsql upgrade finalize`');
           await current.cli(['upgrade', 'finalize']);
@@ -114,7 +113,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
     const upgrade = (id: number): Promise<void> =>
       run(id, BIN, (text) => text.replace(/^mysql_install_file = .*$/m, `mysql_install_file = "${file}"`));
     const expectEqual = async (): Promise<void> => {
-      await cluster.converged(180_000);
+      await cluster.converged();
       const versionOf = async (id: number) => (await cluster.adminQuery(id, 'SELECT @@version AS v'))[0]?.['v'];
       const [ofMaster, ...versions] = await Promise.all([(await cluster.master()).id, 1, 2, 3].map(versionOf));
       const others = [1, 2, 3].filter((id) => versions[id - 1] !== ofMaster);
@@ -128,7 +127,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
       `${VERIFIED_TABLES}; CREATE VIEW v.early AS SELECT MD5(w) AS digest, NOT n IN (1, 2) AS odd FROM v.words`,
     );
     await upgrade(3);
-    await cluster.converged(180_000);
+    await cluster.converged();
     await sql(
       `${HARMLESS_OBJECTS}; CREATE VIEW v.later AS SELECT MD5(w) AS digest, SHA1(w) AS other, NOT n IN (1, 2) AS odd FROM v.words;
        CREATE VIEW v.rest AS SELECT id FROM h.t WHERE NOT EXISTS (SELECT 1 FROM h.parts) EXCEPT SELECT t FROM h.child`,
@@ -136,7 +135,7 @@ describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_00
     await expectEqual();
     for (const id of [2, 1]) {
       await upgrade(id);
-      await cluster.converged(180_000);
+      await cluster.converged();
     }
     await expectEqual();
   });

@@ -35,9 +35,9 @@ test('At SIGTERM the master switches over before it stops, and no acknowledged r
     nodes.map(({ rw }) => rw),
   );
   try {
-    await eventually('a write', 30_000, () => writers.ackTimes.length > 0);
+    await eventually('a write', () => writers.ackTimes.length > 0);
     kill(pids.supervisor, 'SIGTERM');
-    await eventually('a new supervisor', 60_000, async () => {
+    await eventually('a new supervisor', async () => {
       return ![null, pids.supervisor].includes((await cluster.node(id)).pids.supervisor);
     });
   } finally {

@@ -41,7 +41,7 @@ describe.runIf(FULL)('nodes change their addresses', () => {
 
   async function expectServiceWithoutClone(): Promise<void> {
     const wanted = existingCluster(cluster.dir).nodes;
-    await eventually('the log has the addresses', 30_000, async () => {
+    await eventually('the log has the addresses', async () => {
       const members = await cluster.cli(['members']);
       return wanted.every(({ host, rpc }) => members.includes(`${host}:${rpc}`));
     });
@@ -80,9 +80,7 @@ describe.runIf(FULL)('nodes change their addresses', () => {
     await cluster.cli(['cluster', 'stop']);
     for (const id of NODES) move(id, { host: `127.0.2.${id}` }, [id]);
     await cluster.refused('cluster', 'start', '--detach', '--timeout', '1');
-    await eventually('all answer', 60_000, async () =>
-      (await cluster.status()).nodes.every(({ reachable }) => reachable),
-    );
+    await eventually('all answer', async () => (await cluster.status()).nodes.every(({ reachable }) => reachable));
     for (const said of [await cluster.refused('status'), await cluster.refused('doctor'), await askOn(1, 'doctor')]) {
       expect(said).toContain('Node 1 has moved to 127.0.2.1:');
       expect(said).toContain('List the present address of every node');

@@ -29,8 +29,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
     rmSync(home, { recursive: true, force: true });
   });
 
-  const equal = () =>
-    eventually('equal checksums', 60_000, async () => new Set(await cluster!.checksums('shop')).size === 1);
+  const equal = () => eventually('equal checksums', async () => new Set(await cluster!.checksums('shop')).size === 1);
 
   const adopt = async (): Promise<string> => {
     const offset = TestCluster.nextOffset();
@@ -134,7 +133,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
     for (const id of [2, 3]) {
       await cluster!.cli(['member', 'add', '--timeout', '150']);
       await cluster!.converged();
-      const [row] = await eventually(`the rows of node ${id}`, 60_000, () =>
+      const [row] = await eventually(`the rows of node ${id}`, () =>
         cluster!.adminQuery<{ n: number }>(id, 'SELECT COUNT(*) AS n FROM shop.t'),
       );
       expect(row?.n).toBe(ROWS + 1);
@@ -145,9 +144,9 @@ describe('an existing server becomes node 1 of a cluster', () => {
     await cluster!.converged();
     // The cluster survives the loss of the adopted server.
     await cluster!.killNode(1);
-    const master = await cluster!.master(60_000);
+    const master = await cluster!.master();
     await cluster!.sql(master.rw, 'INSERT INTO shop.t VALUES (-1, ?)', ['after it']);
-    await eventually('the event has its state', 30_000, async () => {
+    await eventually('the event has its state', async () => {
       const [event] = await cluster!.adminQuery<{ status: string }>(
         master.id,
         "SELECT STATUS AS status FROM information_schema.EVENTS WHERE EVENT_NAME = 'off'",

@@ -45,9 +45,9 @@ test("a reader's lock and a long transaction do not restart the applier", async 
   await run(`BEGIN; UPDATE waits.t SET id = -2 WHERE id = 2; DELETE FROM waits.t WHERE id = 3;
     ${filling('waits.t', 100, FULL ? 200_000 : 1000)}; COMMIT`);
   const waitedFor = (ms: number) => async () => (await workersOf(id)).some(({ ageMs }) => ageMs > ms);
-  await eventually('the applier waits for the reader', 60_000, waitedFor(500));
+  await eventually('the applier waits for the reader', waitedFor(500));
   await run("INSERT INTO waits.t VALUES (4, 'd'); INSERT INTO waits.t VALUES (5, 'z')");
-  await eventually('the agent has had time to look', 60_000, waitedFor(3000));
+  await eventually('the agent has had time to look', waitedFor(3000));
   await reader.query('COMMIT');
   reader.destroy();
   await cluster.converged();
@@ -64,7 +64,7 @@ test('a replica gets through a backlog of deadlocks, and then has all its worker
   }
   expect(new Set(await cluster.checksums('cycles')).size).toBe(1);
   for (const { id } of await cluster.replicas()) {
-    await eventually('all workers run', 90_000, async () => (await workersOf(id)).length === 16);
+    await eventually('all workers run', async () => (await workersOf(id)).length === 16);
   }
   expect(await rescuesOf(cluster)).toEqual([]);
 });

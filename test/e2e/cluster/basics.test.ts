@@ -3,7 +3,7 @@ import { BUSY_MS_MAX } from '../../../agent/mysqld/mysqld-watch.ts';
 import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { BALANCER, describeSessionList } from './session-list.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
 
@@ -66,7 +66,7 @@ describe('a running cluster', () => {
       const ask = (path: string) => fetch(`http://${http.host}:${http.port}${path}`);
       const code = async (path: string) => (await ask(path)).status;
       const isMaster = id === status.master;
-      await eventually(`node ${id} to know`, 20_000, async () => (await code('/ready')) === 200);
+      await eventually(`node ${id} to know`, async () => (await code('/ready')) === 200);
       expect([await code('/primary'), await code('/replica?lag=1m')]).toEqual(isMaster ? [200, 503] : [503, 200]);
       expect(await (await ask('/cluster')).json()).toMatchObject({ scope: status.cluster, master: status.master });
       const metrics = await (await ask('/metrics')).text();
@@ -176,7 +176,7 @@ describe('a running cluster', () => {
     // The statement never returns, because its binlog event waits for an ack that no node may send. The agent must
     // resolve that.
     connection.query('REPAIR TABLE t').catch(() => {});
-    await eventually('the replica was restarted', 30_000, async () => {
+    await eventually('the replica was restarted', async () => {
       const now = await cluster.node(replica.id);
       return now.pids.mysqld !== replica.pids.mysqld && now.state === 'slave';
     });
@@ -197,7 +197,7 @@ describe('a running cluster', () => {
     for (const node of followers) kill(node.pids.binlogsvr, 'SIGSTOP');
     try {
       connection.query("CREATE USER waits@'%' IDENTIFIED BY 'w'").catch(() => {});
-      await eventually('the statement waits', 5000, async () => {
+      await eventually('the statement waits', async () => {
         const [rows] = await admin.query(
           "SELECT 1 FROM performance_schema.processlist WHERE state LIKE 'Waiting for semi-sync%'",
         );
@@ -209,7 +209,7 @@ describe('a running cluster', () => {
       admin.destroy();
     }
     const killedAt = Date.now();
-    await eventually('writes go on', 30_000, async () => {
+    await eventually('writes go on', async () => {
       await cluster.sql(followers[0]!.rw, 'CREATE DATABASE IF NOT EXISTS after13');
       return true;
     });
@@ -233,7 +233,7 @@ describe('a running cluster', () => {
       'SET PERSIST_ONLY rpl_semi_sync_source_enabled=OFF; SET PERSIST_ONLY sync_binlog=0; SET PERSIST_ONLY super_read_only=OFF',
     );
     kill(master.pids.mysqld);
-    await eventually('failover', 20_000, async () => (await cluster.status()).epoch > before.epoch);
+    await promisedWithin(FAILOVER_MS, 'failover', async () => (await cluster.status()).epoch > before.epoch);
     const after = await cluster.converged();
     const back = after.nodes.find((node) => node.id === master.id)!;
     const [values] = await cluster.adminQuery(

@@ -11,7 +11,7 @@ import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 
 const SEEDS = 20;
 /** Enough that one group of commits can fill a block, however slow the machine is. */
@@ -48,7 +48,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     let stopped = false;
     const session = async (): Promise<void> => {
       while (!stopped) {
-        const connection = await eventually('a connection', 60_000, () => cluster.connect(at));
+        const connection = await eventually('a connection', () => cluster.connect(at));
         connection.on('error', () => {});
         try {
           while (!stopped) {
@@ -72,15 +72,17 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
   const executedAt = async (id: number) =>
     GtidSet.parse(String((await one(id, 'SELECT @@GLOBAL.gtid_executed AS g'))['g']));
   const hasOpenHoles = (id: number) =>
-    eventually(`node ${id} has the hole of a batch`, 60_000, async () => !batchHoles(await executedAt(id)).isEmpty, 5);
+    eventually(`node ${id} has the hole of a batch`, async () => !batchHoles(await executedAt(id)).isEmpty, {
+      everyMs: 5,
+    });
   const logOf = (id: number, name: string) => readFileSync(join(cluster.nodeDir(id), 'log', name), 'utf8');
 
   /** Ends the load. Every node must then have the same rows, each once, and list the same GTIDs without holes. */
   async function allEqual(): Promise<void> {
     await stopLoad();
-    const { gtid, nodes } = await cluster.converged(120_000);
+    const { gtid, nodes } = await cluster.converged();
     for (const { id } of nodes) {
-      await eventually(`node ${id} lists all of ${gtid}`, 10_000, async () => String(await executedAt(id)) === gtid);
+      await eventually(`node ${id} lists all of ${gtid}`, async () => String(await executedAt(id)) === gtid);
       const rows = await one(id, ROWS);
       expect(rows['count']).toBe(rows['different']);
     }
@@ -118,7 +120,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
       // What arrives as a backlog is batched at any rate of commits.
       kill(replica.pids.binlogsvr, 'SIGSTOP');
       try {
-        await eventually('more commits', 60_000, () => inserted > from + 300);
+        await eventually('more commits', () => inserted > from + 300);
         await session.query(sql);
       } finally {
         kill(replica.pids.binlogsvr, 'SIGCONT');
@@ -134,7 +136,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
   test('apply nothing twice when mysqld reconnects by itself while gtid_executed has holes', async () => {
     await withHolesOpen(async () => {
       kill(replica.pids.binlogsvr);
-      await eventually('the dump server knows the holes', 30_000, () =>
+      await eventually('the dump server knows the holes', () =>
         logOf(replica.id, 'binlogsvr.log').includes('holds these transactions from a batch'),
       );
     });
@@ -147,7 +149,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
       const closings = () => logOf(replica.id, 'agent.log').split('closed holes in gtid_executed').length;
       const before = closings();
       await withHolesOpen(() => kill(replica.pids[who]));
-      await eventually('the holes are closed before the attach', 60_000, () => closings() > before);
+      await eventually('the holes are closed before the attach', () => closings() > before);
       await allEqual();
     },
   );
@@ -156,7 +158,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     startLoad(replica.rw);
     await hasOpenHoles(replica.id);
     await cluster.killMysqld(master.id);
-    const next = await eventually('another master', 30_000, async () => {
+    const next = await promisedWithin(FAILOVER_MS, 'another master', async () => {
       const found = await cluster.master();
       return found.id !== master.id && found;
     });
@@ -189,7 +191,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
       if (read['server'] !== masterId) atReplicas += 1;
     }
     expect(atReplicas).toBeGreaterThan(0);
-    await eventually('the dump server hears of the readers', 30_000, async () => {
+    await eventually('the dump server hears of the readers', async () => {
       const { g } = await first(writer, 'SELECT @@GLOBAL.gtid_executed AS g');
       await reader.query(`SELECT WAIT_FOR_EXECUTED_GTID_SET('${g}', 30)`);
       return (await cluster.agentReportAt(replica.rpc))?.readersWait;
@@ -231,7 +233,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
           `START REPLICA USER = 'phxsql_repl' PASSWORD = '${password}'`,
         );
         const all = await executedAt(master.id);
-        await eventually(`round ${round}: the outside replica lists every GTID`, 60_000, async () =>
+        await eventually(`round ${round}: the outside replica lists every GTID`, async () =>
           all.isSubsetOf(await executed()),
         );
         expect(await outside.query(ROWS), `round ${round}`).toEqual([await one(master.id, ROWS)]);
@@ -292,7 +294,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     await hasOpenHoles(replica.id);
     const from = await executedAt(master.id);
     await cluster.sql(master.rw, "UPDATE b.keyed SET v = 'gone' WHERE id = 7");
-    const reason = await eventually('the node gives up its data', 60_000, () =>
+    const reason = await eventually('the node gives up its data', () =>
       /cannot be applied to this node's data: applier error 1032 in transaction ([\w:-]+)/.exec(
         logOf(replica.id, 'agent.log'),
       ),

@@ -47,7 +47,7 @@ describe.runIf(FULL)('a node whose mysqld does not start', { timeout: 240_000 },
   const starts = (): number => logged('"starting mysqld"');
   const refusals = (): number => logged('"reclone: not yet"');
   const says = (reason: RegExp): Promise<string> =>
-    eventually(`the status says ${reason}`, 120_000, async () => {
+    eventually(`the status says ${reason}`, async () => {
       const node = await cluster.node(id);
       if (reason.test(node.reason)) return node.reason;
       throw new Error(node.reason);
@@ -64,12 +64,11 @@ describe.runIf(FULL)('a node whose mysqld does not start', { timeout: 240_000 },
     const before = starts();
     await eventually(
       'four more starts',
-      120_000,
       async () => {
         reasons.add((await cluster.node(id)).reason);
         return starts() >= before + 4;
       },
-      200,
+      { everyMs: 200 },
     );
     expect([...reasons].filter((reason) => !/mysqld\.pid.*the data is kept/.test(reason))).toEqual([]);
     expect(await cloneEvents()).toEqual([]);
@@ -88,7 +87,7 @@ describe.runIf(FULL)('a node whose mysqld does not start', { timeout: 240_000 },
 
     // The node looks at its situation again every two seconds, and comes to the same result.
     const before = refusals();
-    await eventually('two more looks', 60_000, () => refusals() >= before + 2);
+    await eventually('two more looks', () => refusals() >= before + 2);
     const status = await cluster.cli(['status', '--timeout', '10']);
     expect(status).toMatch(CAUSE);
     expect(status).toContain('has stopped cloning');

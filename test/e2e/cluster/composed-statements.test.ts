@@ -21,7 +21,7 @@ test('drawn names, values and session settings give the same bytes on the master
     using session = await OddSession.open(master.rw.port, seed);
     await composeAll(session, `odd${seed}x`);
   }
-  await cluster.converged(120_000);
+  await cluster.converged();
   expect(await rescuesOf(cluster)).toEqual([]);
   const expected = await withNode(cluster, master.id, (query) => storedBytes(query, 'odd'));
   expect(expected.size).toBeGreaterThan(50 * seeds);
@@ -33,7 +33,7 @@ test('drawn names, values and session settings give the same bytes on the master
   // The next master alters each event to set its state.
   await cluster.cli(['switchover', String(replica!.id), '--yes']);
   const unset = "SELECT EVENT_NAME FROM information_schema.EVENTS WHERE STATUS <> 'DISABLED'";
-  await expect.poll(() => cluster.adminQuery(replica!.id, unset), { timeout: 60_000, interval: 500 }).toEqual([]);
+  await expect.poll(() => cluster.adminQuery(replica!.id, unset), { interval: 500 }).toEqual([]);
   expect(differing(await withNode(cluster, replica!.id, (query) => storedBytes(query, 'odd')))).toEqual([]);
 });
 

@@ -45,10 +45,10 @@ describe.runIf(FULL)('[split] consistency in a cluster with two workers on each 
       stopped: () => stopped,
     });
     try {
-      await eventually('the first half of the operations', 80_000, () => answered >= OPERATIONS / 2);
+      await eventually('the first half of the operations', () => answered >= OPERATIONS / 2);
       await midway();
       const goal = answered + OPERATIONS / 2;
-      await eventually('the second half of the operations', 80_000, () => answered >= goal);
+      await eventually('the second half of the operations', () => answered >= goal);
     } finally {
       stopped = true;
       await Promise.all(clients);

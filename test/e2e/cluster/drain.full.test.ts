@@ -11,7 +11,7 @@ import { allPids } from '../../../node/pids/pids-file.ts';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { BIN, type HostPort, kill, TestCluster } from '../../support/cluster.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';
 
 let cluster: TestCluster;
@@ -26,9 +26,9 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.destroy());
 beforeEach(async () => {
-  const { nodes } = await cluster.converged(120_000);
+  const { nodes } = await cluster.converged();
   // Proxy workers that the previous test killed or froze may still be restarting.
-  await eventually('every proxy', 60_000, () => Promise.all(nodes.map(({ rw }) => cluster.sql(rw, 'SELECT 1'))));
+  await eventually('every proxy', () => Promise.all(nodes.map(({ rw }) => cluster.sql(rw, 'SELECT 1'))));
   master = await cluster.master();
   [successor, third] = (await cluster.replicas()) as [NodeState, NodeState];
 });
@@ -97,7 +97,7 @@ describe('a planned change of master', () => {
     const direct = await begin(master.mysql);
     const result = await switchoverWith(() => direct.query('DO SLEEP(2); COMMIT'));
     expect(result).toMatchObject({ result: 'done', drain: { ended: [] } });
-    const { facts } = await eventually('the record', 30_000, async () =>
+    const { facts } = await eventually('the record', async () =>
       (await readJournal(cluster.nodeDir(master.id), 0, 1000)).find(
         (entry) => entry.facts['state'] === 'resumed' && entry.facts['epoch'] === result.epoch,
       ),
@@ -113,7 +113,7 @@ describe('a planned change of master', () => {
       const connection = await connect(third.rw);
       connection.query('ALTER TABLE t FORCE').catch(() => {});
       const sql = `SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = ${connection.threadId} AND TIME > 1`;
-      await eventually('a long ALTER', 30_000, async () => (await cluster.sql(third.rw, sql)).length > 0);
+      await eventually('a long ALTER', async () => (await cluster.sql(third.rw, sql)).length > 0);
       return `session ${connection.threadId} of root from ${addressOf(connection)}, running ALTER TABLE for`;
     };
     const session = await alter();
@@ -129,7 +129,7 @@ describe('a planned change of master', () => {
   test('interrupts no transaction when the master gets SIGTERM', async () => {
     await using transactions = await Transactions.start(cluster, [successor.rw, third.rw]);
     kill(master.pids.supervisor, 'SIGTERM');
-    await eventually('the end of the node', 60_000, () => !cluster.owns(master.pids.supervisor ?? 0));
+    await promisedWithin(60_000, 'the end of the node', () => !cluster.owns(master.pids.supervisor ?? 0));
     await transactions.allCommit();
     expect(transactions.interrupted).toEqual([]);
   });
@@ -170,9 +170,9 @@ describe('a failure during the drain', () => {
     const pids = what === 'node' ? allPids(master.pids) : [master.pids.mysqld];
     await switchoverWith(() => pids.map((pid) => kill(pid)));
     await expect(open.commit()).rejects.toThrow();
-    await eventually('a master without the row', 50_000, async () => !(await hasLastRow()));
+    await eventually('a master without the row', async () => !(await hasLastRow()));
     await (await begin(third.rw)).commit();
-    await cluster.converged(120_000);
+    await cluster.converged();
     expect(new Set(await cluster.checksums('d')).size).toBe(1);
   });
 });

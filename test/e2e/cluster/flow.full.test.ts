@@ -24,8 +24,8 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
 
   const replicasOf = ({ nodes, master }: ClusterStatus) => nodes.filter(({ id }) => id !== master);
   /** Waits until `holds` returns true for the status. */
-  const flowThat = (what: string, timeoutMs: number, holds: (flow: NonNullable<ClusterStatus['flow']>) => boolean) =>
-    eventually(what, timeoutMs, async () => {
+  const flowThat = (what: string, holds: (flow: NonNullable<ClusterStatus['flow']>) => boolean) =>
+    eventually(what, async () => {
       const { flow } = await cluster.status();
       if (flow !== null && holds(flow)) return flow;
       throw new Error(JSON.stringify(flow));
@@ -33,7 +33,7 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
 
   test('status says who could take over, and how soon', async () => {
     await cluster.healthy();
-    const flow = await flowThat('a prediction', 20_000, ({ predictedFailoverMs }) => predictedFailoverMs !== null);
+    const flow = await flowThat('a prediction', ({ predictedFailoverMs }) => predictedFailoverMs !== null);
     expect(flow).toMatchObject({ delayMs: 0, candidate: expect.any(Number) });
     expect(flow.predictedFailoverMs).toBeGreaterThan(3_000);
     expect(flow.predictedFailoverMs).toBeLessThan(8_000);
@@ -46,7 +46,7 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
       await writers.firstAckAfter(Date.now(), 10_000);
       using slow = await twoSlowTransactions(cluster);
       slow.finishFirst();
-      const flow = await flowThat('the longest delay', 30_000, ({ delayMs }) => delayMs === 500);
+      const flow = await flowThat('the longest delay', ({ delayMs }) => delayMs === 500);
       expect(flow.candidateLagMs).toBeGreaterThan(1_000);
       const since = writers.ackTimes.length;
       await writers.firstAckAfter(Date.now() + 5_000, 15_000);
@@ -55,7 +55,7 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
       expect(rate).toBeGreaterThan(1);
       expect(rate).toBeLessThan(40);
       slow[Symbol.dispose]();
-      await flowThat('no delay', 30_000, ({ delayMs }) => delayMs === 0);
+      await flowThat('no delay', ({ delayMs }) => delayMs === 0);
     } finally {
       await writers.stop();
     }
@@ -96,13 +96,13 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
        INSERT INTO flow.keyless WITH RECURSIVE s AS (SELECT 1 AS n UNION ALL SELECT n + 1 FROM s WHERE n < ${ROWS})
        SELECT n, CONCAT('row ', n) FROM s`,
     );
-    await eventually('the warning', 90_000, async () => {
+    await eventually('the warning', async () => {
       const { warnings } = await cluster.status();
       return warnings.some((each) => each.includes('flow.keyless'));
     });
-    await cluster.converged(180_000);
+    await cluster.converged();
     await cluster.sql(at, 'DELETE FROM flow.keyless');
-    const flow = await flowThat('a lagging candidate', 60_000, ({ candidateLagMs }) => (candidateLagMs ?? 0) > 0);
+    const flow = await flowThat('a lagging candidate', ({ candidateLagMs }) => (candidateLagMs ?? 0) > 0);
     expect(flow.predictedFailoverMs).toBeNull();
     // The node is kept down, because it has executed the whole DELETE and would be the next master.
     const { managerPid } = cluster;
@@ -110,15 +110,19 @@ describe.runIf(FULL)('the time until another node is master is bounded', { timeo
     onTestFinished(() => kill(managerPid, 'SIGCONT'));
     await cluster.killNode(before.master as number);
     const [other] = replicasOf(before);
-    await eventually('writes go on', 600_000, async () => {
-      await cluster.sql(other!.rw, 'CREATE TABLE IF NOT EXISTS flow.after (id INT PRIMARY KEY)');
-      return true;
-    });
+    await eventually(
+      'writes go on',
+      async () => {
+        await cluster.sql(other!.rw, 'CREATE TABLE IF NOT EXISTS flow.after (id INT PRIMARY KEY)');
+        return true;
+      },
+      { limitMs: 600_000 },
+    );
     expect((await cluster.status()).master).not.toBe(before.master);
     expect(await cluster.sql(other!.rw, 'SELECT a FROM flow.keyless LIMIT 1')).toEqual([]);
     kill(managerPid, 'SIGCONT');
     // Both replicas have scanned the table for each row event at the same time, so the other one is about as far.
-    await cluster.converged(120_000);
+    await cluster.converged();
     expect(new Set(await cluster.checksums('flow')).size).toBe(1);
   });
 });

@@ -10,7 +10,7 @@ test.runIf(FULL)('status shows a running DDL and its progress, on the master and
   await cluster.converged();
   const [replica = master] = await cluster.replicas();
   const shows = (node: number, pattern: RegExp): Promise<boolean> =>
-    eventually(`node ${node} shows ${pattern}`, 60_000, async () => {
+    eventually(`node ${node} shows ${pattern}`, async () => {
       const { reason } = await cluster.node(node);
       if (!pattern.test(reason)) throw new Error(reason);
       return true;

@@ -62,7 +62,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
 
   /** Returns a status in which this node has answered. On a busy machine a request may not reach it. */
   const told = (id: number) =>
-    eventually(`node ${id} in the status`, 60_000, async () => {
+    eventually(`node ${id} in the status`, async () => {
       const node = await cluster.node(id);
       return node.reachable && node;
     });
@@ -117,7 +117,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     const { ro } = await told(id);
     const [own] = await cluster.adminQuery<{ uuid: string }>(id, 'SELECT @@server_uuid AS uuid');
     const [w, n] = ([...writers.acked].at(-1) as string).split(':');
-    await eventually(`node ${id} has a new row`, 20_000, async () => {
+    await eventually(`node ${id} has a new row`, async () => {
       const [read] = await cluster.sql<{ uuid: string; n: number }>(
         ro,
         'SELECT @@server_uuid AS uuid, COUNT(*) AS n FROM members.rows WHERE w = ? AND n = ?',
@@ -132,7 +132,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
   async function servesBackup(id: number): Promise<void> {
     const { ro } = await told(id);
     const acked = [...writers.acked];
-    await eventually(`node ${id} has what was acknowledged`, 20_000, async () => {
+    await eventually(`node ${id} has what was acknowledged`, async () => {
       const { lost } = await writers.check(id);
       return new Set(lost).isDisjointFrom(new Set(acked));
     });
@@ -159,7 +159,6 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     expect(ids(after)).toEqual([1, 2, 3, 4, 5]);
     await eventually(
       'its processes are gone',
-      20_000,
       () => witness.pids.supervisor !== null && !isAlive(witness.pids.supervisor),
     );
   });
@@ -246,7 +245,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     const after = await cluster.converged();
     expect(after.nodes.map(({ id }) => id)).toEqual(before.nodes.map(({ id }) => id));
     for (const { id } of after.nodes) expect(await writers.check(id)).toEqual({ lost: [], invented: [] });
-    await eventually('equal checksums', 60_000, async () => new Set(await cluster.checksums('members')).size === 1);
+    await eventually('equal checksums', async () => new Set(await cluster.checksums('members')).size === 1);
     console.log(`rows acknowledged ${writers.acked.size}`);
   });
 });

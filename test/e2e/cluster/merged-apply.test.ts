@@ -186,5 +186,5 @@ test('one long transaction on the replicas delays no commit, but a second one be
   using slow = await twoSlowTransactions(cluster);
   expect([await delayMs(), await delayMs()]).toEqual([0, 0]);
   slow.finishFirst();
-  await eventually('a delay', 30_000, async () => Boolean(await delayMs()));
+  await eventually('a delay', async () => Boolean(await delayMs()));
 });

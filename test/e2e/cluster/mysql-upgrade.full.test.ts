@@ -43,7 +43,7 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
       'shop.acked',
       30,
     );
-    await eventually('the first backup', 120_000, async () => (await status()).backup?.lastBackupAt);
+    await eventually('the first backup', async () => (await status()).backup?.lastBackupAt);
   }, 900_000);
   afterAll(async () => {
     vi.unstubAllEnvs();
@@ -92,7 +92,7 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
   }
 
   async function untilBackupOf({ version }: MysqlInstall): Promise<void> {
-    await eventually('a backup of the new series', 180_000, async () => {
+    await eventually('a backup of the new series', async () => {
       const { backup } = await status();
       return backup?.lacksSeries === null && backup.lastBackupAt !== null && backup.runningOn === null;
     });
@@ -139,7 +139,7 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
     const [first = 0] = await mastersLast();
     asPackage(newest);
     process.kill((await cluster.node(first)).pids.mysqld!, 'SIGTERM');
-    await eventually('the refusal', 60_000, async () =>
+    await eventually('the refusal', async () =>
       (await cluster.node(first)).reason.includes(`has changed from MySQL 8.4.2 to ${newest.version}`),
     );
     expect(seriesOfFile(join(cluster.nodeDir(first), 'mysql', 'mysql.ibd'))).toBe('8.4');

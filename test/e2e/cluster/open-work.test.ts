@@ -79,7 +79,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.destroy());
 beforeEach(async () => {
   await cluster.sql((await cluster.master()).rw, 'DELETE FROM d.t');
-  await cluster.converged(120_000);
+  await cluster.converged();
   const former = master?.id;
   master = await cluster.master();
   // A former master stays offline for some seconds, and the reads of these tests have to run on the successor.
@@ -130,7 +130,7 @@ const rowCount = async (): Promise<number> => (await cluster.sql(successor.rw, '
 
 function untilWaiters(count: number): Promise<unknown> {
   const sql = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_STATE = 'User lock'";
-  return eventually('the waiters', 30_000, async () => (await cluster.adminQuery(master.id, sql)).length === count);
+  return eventually('the waiters', async () => (await cluster.adminQuery(master.id, sql)).length === count);
 }
 
 test('the drain waits for open work', async () => {
@@ -177,8 +177,8 @@ describe('a named lock', () => {
   test('keeps six workers apart, which count on a second connection', async () => {
     const holder = await open(READ_WRITE, "DO GET_LOCK('job', 0)");
     const work = async (tls: boolean): Promise<void> => {
-      const lock = await eventually('the lock', 120_000, () => open({ port: 'rw', tls }, "DO GET_LOCK('job', 600)"));
-      const second = await eventually('a connection', 120_000, () => connect(READ_WRITE));
+      const lock = await eventually('the lock', () => open({ port: 'rw', tls }, "DO GET_LOCK('job', 600)"));
+      const second = await eventually('a connection', () => connect(READ_WRITE));
       await run(second, `UPDATE counter SET n = ${await run(second, 'SELECT n + 1 FROM counter')}`);
       lock.destroy();
     };
@@ -206,13 +206,12 @@ describe('a named lock', () => {
   });
 });
 
-const mysqldPids = async (): Promise<unknown> =>
-  (await cluster.converged(120_000)).nodes.map(({ pids }) => pids.mysqld);
+const mysqldPids = async (): Promise<unknown> => (await cluster.converged()).nodes.map(({ pids }) => pids.mysqld);
 const logOf = (node: number, name: string): string => readFileSync(`${cluster.nodeDir(node)}/log/${name}.log`, 'utf8');
 
 function untilThreads(where: string, count: number): Promise<unknown> {
   const sql = `SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_USER = 'app' AND ${where}`;
-  return eventually(where, 120_000, async () => (await cluster.adminQuery(master.id, sql)).length === count);
+  return eventually(where, async () => (await cluster.adminQuery(master.id, sql)).length === count);
 }
 
 test('many idle sessions leave before the drain, and keep their state', async () => {

@@ -22,7 +22,7 @@ test.runIf(canUseCgroups() && mayRaisePriority())(
         load.defer(() => reader.destroy());
         reader.query("SELECT /*+ MAX_EXECUTION_TIME(15000) */ BENCHMARK(1e9, SHA2('x', 256))").catch(() => {});
       }
-      await eventually('raised priorities', 30_000, () => proxy.every((pid) => getPriority(pid) < getPriority()));
+      await eventually('raised priorities', () => proxy.every((pid) => getPriority(pid) < getPriority()));
     }
     for (const pid of [supervisor, binlogsvr, agent]) expect(getPriority(pid!)).toBeLessThan(getPriority());
     for (const pid of proxy) expect(getPriority(pid)).toBeGreaterThan(getPriority(agent!));

@@ -4,13 +4,12 @@ import { kill, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Readers } from '../../support/workloads/readers.ts';
 
 const CLIENTS_PER_NODE = 4;
 /** A replica that is lost is noticed within 5 s (proxy/routing/master-view.ts); processes start meanwhile. */
 const ELSEWHERE_MS_MAX = 20_000;
-const BACK_MS_MAX = 120_000;
 const NOBODY_AGREED = 1000;
 
 /**
@@ -40,28 +39,28 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', { timeou
 
   /** A replica that clients read from. */
   async function replica(): Promise<NodeState & { server: number }> {
-    await cluster.healthy(BACK_MS_MAX);
+    await cluster.healthy();
     const [node] = await cluster.replicas();
     const [row] = await cluster.adminQuery<{ id: number }>(node!.id, 'SELECT @@server_id AS id');
     const server = Number(row?.id);
     const now = Date.now();
-    await eventually('clients read from it', BACK_MS_MAX, () => readers.from(server, now).length > 20);
+    await eventually('clients read from it', () => readers.from(server, now).length > 20);
     return { ...node!, server };
   }
 
   /** Checks that every client is served, and none of them by `server`. */
   async function elsewhere(server: number): Promise<void> {
-    await eventually('all clients read elsewhere', ELSEWHERE_MS_MAX, async () => {
+    await promisedWithin(ELSEWHERE_MS_MAX, 'all clients read elsewhere', async () => {
       const since = Date.now();
-      await eventually('everybody was served', ELSEWHERE_MS_MAX, () => readers.allServedSince(since));
+      await promisedWithin(ELSEWHERE_MS_MAX, 'everybody was served', () => readers.allServedSince(since));
       return readers.from(server, since).length === 0;
     });
   }
 
   async function backAgain(node: NodeState & { server: number }): Promise<void> {
-    await cluster.converged(BACK_MS_MAX);
+    await cluster.converged();
     const now = Date.now();
-    await eventually('clients read from it again', BACK_MS_MAX, () => readers.from(node.server, now).length > 20);
+    await eventually('clients read from it again', () => readers.from(node.server, now).length > 20);
   }
 
   test('when a replica freezes, its sessions end and another replica serves its clients', async () => {
@@ -94,9 +93,7 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', { timeou
     const node = await replica();
     const began = Date.now();
     await diverge(cluster, node, NOBODY_AGREED);
-    await eventually('it is cloned', BACK_MS_MAX, async () =>
-      /clones from node/.test((await cluster.node(node.id)).reason),
-    );
+    await eventually('it is cloned', async () => /clones from node/.test((await cluster.node(node.id)).reason));
     await elsewhere(node.server);
     await backAgain(node);
     expect(readers.answers.filter(({ at, seen }) => at > began && seen > 0)).toEqual([]);

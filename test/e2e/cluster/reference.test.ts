@@ -32,10 +32,10 @@ test('pools get no error in a switchover, and return after a crash with one chan
 test('the master measures its data, and its metrics show what each task costs', async () => {
   const { http, rpc } = await cluster.master();
   const dataBytes = async () => (await cluster.agentReportAt(rpc))?.dataBytes;
-  await expect.poll(dataBytes, { timeout: 30_000 }).toBeGreaterThan(countOf('small', 'bigRows') * 100);
+  await expect.poll(dataBytes).toBeGreaterThan(countOf('small', 'bigRows') * 100);
   const metrics = async () => (await fetch(`http://${http.host}:${http.port}/metrics`)).text();
   for (const task of ['probe', 'table_survey', 'unlogged_writes']) {
     const cost = new RegExp(`^phxsql_task_seconds_total\\{task="${task}"\\} [0.]*[1-9]`, 'm');
-    await expect.poll(metrics, { timeout: 30_000 }).toMatch(cost);
+    await expect.poll(metrics).toMatch(cost);
   }
 });

@@ -31,7 +31,6 @@ test.runIf(FULL)('a node without data replays a short log, and clones where the 
   const started = startWithoutData();
   const reader = await eventually(
     'the table is there, and not all of its rows',
-    120_000,
     async () => {
       const connection = await cluster.admin(id);
       connection.on('error', () => {});
@@ -42,9 +41,9 @@ test.runIf(FULL)('a node without data replays a short log, and clones where the 
       if (!locked) connection.destroy();
       return locked && connection;
     },
-    5,
+    { everyMs: 5 },
   );
-  await Promise.all([started, cluster.converged(180_000)]).finally(() => reader.destroy());
+  await Promise.all([started, cluster.converged()]).finally(() => reader.destroy());
   expect(await events()).toMatch(/replaying the log would take about \d+ s more, and cloning about \d+ s.*"cloned"/s);
   expect(new Set(await cluster.checksums('d')).size).toBe(1);
 });

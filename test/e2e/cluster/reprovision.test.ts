@@ -10,7 +10,7 @@ import { kill, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { count, FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 /**
  * The log is purged beyond 1 MiB, and beyond 20 MiB even if a node needs it. Clones are throttled, so that a test
@@ -45,7 +45,7 @@ describe('a node with unusable data recovers by itself', () => {
   const setAside = (id: number): readonly string[] =>
     readdirSync(cluster.nodeDir(id)).filter((name) => name.startsWith('mysql.set-aside-'));
   const equal = async (): Promise<void> => {
-    await cluster.converged(120_000);
+    await cluster.converged();
     expect(new Set(await cluster.checksums('data')).size).toBe(1);
   };
   /** Returns the reasons for all re-clones of this node. */
@@ -53,8 +53,8 @@ describe('a node with unusable data recovers by itself', () => {
     readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8')
       .split('\n')
       .filter((line) => line.includes('"msg":"the re-clone has finished"'));
-  const reason = async (id: number, words: RegExp, timeoutMs = 40_000): Promise<string> =>
-    eventually(`node ${id} says ${words}`, timeoutMs, async () => {
+  const reason = async (id: number, words: RegExp): Promise<string> =>
+    eventually(`node ${id} says ${words}`, async () => {
       const { reason: said, state } = await cluster.node(id);
       if (words.test(said)) return said;
       throw new Error(`${state}: ${said}`);
@@ -124,7 +124,7 @@ describe('a node with unusable data recovers by itself', () => {
       kill(cluster.managerPid, 'SIGSTOP');
       try {
         await cluster.killNode(donor);
-        await eventually('re-cloned', 120_000, () => reasonsOf(node.id).length > before);
+        await eventually('re-cloned', () => reasonsOf(node.id).length > before);
       } finally {
         kill(cluster.managerPid, 'SIGCONT');
       }
@@ -168,7 +168,7 @@ describe('a node with unusable data recovers by itself', () => {
       const known = times();
       writeFileSync(file, text);
       kill(node.pids.supervisor, 'SIGHUP');
-      await eventually('it is read again', 20_000, () => times() > known);
+      await eventually('it is read again', () => times() > known);
     };
     await reload(was.replace('[recovery]\n', '[recovery]\ndiverged_data = "erase"\n'));
     await diverge(cluster, node, 2600);
@@ -189,7 +189,7 @@ describe('a node with unusable data recovers by itself', () => {
         await cluster.sql(rw, 'INSERT INTO data.missed VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
       }
       const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);
-      await eventually('nobody has the log any more that it needs', 60_000, async () => {
+      await eventually('nobody has the log any more that it needs', async () => {
         const purged = await Promise.all(others.map(({ rpc }) => cluster.purgedAt(rpc)));
         return purged.every((set) => !GtidSet.parse(set).isSubsetOf(GtidSet.parse(node.gtidExecuted!)));
       });
@@ -230,7 +230,7 @@ describe('a node with unusable data recovers by itself', () => {
       await cluster.turnCheckOff();
       await tamper(node, statements);
       await cluster.sql(rw, "UPDATE data.t SET v = CONCAT(v, 'x') WHERE id = 5");
-      await eventually('re-cloned', 60_000, () => reasonsOf(node.id).some((text) => words.test(text)));
+      await eventually('re-cloned', () => reasonsOf(node.id).some((text) => words.test(text)));
       await equal();
       await cluster.cli(['config', 'set', 'check.enabled=true']);
     },
@@ -243,7 +243,7 @@ describe('a node with unusable data recovers by itself', () => {
       node.id,
       `CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${other.mysql.port}, SOURCE_USER = 'x', SOURCE_AUTO_POSITION = 1 FOR CHANNEL 'theirs'`,
     );
-    await eventually('the channel is gone', 40_000, async () => {
+    await promisedWithin(40_000, 'the channel is gone', async () => {
       const rows = await cluster.adminQuery(
         node.id,
         'SELECT CHANNEL_NAME AS c FROM performance_schema.replication_connection_status',
@@ -272,11 +272,11 @@ describe('a node with unusable data recovers by itself', () => {
       for (const pid of allPids(other.pids)) kill(pid, 'SIGSTOP');
       await diverge(cluster, node, 4000);
       const cloning = new RegExp(`"donor":${master},.*"msg":"cloning"`);
-      await eventually('it clones from the master', 90_000, () => cloning.test(said()));
+      await eventually('it clones from the master', () => cloning.test(said()));
       const port = await withoutBinlogsvr(node);
       onTestFinished(() => port.free());
       writer.query("UPDATE data.t SET v = CONCAT(v, 'x') WHERE id = 6").catch(() => {});
-      await eventually('the copy is given up', 120_000, () => said().includes('the clone made no progress for 15 s'));
+      await eventually('the copy is given up', () => said().includes('the clone made no progress for 15 s'));
       port.free();
       thaw();
       writer.destroy();
@@ -318,7 +318,7 @@ describe('a node with unusable data recovers by itself', () => {
         await cluster.sql(rw, 'INSERT INTO data.t VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
       }
       await cluster.converged();
-      await eventually('the start of the log is purged everywhere', 60_000, async () => {
+      await eventually('the start of the log is purged everywhere', async () => {
         const purged = await Promise.all((await cluster.status()).nodes.map(({ rpc }) => cluster.purgedAt(rpc)));
         return purged.every((set) => set !== '');
       });
@@ -330,10 +330,10 @@ describe('a node with unusable data recovers by itself', () => {
       } finally {
         kill(cluster.managerPid, 'SIGCONT');
       }
-      await reason(node.id, /clones from node/, 60_000);
+      await reason(node.id, /clones from node/);
       await equal();
       expect(await cluster.adminQuery(node.id, 'SELECT COUNT(*) AS n FROM data.t')).toEqual([{ n: 18 }]);
-      await eventually('nothing is left to say of it', 10_000, async () => (await cluster.node(node.id)).reason === '');
+      await eventually('nothing is left to say of it', async () => (await cluster.node(node.id)).reason === '');
     },
   );
 });
@@ -347,7 +347,7 @@ async function withoutBinlogsvr({ pids, rpc }: NodeState): Promise<{ free: () =>
   kill(pids.supervisor, 'SIGSTOP');
   try {
     kill(pids.binlogsvr);
-    await eventually('its port is free', 10_000, async () => {
+    await eventually('its port is free', async () => {
       other.listen(rpc.port, rpc.host);
       await once(other, 'listening');
       return true;

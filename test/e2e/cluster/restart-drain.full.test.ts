@@ -12,7 +12,7 @@ import type { NodeState } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 type Address = NodeState['rw'];
 
@@ -80,7 +80,11 @@ describe.runIf(FULL)('a restart with clients', () => {
     const { id, rpc } = nodes.find(({ mysql }) => mysql.port === port)!;
     await reader.query('START TRANSACTION READ ONLY');
     const applied = apply(id);
-    await eventually('the agent to stop', 60_000, async () => (await cluster.agentReportAt(rpc))?.stopping === true);
+    await promisedWithin(
+      60_000,
+      'the agent to stop',
+      async () => (await cluster.agentReportAt(rpc))?.stopping === true,
+    );
     // Together these take longer than a proxy keeps the sessions of a replica that has merely become unhealthy.
     await reader.query('SELECT SLEEP(0.5)');
     const read = reader.query('SELECT SLEEP(2.8); COMMIT');
@@ -123,7 +127,7 @@ describe.runIf(FULL)('a restart with clients', () => {
       await each.query('INSERT INTO s.t VALUES (?)', [100 + i]);
     }
     kill(pids.supervisor, 'SIGTERM');
-    await eventually('closed ports', 30_000, async () => (await refuses(rw)) && (await refuses(split!)));
+    await promisedWithin(30_000, 'closed ports', async () => (await refuses(rw)) && (await refuses(split!)));
     const ready = await fetch(`http://${http.host}:${http.port}/ready`);
     expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining('the node is stopping')]);
     for (const each of short) {
@@ -132,7 +136,6 @@ describe.runIf(FULL)('a restart with clients', () => {
     }
     await eventually(
       'a new supervisor',
-      60_000,
       async () => ![null, pids.supervisor].includes((await cluster.node(id)).pids.supervisor),
     );
     await expect(endless.query('COMMIT')).rejects.toThrow();

@@ -42,7 +42,7 @@ afterAll(() => cluster?.destroy());
 
 /** Returns by how many the log's transactions exceed the commits of the replica that gets backlogs. */
 async function savedCommits(): Promise<number> {
-  const { gtid } = await cluster.converged(180_000);
+  const { gtid } = await cluster.converged();
   const [replica] = await cluster.replicas();
   const [row] = await cluster.adminQuery<{ Value: string }>(replica!.id, "SHOW GLOBAL STATUS LIKE 'Com_commit'");
   return GtidSet.parse(gtid).count() - Number(row?.Value);

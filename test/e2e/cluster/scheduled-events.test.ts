@@ -19,7 +19,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.destroy());
 
 const now = (): number => Math.floor(Date.now() / 1000);
-const until = (second: number): Promise<unknown> => eventually('that second', 120_000, () => now() >= second);
+const until = (second: number): Promise<unknown> => eventually('that second', () => now() >= second);
 const sql = async <T>(text: string): Promise<T[]> => await cluster.sql<T>((await cluster.master()).rw, text);
 
 /** Creates daily events, of which half are due for the first time, and returns when each is due. */
@@ -55,7 +55,7 @@ async function expectOnceOrNamed(
 ): Promise<void> {
   await until(Math.max(...dueTimes.values()));
   const { epoch } = await cluster.status();
-  await eventually('all events have run or are named', 60_000, async () => {
+  await eventually('all events have run or are named', async () => {
     expect(await sql(`SELECT epoch, state FROM ${LAST_RECORD}`)).toEqual([{ epoch, state: 'running' }]);
     const doubtful = await named('doubtful');
     const runs = (await sql<{ name: string }>(`SELECT name FROM ${schema}.runs`)).map(({ name }) => name);
@@ -77,7 +77,7 @@ async function slowSwitchover(schema: string, isUndone: boolean): Promise<number
   await client.query(`BEGIN; INSERT INTO ${schema}.runs (name) VALUES ('the client')`);
   const switchover = ['switchover', String(successor!.id), '--drain', '30s', '--timeout', '60', '--json'];
   const switching = isUndone ? cluster.refused(...switchover) : cluster.cli(switchover);
-  const stoppedAt = await eventually('the scheduler has stopped', 60_000, async () => {
+  const stoppedAt = await eventually('the scheduler has stopped', async () => {
     const stopped = `SELECT since FROM ${LAST_RECORD} WHERE state = 'stopped'`;
     return (await cluster.adminQuery<{ since: number }>(master.id, stopped))[0]?.since;
   });
@@ -113,7 +113,7 @@ test('they run on the master if the switchover is undone', async () => {
 
 test.runIf(FULL)('a switchover may come while the last one is still enabling the events', async () => {
   const dueTimes = await createEvents('twice');
-  for (let i = 0; i < 2; i += 1) await eventually('a switchover', 60_000, () => cluster.cli(['switchover']));
+  for (let i = 0; i < 2; i += 1) await eventually('a switchover', () => cluster.cli(['switchover']));
   await expectOnceOrNamed('twice', dueTimes, now());
 });
 
@@ -122,7 +122,7 @@ test('after a crash, they run or are named', async () => {
   const { master, epoch } = await cluster.status();
   await until(Math.min(...dueTimes.values()) + 1);
   await cluster.killNode(master as number);
-  const since = await eventually('the next scheduler', 60_000, async () => {
+  const since = await eventually('the next scheduler', async () => {
     const [row] = await sql<{ since: number }>(`SELECT since FROM ${LAST_RECORD} WHERE epoch > ${epoch}`);
     return row?.since;
   });

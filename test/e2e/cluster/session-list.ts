@@ -95,13 +95,10 @@ export function describeSessionList(clusterOf: () => TestCluster): void {
       const update = 'UPDATE t SET v = SHA2(?, 256) WHERE id = 1';
       const waits = [writer.connection.query(update, ['hunter2']), prepared.connection.execute(update, ['hunter2'])];
       const blocker = `held by session ${holder.connection.threadId} (listed@127.0.0.1)`;
-      await eventually(
-        'the note on the lock',
-        30_000,
-        async () => JSON.stringify(await cluster.status()).includes(blocker),
-        200,
-      );
-      await eventually('a read on a replica', 30_000, async () => {
+      await eventually('the note on the lock', async () => JSON.stringify(await cluster.status()).includes(blocker), {
+        everyMs: 200,
+      });
+      await eventually('a read on a replica', async () => {
         const [rows] = await reader.connection.query('/*phxsql:slave*/ SELECT 1 FROM DUAL WHERE @@super_read_only');
         return (rows as unknown[]).length > 0;
       });

@@ -8,7 +8,7 @@ import { type Ports, withSequelize } from '../../../examples/sequelize.ts';
 import { withTypeOrm } from '../../../examples/typeorm.ts';
 import { type HostPort, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { count, FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 
 const run = promisify(execFile);
 const ROOT_PASSWORD = 'test root password';
@@ -94,7 +94,7 @@ describe('the statement-aware port of a cluster', () => {
       } finally {
         holder.destroy();
       }
-      await eventually('the replica to be read from again', 30_000, async () => (await readAt(connection)) === local);
+      await eventually('the replica to be read from again', async () => (await readAt(connection)) === local);
       await connection.end();
     });
 
@@ -115,7 +115,7 @@ describe('the statement-aware port of a cluster', () => {
       await cluster.killMysqld(master!);
       for (const error of await Promise.all(heard))
         expect(error.message).toMatch(/phxsql: session closed|closed state|lost/);
-      const next = await eventually('another master', 30_000, async () => {
+      const next = await promisedWithin(FAILOVER_MS, 'another master', async () => {
         const status = await cluster.status();
         return status.master !== null && status.epoch > 0 && status.master !== master && status.master;
       });
@@ -134,7 +134,7 @@ describe('the statement-aware port of a cluster', () => {
         { id: 301, v: 2 },
       ]);
       for (const connection of [calm, prepared]) await connection!.end();
-      await cluster.healthy(120_000);
+      await cluster.healthy();
     });
 
     it('no acknowledged write is lost and none runs twice over failovers', async () => {
@@ -166,11 +166,11 @@ describe('the statement-aware port of a cluster', () => {
       const writers = [1, 2, 3].map(write);
       for (let i = 0; i < 2; i += 1) {
         const before = acknowledged.length;
-        await eventually('writes', 60_000, () => acknowledged.length > before + 50);
+        await eventually('writes', () => acknowledged.length > before + 50);
         const { master } = await cluster.status();
         if (i === 0) await cluster.killMysqld(master!);
         else await cluster.cli(['switchover']);
-        await cluster.healthy(120_000);
+        await cluster.healthy();
       }
       stop = true;
       await Promise.all(writers);
@@ -193,7 +193,7 @@ describe('the statement-aware port of a cluster', () => {
       ];
       await runToEnd('sysbench', args('oltp_read_write', rw.port, 'prepare', 'disable'), 120_000);
       // The replica that serves the reads must have the last row that was written.
-      await eventually('the tables at the replicas', 60_000, async () => {
+      await eventually('the tables at the replicas', async () => {
         const reader = await cluster.connect(ro, 'd');
         const [[row]] = await reader.query<RowDataPacket[]>('SELECT COUNT(*) AS n FROM sbtest2').catch(() => [[]]);
         reader.destroy();

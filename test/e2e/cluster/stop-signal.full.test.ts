@@ -19,7 +19,7 @@ describe.runIf(FULL)('SIGTERM to the supervisor of the master', () => {
   async function stopMaster(): Promise<number> {
     const { id, pids } = await cluster.master();
     kill(pids.supervisor, 'SIGTERM');
-    await eventually('a new supervisor', 60_000, async () => {
+    await eventually('a new supervisor', async () => {
       const { supervisor } = (await cluster.node(id)).pids;
       return supervisor !== null && supervisor !== pids.supervisor;
     });

@@ -8,7 +8,7 @@ import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { TEST_ROOT_PASSWORD } from '../../support/node-logs.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';
 import { longestGap, Writers } from '../../support/workloads/writers.ts';
 
@@ -87,7 +87,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     const { nodes, master } = await cluster.healthy();
     const { id, mysql } = nodes.find((node) => node.id !== master)!;
     const login = { ...mysql, user: 'root', password: TEST_ROOT_PASSWORD };
-    const kept = await eventually('the replica admits readers', 30_000, () =>
+    const kept = await eventually('the replica admits readers', () =>
       connectToMysql({ ...login, connectAttributes: { [SESSION_ATTRIBUTE]: '1' } }),
     );
     const others = await Promise.all([connectToMysql(login), connectToMysql(login)]);
@@ -143,7 +143,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     const [holder, admin] = [await cluster.admin(master), await cluster.admin(master)];
     await admin.query("DO GET_LOCK('let it end', 0)");
     const held = holder.query("INSERT INTO kills.slow SELECT GET_LOCK('let it end', 60)");
-    await eventually('it runs', 10_000, async () => {
+    await eventually('it runs', async () => {
       const [rows] = await admin.query(
         "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_INFO LIKE 'INSERT INTO kills.slow%'",
       );
@@ -158,12 +158,12 @@ describe('a planned switchover under a 4-thread insert load', () => {
     for (const connection of [holder, admin]) connection.destroy();
     const after = await cluster.healthy();
     expect(after).toMatchObject({ master, epoch: before.epoch });
-    await eventually('events run again', 10_000, async () => {
+    await eventually('events run again', async () => {
       const [row] = await cluster.adminQuery<{ state: string }>(master, 'SELECT @@event_scheduler AS state');
       return row?.state === 'ON';
     });
     for (const { id } of after.nodes.filter((node) => node.id !== master)) {
-      await eventually('sync has closed the connections that it had prepared', 10_000, async () => {
+      await promisedWithin(10_000, 'sync has closed the connections that it had prepared', async () => {
         const sql = "SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_USER = 'phxsql_sync'";
         return (await cluster.adminQuery(id, sql)).length === 1;
       });

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { beyond, MiB, peakMemory } from '../../support/memory.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
 
@@ -234,17 +234,17 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
       const { warnings } = await cluster.status();
       return warnings.some((each) => each.includes(`node ${id}`) && each.includes('sql_log_bin'));
     };
-    await eventually('a warning in status', 60_000, warned);
+    await eventually('a warning in status', warned);
     // The warning must survive restarts of mysqld and the agent, because the unlogged write is still in the data.
     await cluster.killNode(id);
-    await eventually('other processes', 60_000, async () => {
+    await eventually('other processes', async () => {
       const now = (await cluster.node(id)).pids;
       return now.agent !== null && now.agent !== pids.agent && now.mysqld !== pids.mysqld;
     });
     await cluster.healthy();
-    await eventually('the warning again', 60_000, warned);
+    await eventually('the warning again', warned);
     rmSync(join(cluster.nodeDir(id), 'mysql', 'phxsql_unlogged'));
-    await eventually('no warning any more', 60_000, async () => !(await warned()));
+    await eventually('no warning any more', async () => !(await warned()));
     await equalEverywhere();
   });
 
@@ -279,7 +279,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
         stopped: 'DISABLED',
         never: 'DISABLED',
       };
-      await eventually(`events as they were, on node ${id}`, 20_000, async () => {
+      await eventually(`events as they were, on node ${id}`, async () => {
         const states = await statesOf(id);
         if (JSON.stringify(Object.entries(states).sort()) === JSON.stringify(Object.entries(expected).sort()))
           return true;
@@ -290,7 +290,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
       }
       const [server] = await cluster.adminQuery<{ s: number }>(id, 'SELECT @@server_id AS s');
       servers.push(server?.s as number);
-      await eventually('the event runs here', 20_000, async () => {
+      await eventually('the event runs here', async () => {
         const [row] = await cluster.adminQuery<{ n: number }>(
           id,
           `SELECT COUNT(*) AS n FROM odd.ticks WHERE e = 'runs' AND server = ${server?.s} AND at > NOW(6) - INTERVAL 5 SECOND`,
@@ -300,7 +300,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
       if (turn === 1) await session((connection) => connection.query('ALTER EVENT odd.late DISABLE'));
       if (turn === 3) break;
       await cluster.killMysqld(id);
-      await eventually('failover', 20_000, async () => {
+      await promisedWithin(FAILOVER_MS, 'failover', async () => {
         const now = await cluster.status();
         return now.epoch > status.epoch && now.master !== null;
       });

@@ -47,7 +47,7 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
     await steps.prepare(released, cluster);
     await released.cli(['cluster', 'stop']);
     for (const id of IDS) nodes.set(id, new RunningNode(cluster.dir, id, program));
-    const ports = (await cluster.converged(120_000)).nodes.map(({ rw }) => rw);
+    const ports = (await cluster.converged()).nodes.map(({ rw }) => rw);
     writers = await Writers.start(cluster, 4, ports, 'shop.acked', 20);
     await steps.addLoad?.();
   }, steps.start && STEP_MS_MAX);
@@ -60,7 +60,7 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
 
   const writes = (): Promise<number> => writers.firstAckAfter(Date.now(), 30_000);
   const stillOld = async (): Promise<readonly number[]> =>
-    (await cluster.healthy(120_000)).nodes
+    (await cluster.healthy()).nodes
       .filter(({ pids }) => readFileSync(`/proc/${pids.binlogsvr}/cmdline`, 'utf8').includes(join(older, 'dist')))
       .map(({ id }) => id);
   const upgrade = async (id: number): Promise<void> => {
@@ -93,7 +93,7 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
     expect(await stillOld()).toEqual([]);
     await writers.stop();
     await steps.endLoad?.();
-    await cluster.converged(120_000);
+    await cluster.converged();
     for (const id of IDS) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('shop')).size).toBe(1);
   });

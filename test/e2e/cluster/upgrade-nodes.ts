@@ -21,6 +21,6 @@ export class RunningNode {
 
   async stop(): Promise<void> {
     if (!this.#ended) this.#child.kill('SIGTERM');
-    await eventually('the node ended', 60_000, () => this.#ended);
+    await eventually('the node ended', () => this.#ended);
   }
 }

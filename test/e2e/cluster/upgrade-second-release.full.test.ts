@@ -38,9 +38,9 @@ describe.runIf(requireInCi(buildUnavailable(SECOND_RELEASE)))(`a cluster of rele
     const logsCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
     expect(await modes()).toMatchObject(IDS.map(() => (logsCascades ? [{ Value: 'OFF' }] : [])));
     const isStored = async () => /innodb_native_foreign_keys\W+OFF/.test(await cluster.cli(['config', 'list']));
-    await expect.poll(isStored, { timeout: 30_000, interval: 500 }).toBe(logsCascades);
+    await expect.poll(isStored, { interval: 500 }).toBe(logsCascades);
     const hasArrived = (id: number) => readSettingsRecord(cluster.nodeDir(id)).keepsLoggedCascades === false;
-    await eventually('every node has the setting', 30_000, () => IDS.every(hasArrived));
+    await eventually('every node has the setting', () => IDS.every(hasArrived));
     expect((await cluster.status()).warnings.join()).not.toContain('restart is needed');
   });
 
@@ -53,7 +53,7 @@ describe.runIf(requireInCi(buildUnavailable(SECOND_RELEASE)))(`a cluster of rele
        CREATE EVENT shop.runs ON SCHEDULE EVERY 1 SECOND STARTS @t DO DO 1`,
     );
     await cluster.cli(['switchover']);
-    const states = await eventually('the new master has set the states', 30_000, async () => {
+    const states = await eventually('the new master has set the states', async () => {
       const rows = await cluster.sql(rw, 'SELECT STATUS AS status FROM information_schema.EVENTS ORDER BY EVENT_NAME');
       return !JSON.stringify(rows).includes('SIDE') && rows;
     });
@@ -62,12 +62,12 @@ describe.runIf(requireInCi(buildUnavailable(SECOND_RELEASE)))(`a cluster of rele
 
   test('warns of the unsafe options that it no longer uses, and refuses new ones', async () => {
     const warnings = async (): Promise<string> => (await cluster.status()).warnings.join('\n');
-    await eventually('the warning', 30_000, async () => /flush_log_at_timeout is not in effect/.test(await warnings()));
+    await eventually('the warning', async () => /flush_log_at_timeout is not in effect/.test(await warnings()));
     expect(await warnings()).toContain('mysqld.replica_type_conversions is ignored');
     await cluster.cli(['config', 'check']);
     await cluster.cli(['config', 'set', 'max_connections=500']);
     await cluster.cli(['config', 'unset', 'innodb_flush_log_at_timeout']);
-    await eventually('no such warning', 30_000, async () => !(await warnings()).includes('flush_log_at_timeout'));
+    await eventually('no such warning', async () => !(await warnings()).includes('flush_log_at_timeout'));
     expect(await cluster.refused('config', 'set', UNSAFE_IN_LOG)).toContain('may not have the value 600');
   });
 });

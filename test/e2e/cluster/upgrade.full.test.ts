@@ -13,7 +13,7 @@ import { testMysqlInstall } from '../../support/mysqld.ts';
 import { nodeLogs } from '../../support/node-logs.ts';
 import { buildUnavailable, FIRST_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 import { RunningNode } from './upgrade-nodes.ts';
 
@@ -51,7 +51,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     await olderCli(['cluster', 'start', '--nodes', '3', '--port-offset', String(offset), '--detach']);
     await olderCli(['cluster', 'stop']);
     for (const id of [1, 2, 3]) nodes.set(id, new RunningNode(dir, id, join(older, 'bin', 'phxsql.js')));
-    const { nodes: up } = await cluster.converged(120_000);
+    const { nodes: up } = await cluster.converged();
     writers = await Writers.start(
       cluster,
       4,
@@ -85,7 +85,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   async function upgrade(id: number): Promise<void> {
     await nodes.get(id)?.stop();
     nodes.set(id, new RunningNode(dir, id, BIN));
-    await cluster.healthy(120_000);
+    await cluster.healthy();
     expect(await storeEvents(id)).toEqual(MIGRATED);
   }
 
@@ -153,8 +153,8 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     const master = all.find((node) => node.id === id);
     // The master changes both by a crash and by a switchover.
     process.kill(master?.pids.mysqld as number, 'SIGKILL');
-    await eventually('a failover', 30_000, async () => (await cluster.status()).epoch > epoch);
-    const { master: next } = await cluster.healthy(120_000);
+    await promisedWithin(FAILOVER_MS, 'a failover', async () => (await cluster.status()).epoch > epoch);
+    const { master: next } = await cluster.healthy();
     const old = [1, 2, 3].filter((each) => each !== id);
     const to = old.find((each) => each !== next) as number;
     await cluster.cli(['switchover', String(to), '--timeout', '60']);
@@ -174,7 +174,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     const replica = String(await replicaOf([1, 2, 3]));
     for (const to of ['on', 'off']) await cluster.cli(['maintenance', to, replica]);
     await writers.stop();
-    await cluster.converged(120_000);
+    await cluster.converged();
     for (const id of [1, 2, 3]) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('builds')).size).toBe(1);
   });
@@ -192,10 +192,8 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     };
     expect(await values()).toBe('1,1,1');
     await expect(cluster.sql((await cluster.master()).rw, 'DELETE FROM mysql.user')).rejects.toThrow(/denied/);
-    await eventually('the switch', 30_000, () =>
-      cluster.cli(['account', 'wildcards', 'enable', '--yes']).then(() => true),
-    );
-    await eventually('OFF on all nodes', 30_000, async () => (await values()) === '0,0,0');
+    await eventually('the switch', () => cluster.cli(['account', 'wildcards', 'enable', '--yes']).then(() => true));
+    await eventually('OFF on all nodes', async () => (await values()) === '0,0,0');
     expect(await cluster.cli(['verify'])).toContain('no difference');
   });
 
@@ -207,7 +205,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     const args = ['--input-type=module', '-e', open, join(older, 'binlogsvr', 'log-store.ts'), store];
     await expect(promisify(execFile)(process.execPath, args)).rejects.toThrow('format version 3, this program knows 2');
     nodes.set(1, new RunningNode(dir, 1, BIN));
-    await cluster.converged(120_000);
+    await cluster.converged();
     expect(await storeEvents(1)).toEqual(MIGRATED);
   });
 }
@@ -236,7 +234,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     cluster = await TestCluster.start({ mysql: first.root });
     await cluster.cli(['cluster', 'stop']);
     for (const id of [1, 2, 3]) nodes.set(id, new RunningNode(cluster.dir, id, BIN));
-    const { nodes: up } = await cluster.converged(120_000);
+    const { nodes: up } = await cluster.converged();
     const doors = up.map(({ rw }) => rw);
     writers = await Writers.start(cluster, 4, doors, 'series.acked', 20);
   }, 600_000);
@@ -269,30 +267,26 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
 
   test('a later patch release of the same series works as a replica, as a master and as the recipient of a clone', async () => {
     await restarts(3, patched);
-    await cluster.healthy(120_000);
+    await cluster.healthy();
     expect([await runs(1), await runs(3)]).toEqual(['8.4.0', '8.4.2']);
     await switchover(3);
     await restarts(1, patched);
     const { rw } = await cluster.master();
     await cluster.sql(rw, 'CREATE DATABASE data; CREATE TABLE data.t (id INT PRIMARY KEY, v TEXT)');
     // This does not check that all nodes are equal, because the writers never stop.
-    await eventually(
-      'node 2 has the table',
-      60_000,
-      async () => (await cluster.adminQuery(2, 'TABLE data.t')).length === 0,
-    );
+    await eventually('node 2 has the table', async () => (await cluster.adminQuery(2, 'TABLE data.t')).length === 0);
     await diverge(cluster, await cluster.node(2), 1);
-    await eventually('it is copied from a later patch', 60_000, async () =>
+    await eventually('it is copied from a later patch', async () =>
       /clones from node [13]/.test((await cluster.node(2)).reason),
     );
-    await cluster.healthy(120_000);
+    await cluster.healthy();
     expect(await runs(2)).toBe('8.4.0');
     await switchover(1);
   });
 
   test('a node with a newer series is not elected, by switchover or failover, while a voter with an older one is alive', async () => {
     await restarts(3, ours);
-    await cluster.healthy(120_000);
+    await cluster.healthy();
     expect(await runs(3)).toContain(oursSeries);
     expect(await cluster.refused('switchover', '3', '--timeout', '20')).toMatch(/newer than node \d's \(8\.4\)/);
     expect(await cluster.refused('upgrade', 'finalize')).toMatch(/not finalized: node \d still runs MySQL 8\.4/);
@@ -300,7 +294,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
       const { epoch, master } = await cluster.healthy();
       expect([1, 2]).toContain(master);
       await cluster.killMysqld(master as number);
-      await eventually('a failover', 60_000, async () => (await cluster.status()).epoch > epoch);
+      await eventually('a failover', async () => (await cluster.status()).epoch > epoch);
     }
     const { master, nodes: all } = await cluster.healthy();
     expect([1, 2]).toContain(master);
@@ -312,29 +306,29 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     const { master: last } = await cluster.healthy();
     const replica = [1, 2].find((id) => id !== last) as number;
     await restarts(replica, ours);
-    await cluster.healthy(120_000);
+    await cluster.healthy();
     expect(await cluster.refused('switchover', String(replica), '--timeout', '20')).toMatch(/newer than node \d's/);
     await restarts(last as number, ours, 'person');
-    await cluster.healthy(120_000);
+    await cluster.healthy();
     expect(await cluster.cli(['upgrade', 'finalize'])).toContain(oursSeries);
     const { master } = await cluster.healthy();
     await switchover(master === 3 ? 2 : 3);
     await writers.firstAckAfter(Date.now(), 30_000);
     await writers.stop();
-    await cluster.converged(120_000);
+    await cluster.converged();
     for (const id of [1, 2, 3]) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('series')).size).toBe(1);
   });
 
   test('a downgraded node reports that it cannot run, the others keep serving, and it returns with the newer series', async () => {
     await restarts(1, patched);
-    await eventually('node 1 says why it does not serve', 120_000, async () => {
+    await eventually('node 1 says why it does not serve', async () => {
       const { state, reason } = await cluster.node(1);
       if (/cannot clone|newer|older/.test(reason)) return true;
       throw new Error(`${state}: ${reason}`);
     });
     await cluster.sql((await cluster.master()).rw, 'CREATE DATABASE served');
     await restarts(1, ours);
-    await cluster.converged(120_000);
+    await cluster.converged();
   });
 });

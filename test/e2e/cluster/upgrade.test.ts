@@ -5,7 +5,7 @@ import type { SwitchoverResult } from '../../../node/status/request-switchover.t
 import type { TestCluster } from '../../support/cluster.ts';
 import { buildUnavailable, RELEASE } from '../../support/older-build.ts';
 import { requireInCi } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';
 import { listSessions } from './session-list.ts';
 import { IDS, upgradeFrom } from './upgrade-from.ts';
@@ -46,7 +46,7 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
       await older.cli(['pause']);
       expect(await cluster.status()).toHaveProperty('pause');
       await cluster.cli(['resume']);
-      await eventually('the end of the pause', 30_000, async () => !('pause' in (await older.statusByCommand())));
+      await promisedWithin(30_000, 'the end of the pause', async () => !('pause' in (await older.statusByCommand())));
       await drainWhileMixed(upgraded, oldMaster);
     },
   });
@@ -62,7 +62,7 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     const { rw } = await cluster.master();
     const grants = async () => JSON.stringify(await cluster.sql(rw, 'SHOW GRANTS FOR dba'));
     await cluster.sql(rw, 'GRANT BINLOG_ADMIN ON *.* TO dba');
-    await eventually('the REVOKE', 30_000, async () => !(await grants()).includes('BINLOG_ADMIN'));
+    await promisedWithin(30_000, 'the REVOKE', async () => !(await grants()).includes('BINLOG_ADMIN'));
     expect(await grants()).toContain('SYSTEM_VARIABLES_ADMIN');
     expect((await cluster.status()).nodes.filter(({ unlogged }) => unlogged)).toEqual([]);
   });
@@ -76,7 +76,7 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
        CREATE EVENT shop.runs ON SCHEDULE EVERY 1 SECOND STARTS @t DO DO 1`,
     );
     await cluster.cli(['switchover']);
-    const states = await eventually('the new master has set the states', 30_000, async () => {
+    const states = await eventually('the new master has set the states', async () => {
       const rows = await cluster.sql(rw, 'SELECT STATUS AS status FROM information_schema.EVENTS ORDER BY EVENT_NAME');
       return !JSON.stringify(rows).includes('SIDE') && rows;
     });

@@ -15,7 +15,7 @@ test('XA transactions that are prepared at a failover end on the next master, an
   const master = await cluster.master();
   const commitsGoOn = (): Promise<boolean> => {
     const before = writers.ackTimes.length;
-    return eventually('XA commits', 60_000, () => writers.ackTimes.length > before + 20);
+    return eventually('XA commits', () => writers.ackTimes.length > before + 20);
   };
   try {
     for (const [xid, id] of Object.entries(HELD)) {
@@ -26,7 +26,7 @@ test('XA transactions that are prepared at a failover end on the next master, an
     }
     await commitsGoOn();
     await cluster.killNode(master.id);
-    const next = await eventually('the next master', 60_000, async () => {
+    const next = await eventually('the next master', async () => {
       const status = await cluster.status();
       return status.epoch > epoch && status.nodes.find(({ id }) => id === status.master);
     });
@@ -35,7 +35,7 @@ test('XA transactions that are prepared at a failover end on the next master, an
   } finally {
     await writers.stop();
   }
-  for (const { id } of (await cluster.converged(120_000)).nodes) {
+  for (const { id } of (await cluster.converged()).nodes) {
     const rows = await cluster.adminQuery<{ id: number }>(id, 'SELECT id FROM xa.t');
     expect(new Set(rows.map((row) => row.id)), `node ${id}`).toEqual(new Set([HELD.commit, ...writers.decided]));
     expect(await cluster.adminQuery(id, 'XA RECOVER')).toEqual([]);

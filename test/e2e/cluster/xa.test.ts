@@ -47,7 +47,7 @@ describe('XA transactions that are prepared when the master changes', () => {
     } finally {
       client.destroy();
     }
-    await cluster.converged(120_000);
+    await cluster.converged();
     return { xid, id: ids };
   }
 
@@ -84,9 +84,9 @@ describe('XA transactions that are prepared when the master changes', () => {
   }
 
   /** Checks that all nodes or none have the row, that their GTIDs are equal, and that nothing stays prepared. */
-  const expectOnAll = (id: number, there: boolean, timeoutMs = 120_000): Promise<boolean> =>
-    eventually('all nodes are equal', timeoutMs, async () => {
-      const { nodes } = await cluster.converged(timeoutMs);
+  const expectOnAll = (id: number, there: boolean): Promise<boolean> =>
+    eventually('all nodes are equal', async () => {
+      const { nodes } = await cluster.converged();
       for (const node of nodes) {
         expect(await preparedOn(node.id), `prepared on node ${node.id}`).toBe(0);
         expect(await cluster.adminQuery(node.id, `SELECT COUNT(*) AS n FROM xa.t WHERE id = ${id}`)).toEqual([
@@ -101,7 +101,7 @@ describe('XA transactions that are prepared when the master changes', () => {
     [1, 2, 3].flatMap((id) => readdirSync(cluster.nodeDir(id)).filter((name) => name.startsWith('mysql.set-aside-')));
 
   async function newMaster(epoch: number): Promise<number> {
-    return eventually('a new master', 40_000, async () => {
+    return eventually('a new master', async () => {
       const status = await cluster.status();
       if (status.epoch > epoch && status.master !== null) return status.master;
       throw new Error(status.nodes.map((node) => `${node.id} ${node.state} ${node.reason}`).join('; '));
@@ -128,8 +128,8 @@ describe('XA transactions that are prepared when the master changes', () => {
         /XA transactions are prepared .*log_replica_updates=ON before it campaigns/,
       );
       // A node that restarted mysqld for the election and was not elected restarts it once more.
-      await eventually('it is prepared on every node', 120_000, async () => {
-        await cluster.converged(120_000);
+      await eventually('it is prepared on every node', async () => {
+        await cluster.converged();
         for (const { id: node } of before.nodes) expect(await preparedOn(node), `prepared on node ${node}`).toBe(1);
         return true;
       });
@@ -162,14 +162,14 @@ describe('XA transactions that are prepared when the master changes', () => {
     const client = (await cluster.connect(rw)).on('error', () => {});
     await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
     const said = cluster.cli(['switchover', String(before.id), '--timeout', '60', '--drain', '30s', '--yes']);
-    const restarted = await eventually('the restart', 60_000, async () => {
+    const restarted = await eventually('the restart', async () => {
       const node = await cluster.node(before.id);
       return node.state === 'slave' && node.pids.mysqld !== before.pids.mysqld && node.pids.mysqld;
     });
     const agrees = async () => Boolean((await cluster.agentReportAt(before.rpc))?.takesOver);
-    await eventually('the successor agrees', 30_000, agrees);
+    await eventually('the successor agrees', agrees);
     process.kill(pids.binlogsvr!, 'SIGSTOP');
-    await eventually('the successor notices the silence', 10_000, async () => !(await agrees()));
+    await eventually('the successor notices the silence', async () => !(await agrees()));
     process.kill(pids.binlogsvr!, 'SIGCONT');
     client.destroy();
     expect(await said).toContain(`Node ${before.id} has taken over`);
@@ -197,7 +197,7 @@ describe('XA transactions that are prepared when the master changes', () => {
       const { id } = await prepare();
       const named =
         /XA transaction (X'.*',7) has been prepared for 1 min \(.*:\d+\); end it .* with XA COMMIT (.*) or XA ROLLBACK (.*)$/;
-      const found = await eventually('it is named', 120_000, async () => {
+      const found = await eventually('it is named', async () => {
         const { warnings } = await cluster.status();
         return warnings.map((warning) => named.exec(warning)).find((match) => match !== null);
       });
@@ -222,9 +222,9 @@ describe('XA transactions that are prepared when the master changes', () => {
       await client.query(`XA END ${xid}`);
       await expect(client.query(`XA PREPARE ${xid}`)).rejects.toThrow();
       client.destroy();
-      await eventually('another epoch', 60_000, async () => (await cluster.status()).epoch > before.epoch);
-      await cluster.sql((await cluster.master(60_000)).rw, "INSERT INTO xa.t VALUES (5001, 'goes on')");
-      await cluster.converged(120_000);
+      await eventually('another epoch', async () => (await cluster.status()).epoch > before.epoch);
+      await cluster.sql((await cluster.master()).rw, "INSERT INTO xa.t VALUES (5001, 'goes on')");
+      await cluster.converged();
       expect(new Set(await cluster.checksums('xa')).size).toBe(1);
       expect(await cluster.adminQuery(1, 'SELECT id FROM xa.t WHERE id >= 5000')).toEqual([{ id: 5001 }]);
     },
@@ -240,7 +240,7 @@ describe('XA transactions that are prepared when the master changes', () => {
         await app.query(statement);
       }
       app.destroy();
-      await eventually('another mysqld', 60_000, async () => {
+      await eventually('another mysqld', async () => {
         const now = (await cluster.node(id)).pids.mysqld;
         return now !== null && now !== pids.mysqld;
       });
@@ -262,17 +262,17 @@ describe('XA transactions that are prepared when the master changes', () => {
     expect(rows).toEqual([{ port }]);
     await app.query(`XA COMMIT ${xid}`);
     app.destroy();
-    await eventually('it is noticed', 60_000, async () => {
+    await eventually('it is noticed', async () => {
       const said = (await cluster.node(node)).reason;
       if (/resolved here alone|clones|re-provision|re-clon/.test(said)) return true;
       throw new Error(said);
     });
-    await eventually('its data was set aside', 120_000, () =>
+    await eventually('its data was set aside', () =>
       readdirSync(cluster.nodeDir(node)).some((name) => name.startsWith('mysql.set-aside-')),
     );
     const aside = readdirSync(cluster.nodeDir(node)).find((name) => name.startsWith('mysql.set-aside-')) as string;
     expect(existsSync(join(cluster.nodeDir(node), aside, 'REASON'))).toBe(true);
-    await cluster.converged(180_000);
+    await cluster.converged();
     expect(log(node)).toMatch(/"the re-clone has finished"/);
     expect(log(node)).not.toMatch(/"failed":[1-9]/); // The first clone was good, although its donor is a replica.
 
@@ -290,15 +290,15 @@ describe('XA transactions that are prepared when the master changes', () => {
       await useXa(60);
       await prepare();
       await prepare({ compressed: true });
-      const before = await cluster.converged(120_000);
+      const before = await cluster.converged();
       const master = before.master as number;
       return { before, master, replicas: [1, 2, 3].filter((node) => node !== master) };
     }
 
     /** Checks that no node was re-cloned, and that the prepared transactions can be committed on all nodes. */
     async function allIsWell(): Promise<void> {
-      await eventually('it is prepared on every node', 120_000, async () => {
-        await cluster.converged(120_000);
+      await eventually('it is prepared on every node', async () => {
+        await cluster.converged();
         for (const node of [1, 2, 3]) expect(await preparedOn(node), `prepared on node ${node}`).toBe(2);
         return true;
       });
@@ -322,8 +322,8 @@ describe('XA transactions that are prepared when the master changes', () => {
       for (const replica of replicas) {
         const said = log(replica).length;
         await cluster.killMysqld(replica);
-        await eventually('what it forgot is filled in', 60_000, () => log(replica).slice(said).includes(FILLED_IN));
-        await cluster.converged(120_000);
+        await eventually('what it forgot is filled in', () => log(replica).slice(said).includes(FILLED_IN));
+        await cluster.converged();
       }
       await allIsWell();
     });
@@ -332,7 +332,7 @@ describe('XA transactions that are prepared when the master changes', () => {
       const { replicas } = await used();
       for (let round = 0; round < 2; round += 1) {
         for (const replica of replicas) await cluster.killMysqld(replica);
-        await eventually('both are back', 120_000, async () => {
+        await eventually('both are back', async () => {
           const { nodes } = await cluster.converged();
           return nodes.every(({ state }) => state === 'master' || state === 'slave');
         });
@@ -358,7 +358,7 @@ describe('XA transactions that are prepared when the master changes', () => {
       await used();
       await cluster.killAll();
       await cluster.resume();
-      await cluster.healthy(120_000);
+      await cluster.healthy();
       await allIsWell();
     });
   });
@@ -392,14 +392,14 @@ test.runIf(FULL)(
     const used = GtidSet.parse(gtid);
     const noted = (node: number): string =>
       readFileSync(join(cluster.nodeDir(node), 'mysql', 'phxsql_noted_gtids'), 'utf8').trim();
-    await eventually('every node has noted them', 120_000, () =>
+    await eventually('every node has noted them', () =>
       [1, 2, 3].every((node) => used.isSubsetOf(GtidSet.parse(noted(node)))),
     );
     for (let id = 0; id < 8; id += 1) {
       const big = 'INSERT INTO xa.t VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))';
       await cluster.sql((await cluster.master()).rw, big, [`big ${id}`]);
     }
-    await eventually('they are purged everywhere', 120_000, async () => {
+    await eventually('they are purged everywhere', async () => {
       const purged = await Promise.all((await cluster.status()).nodes.map(({ rpc }) => cluster.purgedAt(rpc)));
       return purged.every((set) => used.isSubsetOf(GtidSet.parse(set)));
     });
@@ -407,13 +407,13 @@ test.runIf(FULL)(
     const log = (node: number): string => readFileSync(join(cluster.nodeDir(node), 'log', 'agent.log'), 'utf8');
     const [replica] = await cluster.replicas();
     await cluster.killMysqld(replica!.id);
-    await eventually('what it forgot is filled in', 60_000, () => log(replica!.id).includes(FILLED_IN));
-    await cluster.converged(120_000);
+    await eventually('what it forgot is filled in', () => log(replica!.id).includes(FILLED_IN));
+    await cluster.converged();
     await cluster.killAll();
     await cluster.resume();
-    const after = await cluster.healthy(120_000);
+    const after = await cluster.healthy();
     await cluster.sql((await cluster.master()).rw, "INSERT INTO xa.t VALUES ('after', NULL)");
-    await cluster.converged(120_000);
+    await cluster.converged();
     expect(new Set(await cluster.checksums('xa')).size).toBe(1);
     for (const { id } of after.nodes)
       expect(log(id), `node ${id}`).not.toMatch(/Error_code: 1062|re-provision|re-clon/);

@@ -16,7 +16,6 @@ const MIB = 1024 * 1024;
 /** The log is purged in steps of 256 commits, which are 8 MiB of these rows. */
 const ROW_BYTES = 32 * 1024;
 const CAP_MIB = 64;
-const PURGE_MS = 90_000;
 
 describe.runIf(FULL)('consumers', () => {
   let cluster: TestCluster;
@@ -63,7 +62,7 @@ describe.runIf(FULL)('consumers', () => {
     await cluster.cli(['account', 'cdc', 'hold', 'tool']);
     const { nodes, gtid } = await cluster.converged();
     const clients = await Promise.all(nodes.map(({ id, dump }) => follow(dump, gtid, 100 + id)));
-    await eventually('three consumers', 20_000, async () => (await status()).consumers.length === 3);
+    await eventually('three consumers', async () => (await status()).consumers.length === 3);
     expect((await status()).consumers).toMatchObject(
       [1, 2, 3].map((node) => ({ node, user: 'tool', serverId: 100 + node, gtidSet: gtid, lagTransactions: 0 })),
     );
@@ -72,7 +71,7 @@ describe.runIf(FULL)('consumers', () => {
     // This is more than the socket buffers take. If a commit or a replica waited for a consumer, it would never end.
     const last = await write(24);
     await cluster.converged();
-    await eventually('three lagging consumers', 20_000, async () => {
+    await eventually('three lagging consumers', async () => {
       const now = await status();
       const unsent = (gtidSet: string): number => GtidSet.parse(now.gtid).subtract(GtidSet.parse(gtidSet)).count();
       const lagging = now.consumers.filter(
@@ -94,7 +93,7 @@ describe.runIf(FULL)('consumers', () => {
     const received = Promise.all(clients.map((client) => client.skipTo(last)));
     for (const client of clients) client.resume();
     await received;
-    await eventually('the hold has followed', 40_000, async () => (await status()).holds[0]!.behindBytes < MIB);
+    await eventually('the hold has followed', async () => (await status()).holds[0]!.behindBytes < MIB);
   }, 180_000);
 
   test('the log is held through a failover with a warning, and is given up at the cap', async () => {
@@ -104,20 +103,20 @@ describe.runIf(FULL)('consumers', () => {
     const { gtid, master, nodes } = await cluster.converged();
     await write(CAP_MIB / 4);
     await cluster.killNode(master!);
-    await eventually('another master', 60_000, async () => ![null, master].includes((await status()).master));
-    await cluster.healthy(90_000);
+    await eventually('another master', async () => ![null, master].includes((await status()).master));
+    await cluster.healthy();
     await write(CAP_MIB / 4 + 4);
     for (const { rpc } of nodes) {
-      const purged = await eventually('a purge', PURGE_MS, async () => (await cluster.purgedAt(rpc)) || undefined);
+      const purged = await eventually('a purge', async () => (await cluster.purgedAt(rpc)) || undefined);
       expect(GtidSet.parse(purged).subtract(GtidSet.parse(gtid)).toString()).toBe('');
     }
     const warning = /The consumer tool is 3\d\.\d MiB behind, and will be cut off at 64\.0 MiB/i;
-    await eventually('the warning', 20_000, async () => warning.test(await cluster.cli(['status'])));
+    await eventually('the warning', async () => warning.test(await cluster.cli(['status'])));
     expect(await doctor()).toMatch(warning);
     expect(await text(nodes[0]!.http, '/metrics')).toMatch(/^phxsql_log_hold_behind_bytes\{hold="cdc:tool"\} 3\d{7}$/m);
 
     await write(CAP_MIB / 2 + 12);
-    await eventually('the cut', PURGE_MS, async () => (await status()).holds[0]?.cutOffOn.length === 3);
+    await eventually('the cut', async () => (await status()).holds[0]?.cutOffOn.length === 3);
     expect(await doctor()).toMatch(
       /consumer tool was cut off: log that it has not read was purged on nodes 1, 2 and 3/,
     );
@@ -129,7 +128,7 @@ describe.runIf(FULL)('consumers', () => {
     const { nodes, gtid } = await cluster.converged();
     const client = await follow(nodes[1]!.dump, gtid, 100);
     const ended = client.skipTo('a text that is never written').catch((error: unknown) => error);
-    await eventually('the consumer', 20_000, async () => (await status()).consumers.length === 1);
+    await eventually('the consumer', async () => (await status()).consumers.length === 1);
     const removed = JSON.parse(await cluster.cli(['account', 'cdc', 'remove', 'tool', '--json']));
     expect(removed).toEqual({ name: 'tool', dropped: true, disconnected: 1, unreachable: [] });
     expect(await ended).toBeInstanceOf(Error);
@@ -143,6 +142,6 @@ describe.runIf(FULL)('consumers', () => {
     const gtidSet = GtidSet.parse(gtid).encode();
     replica.send(encodeBinlogDumpGtid({ flags: 0, serverId: 9, file: '', position: 4, gtidSet }));
     await replica.skipTo('DROP USER');
-    await eventually('it is listed', 20_000, async () => (await status()).consumers[0]?.user === user);
+    await eventually('it is listed', async () => (await status()).consumers[0]?.user === user);
   });
 });

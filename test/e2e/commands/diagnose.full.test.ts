@@ -29,7 +29,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     JSON.parse(await cluster.cli(['events', '--json', ...args]));
   /** Waits for the end of a period without writes that began after `since` and whose cause matches. */
   const outage = (since: Date, cause: RegExp): Promise<MergedEntry[]> =>
-    eventually('the period in events', 30_000, async () => {
+    eventually('the period in events', async () => {
       const all = await events('--since', since.toISOString(), '--kind', 'writes');
       const found = all.filter(({ facts }) => cause.test(String(facts['cause'])));
       if (found.some(({ facts }) => facts['state'] === 'resumed')) return found;
@@ -66,7 +66,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     expect(await sql('-u', 'app', '--password-file', file, '-e', 'SELECT CURRENT_USER()')).toBe('app@%\n');
     const shell = start('sql', 'shop', '--config', configOf(2), '--', '--unbuffered');
     shell.child.stdin.write("SELECT DATABASE(); SHOW STATUS LIKE 'Ssl_version';\n");
-    await eventually('its answer', 30_000, () => {
+    await eventually('its answer', () => {
       if (!/shop[\s\S]*TLSv/.test(shell.output)) throw new Error(shell.output);
       return true;
     });
@@ -96,10 +96,10 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     expect(mysqld).not.toMatch(/node [13] {2}|Z {2}node 2 {2}agent/);
     // With the configuration of node 1, the directory of any other node is unknown.
     const follow = start('logs', '--follow', '--lines', '1', '--node', String(next), '--config', configOf(1));
-    await eventually('the first line', 30_000, () => follow.output !== '');
+    await eventually('the first line', () => follow.output !== '');
     const since = new Date();
     expect(await cluster.cli(['switchover', `node-${next}`, '--timeout', '60'])).not.toMatch(INTERNAL);
-    await eventually('the promotion in the log', 30_000, () => /agent .*to=master/.test(follow.output));
+    await eventually('the promotion in the log', () => /agent .*to=master/.test(follow.output));
     const found = await outage(since, /^planned switchover/);
     expect(found.map(({ facts }) => facts['state'])).toEqual(['stopped', 'resumed']);
     expect(found[1]?.facts).toMatchObject({ master: next, exact: true });
@@ -109,7 +109,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     const { master, epoch } = await cluster.healthy();
     const since = new Date();
     await cluster.killMysqld(master!);
-    await eventually('a new master', 60_000, async () => (await cluster.healthy()).epoch > epoch);
+    await eventually('a new master', async () => (await cluster.healthy()).epoch > epoch);
     const found = await outage(since, new RegExp(`^node ${master} stopped being the master: .*mysqld`));
     expect(found.map(({ facts }) => facts['state'])).toEqual(['stopped', 'resumed']);
   });
@@ -119,7 +119,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     const others = ['1', '2', '3'].filter((id) => id !== String(master));
     const since = new Date();
     for (const id of others) await cluster.cli(['node', 'stop', id, '--force']);
-    await eventually('the start of the period', 30_000, async () =>
+    await eventually('the start of the period', async () =>
       (await events('--kind', 'writes')).some(({ what }) => what === 'writes stopped: only 1 of 3 voters is reachable'),
     );
     for (const command of ['status', 'doctor', 'sql']) {
@@ -130,7 +130,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
         expect(text).toContain(`Start it with \`phxsql node start ${others[0]} --dir ${cluster.dir}\``);
     }
     expect(await cluster.cli(['logs', '--node', others[0]!, '--process', 'supervisor'])).toContain('stop');
-    await Promise.all(others.map((id) => eventually(`node ${id}`, 90_000, () => cluster.cli(['node', 'start', id]))));
+    await Promise.all(others.map((id) => eventually(`node ${id}`, () => cluster.cli(['node', 'start', id]))));
     await cluster.healthy();
     const [stopped, resumed] = await outage(since, /^only 1 of 3/);
     expect(resumed?.facts['stoppedMs']).toBe(resumed!.at - stopped!.at);
@@ -158,7 +158,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
 
   /** Waits until doctor fails, and both reports the node and gives the cause from its logs. */
   const diagnosis = (id: number, cause: RegExp, ...where: string[]): Promise<Finding[]> =>
-    eventually('the cause', 40_000, async () => {
+    eventually('the cause', async () => {
       const failed = await cluster.cliAt(['doctor', '--json', ...where]).catch((error) => error);
       const all: Finding[] = failed.code === 1 ? JSON.parse(failed.stdout) : [];
       const errors = all.filter(({ level, node }) => level === 'error' && node === id);
@@ -170,7 +170,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     const { master } = await cluster.healthy();
     const { id, mysql } = await cluster.node(master === 2 ? 3 : 2);
     await cluster.killMysqld(id);
-    await using _occupant = await eventually('its port', 10_000, async () => {
+    await using _occupant = await eventually('its port', async () => {
       const server = createServer((socket) => socket.destroy()).listen(mysql.port, mysql.host);
       await once(server, 'listening');
       return server;

@@ -8,7 +8,7 @@ import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { HAPROXY, Haproxy } from '../../support/haproxy.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 
 const ask = (node: NodeState, path: string): Promise<Response> =>
   fetch(`http://${node.http.host}:${node.http.port}${path}`, { signal: AbortSignal.timeout(5_000) });
@@ -35,7 +35,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     const node = nodes.find(({ state }) => state === 'slave')!;
     kill(node.pids.binlogsvr);
     let asked = 0;
-    await eventually('binlogsvr back', 60_000, async () => {
+    await eventually('binlogsvr back', async () => {
       // The monitor must answer at once, whichever status it gives.
       expect([200, 503]).toContain(await codeOf(node, '/ready'));
       expect(await codeOf(node, '/live')).toBe(200);
@@ -54,7 +54,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     const before = await cluster.healthy();
     const [node] = before.nodes;
     kill(node!.pids.monitor);
-    await eventually('the monitor back', 30_000, async () => (await codeOf(node!, '/ready')) === 200);
+    await eventually('the monitor back', async () => (await codeOf(node!, '/ready')) === 200);
     const after = await cluster.healthy();
     expect(after.epoch).toBe(before.epoch);
     expect(after.nodes.map(({ pids }) => pids.binlogsvr)).toEqual(before.nodes.map(({ pids }) => pids.binlogsvr));
@@ -68,7 +68,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     try {
       await blocker.query('LOCK TABLES m.t READ');
       await cluster.sql(rw, 'INSERT INTO m.t VALUES ()');
-      await eventually('a lag', 30_000, async () => (await codeOf(replica, '/replica?lag=500ms')) === 503);
+      await eventually('a lag', async () => (await codeOf(replica, '/replica?lag=500ms')) === 503);
       expect(await codeOf(replica, '/replica?lag=1h')).toBe(400);
       expect(await codeOf(replica, '/replica?lag=10m')).toBe(200);
       const body = (await (await ask(replica, '/replica?lag=500ms')).json()) as { reason: string };
@@ -76,7 +76,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     } finally {
       blocker.destroy();
     }
-    await eventually('no lag', 30_000, async () => (await codeOf(replica, '/replica?lag=500ms')) === 200);
+    await eventually('no lag', async () => (await codeOf(replica, '/replica?lag=500ms')) === 200);
   });
 
   test.skipIf(HAPROXY === null)('the HAProxy example leads to the master, and to the next one', async () => {
@@ -87,7 +87,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     // HAProxy counts a server as up until its first check, and closes the sessions of one that is down. So this
     // retries.
     const serverOf = (port: number): Promise<number> =>
-      eventually('an answer through HAProxy', 20_000, async () => {
+      eventually('an answer through HAProxy', async () => {
         const [row] = await cluster.sql<{ id: number }>(at(port), 'SELECT @@server_id AS id');
         return row!.id;
       });
@@ -97,11 +97,11 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     };
     const before = await cluster.master();
     expect(await serverOf(ports.rw)).toBe(await mysqldOf(before));
-    await eventually('a write through HAProxy', 20_000, () => cluster.sql(at(ports.rw), 'INSERT INTO m.t VALUES ()'));
+    await eventually('a write through HAProxy', () => cluster.sql(at(ports.rw), 'INSERT INTO m.t VALUES ()'));
     for (let i = 0; i < 6; i += 1) expect(await serverOf(ports.ro)).not.toBe(await mysqldOf(before));
 
     await cluster.killNode(before.id);
-    const written = await eventually('a write through HAProxy', 60_000, async () => {
+    const written = await eventually('a write through HAProxy', async () => {
       await cluster.sql(at(ports.rw), 'INSERT INTO m.t VALUES ()');
       return serverOf(ports.rw);
     });
@@ -119,9 +119,9 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     const frozen = nodes.filter((node) => node !== left).flatMap(({ pids }) => allPids(pids));
     for (const pid of frozen) kill(pid, 'SIGSTOP');
     try {
-      await eventually('a lag beyond all limits', 60_000, async () => (await codeOf(left, '/replica?lag=15s')) === 503);
+      await eventually('a lag beyond all limits', async () => (await codeOf(left, '/replica?lag=15s')) === 503);
       const read = () => cluster.sql({ host: '127.0.0.1', port: ports.ro }, 'SELECT 1 AS one');
-      expect(await eventually('a read through HAProxy', 60_000, read)).toEqual([{ one: 1 }]);
+      expect(await eventually('a read through HAProxy', read)).toEqual([{ one: 1 }]);
     } finally {
       for (const pid of frozen) kill(pid, 'SIGCONT');
     }
@@ -133,7 +133,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     const former = before.nodes.find(({ id }) => id === before.master)!;
     const known = readFileSync(told, 'utf8').length;
     const heard = (line: string): Promise<boolean> =>
-      eventually(line, 60_000, () => {
+      eventually(line, () => {
         const said = readFileSync(told, 'utf8').slice(known);
         if (said.split('\n').includes(line)) return true;
         throw new Error(said);
@@ -141,7 +141,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     const pids = allPids(former.pids);
     for (const pid of pids) kill(pid, 'SIGSTOP');
     try {
-      const next = await eventually('another master', 60_000, async () => {
+      const next = await eventually('another master', async () => {
         const { master } = await cluster.status();
         return master !== former.id && master;
       });
@@ -158,7 +158,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     await cluster.healthy();
     const before = await cluster.status();
     await cluster.killMysqld(before.master!);
-    const after = await eventually('another epoch', 60_000, async () => {
+    const after = await eventually('another epoch', async () => {
       const status = await cluster.healthy();
       return status.epoch > before.epoch && status;
     });
@@ -187,25 +187,25 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, ()
     const before = await cluster.healthy();
     const resting = before.master!;
     await cluster.cli(['maintenance', 'on', String(resting)]);
-    const { master, nodes } = await eventually('another master', 30_000, async () => {
+    const { master, nodes } = await promisedWithin(FAILOVER_MS, 'another master', async () => {
       const status = await cluster.healthy();
       return status.master !== resting && status;
     });
     const node = nodes.find(({ id }) => id === resting)!;
-    await eventually('out of the rotation', 20_000, async () => (await codeOf(node, '/replica')) === 503);
+    await promisedWithin(20_000, 'out of the rotation', async () => (await codeOf(node, '/replica')) === 503);
     expect(node.reason).toContain('in maintenance');
     const other = nodes.find(({ id }) => id !== resting && id !== master)!;
     const serves = async (at: NodeState['ro']) => (await cluster.sql<{ p: number }>(at, 'SELECT @@port AS p'))[0]!.p;
     for (let i = 0; i < 6; i += 1) expect(await serves(node.ro)).not.toBe(node.mysql.port);
     await cluster.killMysqld(master!);
-    const next = await eventually('a master again', 60_000, async () => {
+    const next = await eventually('a master again', async () => {
       const status = await cluster.status();
       return status.master !== null && status.epoch > before.epoch + 1 && status.master;
     });
     expect(next).toBe(other.id);
     await cluster.healthy();
     await cluster.cli(['maintenance', 'off', String(resting)]);
-    await eventually('in the rotation again', 20_000, async () => (await codeOf(node, '/replica')) === 200);
+    await eventually('in the rotation again', async () => (await codeOf(node, '/replica')) === 200);
   });
 
   test('phxsql master and phxsql gtid ask a majority', async () => {

@@ -41,14 +41,14 @@ test.runIf(FULL && inHistory(FIRST_RELEASE))(
         node.kill('SIGTERM');
         await once(node, 'exit');
         start(id, BIN);
-        await cluster.converged(120_000);
+        await cluster.converged();
         const connection = await cluster.connect((await cluster.node(id)).rw, undefined, { user: 'root', password });
         await connection.query(`CREATE DATABASE d${node.pid}`);
         connection.destroy();
       }
     };
     for (const id of [1, 2, 3]) start(id, join(older.path, 'bin', 'phxsql.js'));
-    await cluster.converged(120_000);
+    await cluster.converged();
 
     await restartAll('with a space ');
     const { warnings } = await cluster.converged();

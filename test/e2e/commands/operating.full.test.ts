@@ -102,7 +102,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     const before = sizes();
     const began = Date.now();
     const passed = (): number => (Date.now() - began) / 1000;
-    await eventually('a quiet minute', 2 * QUIET_S * 1000, async () => passed() >= QUIET_S);
+    await eventually('a quiet minute', async () => passed() >= QUIET_S, { limitMs: 2 * QUIET_S * 1000 });
     const grown = [...sizes()].map(([file, size]) => [file, size - (before.get(file) ?? 0)] as const);
     const text = grown.filter(([, bytes]) => bytes > 0).map(([file, bytes]) => `${file} +${bytes}`);
     const aDay = grown.reduce((sum, [, bytes]) => sum + bytes, 0) * (DAY_S / passed());
@@ -129,7 +129,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
       const before = (await events(what)).length;
       writeFileSync(file, text);
       process.kill(node.pids.supervisor!, 'SIGHUP');
-      return eventually('the reload in the journal', 30_000, async () => {
+      return eventually('the reload in the journal', async () => {
         const after = await events(what);
         return after.length > before && after.at(-1)!;
       });
@@ -146,7 +146,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     });
     const first = await cluster.connect(node.rw);
     try {
-      await eventually('one connection too many', 20_000, async () => {
+      await eventually('one connection too many', async () => {
         const extra = await cluster.connect(node.rw).catch((error: { errno?: number }) => error);
         if ('errno' in extra) return extra.errno === 1040;
         (extra as Awaited<ReturnType<TestCluster['connect']>>).destroy();
@@ -162,7 +162,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     expect(again).toEqual(expect.arrayContaining(['proxy.max_connections', 'hooks.on_promote']));
     await reload(`${was}\n[hooks]\non_promote = "${hook}"\n`, 'configuration read again');
     await run('switchover', String(node.id));
-    await eventually('the hook that came with the reload', 20_000, async () =>
+    await eventually('the hook that came with the reload', async () =>
       readFileSync(told, 'utf8').includes(`on_promote ${node.id}`),
     );
     await reload(was, 'configuration read again');
@@ -232,7 +232,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     const slave = [1, 2, 3].find((id) => id !== master)!;
     await run('maintenance on', String(slave));
     const inMaintenance = () =>
-      eventually('it says so', 5000, async () => (await cluster.node(slave)).reason.includes('in maintenance'));
+      eventually('it says so', async () => (await cluster.node(slave)).reason.includes('in maintenance'));
     await inMaintenance();
     // The node is still in maintenance after a restart.
     expect(await json('node restart', String(slave))).toEqual({ restarted: [slave] });
@@ -289,7 +289,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     await expect(run('config apply')).rejects.toThrow(/sync_binlog/);
     for (const [i, file] of files.entries()) writeFileSync(file, `${before[i]}\n[mysqld]\nmax_connections = 333\n`);
     await run('config apply');
-    const { nodes } = await cluster.healthy(120_000);
+    const { nodes } = await cluster.healthy();
     for (const { id } of nodes) {
       const [row] = await cluster.adminQuery<{ n: number }>(id, 'SELECT @@GLOBAL.max_connections AS n');
       expect(row!.n).toBe(333);
@@ -303,11 +303,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     await cluster.cli(['cluster', 'stop']);
     await cluster.resume();
     await cluster.healthy();
-    await eventually(
-      'a lease of the new length',
-      20_000,
-      async () => (await cluster.status()).lease.remainingMs > 3000,
-    );
+    await eventually('a lease of the new length', async () => (await cluster.status()).lease.remainingMs > 3000);
   });
 
   test('every command is run here or in another named test', () => {

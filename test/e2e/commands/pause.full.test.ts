@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 /** Longer than a failover takes, and than a frozen replica lives. */
 const WOULD_HAVE_ACTED_MS = 12_000;
@@ -13,7 +13,7 @@ const WOULD_HAVE_ACTED_MS = 12_000;
 describe.runIf(FULL)('a paused cluster', () => {
   let cluster: TestCluster;
   const masterOtherThan = (id: number) =>
-    eventually('another master', 60_000, async () => {
+    eventually('another master', async () => {
       const { master } = await cluster.status();
       return master !== null && master !== id ? master : null;
     });
@@ -50,7 +50,7 @@ describe.runIf(FULL)('a paused cluster', () => {
   test('The last master is elected again after its mysqld has died, and a switchover works.', async () => {
     const before = await cluster.healthy();
     await cluster.killMysqld(before.master as number);
-    await eventually('a new epoch', 90_000, async () => (await cluster.status()).epoch > before.epoch);
+    await eventually('a new epoch', async () => (await cluster.status()).epoch > before.epoch);
     expect((await cluster.healthy()).master).toBe(before.master);
     await cluster.cli(['switchover']);
     expect((await cluster.healthy()).master).not.toBe(before.master);
@@ -65,13 +65,13 @@ describe.runIf(FULL)('a paused cluster', () => {
     expect(await cluster.cli(['resume'])).toContain('Automatic failover is on.');
     await masterOtherThan(id);
     for (const pid of processes) kill(pid, 'SIGCONT');
-    await cluster.healthy(120_000);
+    await cluster.healthy();
   });
 
   test('A timed pause ends by itself.', async () => {
     const { pause: stored } = JSON.parse(await cluster.cli(['pause', '--for', '3s', '--json']));
     expect(Date.parse(stored.until) - Date.parse(stored.since)).toBe(3000);
-    await eventually('the end of the pause', 20_000, async () => !('pause' in (await cluster.status())));
+    await promisedWithin(20_000, 'the end of the pause', async () => !('pause' in (await cluster.status())));
     expect(await cluster.refused('pause', '--for', 'soon')).toContain('Give a duration');
   });
 
@@ -85,7 +85,7 @@ describe.runIf(FULL)('a paused cluster', () => {
     await pause(300);
     waits.push(altering!.query('ALTER TABLE d.t ADD n INT'));
     const doctor = () => cluster.output('doctor', '--all');
-    const said = await eventually('both warnings', 30_000, async () => {
+    const said = await eventually('both warnings', async () => {
       const text = await doctor();
       return text.match(/warning +activity/g)?.length === 2 ? text : null;
     });

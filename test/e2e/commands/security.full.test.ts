@@ -80,7 +80,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     expect(await verifiedByCli(old.rw)).toBe(old.mysql.port);
     const entry = before.nodes.find(({ id }) => id !== before.master)!;
     process.kill(old.pids.mysqld!, 'SIGKILL');
-    const reached = await eventually('another master answers a client that verifies', 60_000, async () => {
+    const reached = await eventually('another master answers a client that verifies', async () => {
       const port = await verified(entry.rw);
       return port === old.mysql.port ? null : port;
     });
@@ -121,8 +121,8 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     expect(now.filter((serial) => old.includes(serial))).toEqual([]);
     // Trusting only the new authority must be enough, because it has issued the certificate of every mysqld.
     for (const node of before.nodes) {
-      await eventually(`the mysqld behind node ${node.id}`, 20_000, () => verified(node.ro));
-      await eventually(`the master behind node ${node.id}`, 20_000, () => verified(node.rw));
+      await eventually(`the mysqld behind node ${node.id}`, () => verified(node.ro));
+      await eventually(`the master behind node ${node.id}`, () => verified(node.rw));
     }
     const after = await cluster.healthy();
     expect({ epoch: after.epoch, pids: pids(after) }).toEqual({ epoch: before.epoch, pids: pids(before) });
@@ -210,7 +210,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
       ]);
       return (found as { ID: number }[])[0]?.ID ?? 0;
     };
-    const id = await eventually('its session', 10_000, () => sessionOf('app'));
+    const id = await eventually('its session', () => sessionOf('app'));
     await expect(cluster.sql(rw, `KILL ${id}`)).rejects.toThrow(/not owner/);
     await cluster.sql(rw, `CALL mysql.phxsql_kill_query(${id})`);
     expect(await running).toMatchObject([[{ 'SLEEP(60)': 1 }], {}]);
@@ -237,7 +237,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
         `CHANGE REPLICATION SOURCE TO SOURCE_HOST='${host}', SOURCE_PORT=${port}, ${login}, SOURCE_AUTO_POSITION=1, SOURCE_SSL=1`,
         'START REPLICA',
       );
-      await eventually('it has all transactions', 60_000, async () => {
+      await eventually('it has all transactions', async () => {
         const [row] = await follower.query<{ has: number }>(`SELECT GTID_SUBSET('${gtid}', @@gtid_executed) AS has`);
         return row?.has === 1;
       });
@@ -376,7 +376,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
         asked.on('error', reject);
         asked.end(body);
       });
-    const page = await eventually('the page', 30_000, () => ask('/'));
+    const page = await eventually('the page', () => ask('/'));
     expect(page).toMatchObject({ code: 200, text: expect.stringContaining('<html') });
     expect(JSON.parse((await ask('/page-data')).text)).toMatchObject({ self: node.id, actions: true });
     const to = JSON.stringify({ to: node.id });
@@ -422,9 +422,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     const [slave] = await cluster.replicas();
     await diverge(cluster, slave!, 1);
     const log = join(cluster.nodeDir(slave!.id), 'log', 'agent.log');
-    await eventually('a copy of another node', 120_000, () =>
-      readFileSync(log, 'utf8').includes('"the re-clone has finished"'),
-    );
+    await eventually('a copy of another node', () => readFileSync(log, 'utf8').includes('"the re-clone has finished"'));
     await cluster.healthy();
     await cluster.converged();
     // The command also fails if a node could not be compared.

@@ -100,7 +100,7 @@ describe.runIf(FULL)('settings of a cluster', () => {
     const [replica] = await cluster.replicas();
     using _ = editAll('lower_case_table_names = 1');
     kill(replica!.pids.supervisor);
-    const warning = await eventually('a warning', 90_000, async () => (await cluster.status()).warnings[0]);
+    const warning = await eventually('a warning', async () => (await cluster.status()).warnings[0]);
     expect(warning).toMatch(/runs with the last good ones.*lower_case_table_names/);
     await cluster.healthy();
     expect(setAside()).toEqual([]);
@@ -115,10 +115,9 @@ describe.runIf(FULL)('settings of a cluster', () => {
     const master = await cluster.master();
     expect([master.pids.mysqld, await variable(master.id, 'max_connections')]).toEqual([pids.mysqld, '700']);
     await cluster.cli(['node', 'start', String(down)]);
-    await eventually('the setting', 30_000, async () => (await variable(down, 'max_connections')) === '700');
+    await eventually('the setting', async () => (await variable(down, 'max_connections')) === '700');
     await eventually(
       'all in effect',
-      30_000,
       async () => (await cluster.cli(['config', 'list'])).match(/in effect/g)?.length === 3,
     );
     expect(await everywhere('max_allowed_packet')).toEqual(ids.map(() => String(2 ** 30)));
@@ -144,8 +143,8 @@ describe.runIf(FULL)('settings of a cluster', () => {
     const copy = join(cluster.nodeDir(1), 'run', 'cluster-settings.json');
     rmSync(copy);
     await cluster.resume();
-    await eventually('the copy', 30_000, async () => existsSync(copy));
+    await eventually('the copy', async () => existsSync(copy));
     expect([await variable(2, 'back_log'), await variable(3, 'back_log')]).toEqual(['77', '77']);
-    await eventually('the setting', 30_000, async () => (await variable(1, 'max_allowed_packet')) === String(2 ** 30));
+    await eventually('the setting', async () => (await variable(1, 'max_allowed_packet')) === String(2 ** 30));
   });
 });

@@ -41,7 +41,7 @@ test("Commands work during a pause although the disk of the master's store hangs
   if ((await cluster.converged()).master !== 1) await cluster.cli(['switchover', '1', '--timeout', '60']);
   await cluster.cli(['pause']);
   disk.stall();
-  await eventually('the lease has ended', 60_000, async () => (await cluster.status()).master === null);
+  await eventually('the lease has ended', async () => (await cluster.status()).master === null);
 
   expect(await cluster.refused('doctor')).toMatch(/phxsql resume.*disk that does not answer/s);
   expect(await cluster.cli(['pause', '--for', '1h'])).toContain('Automatic failover is paused');
@@ -49,7 +49,7 @@ test("Commands work during a pause although the disk of the master's store hangs
   expect(await cluster.cliAt(['resume', '--config', join(cluster.nodeDir(1), 'node.toml')])).toContain(
     'Automatic failover is on.',
   );
-  expect((await cluster.master(60_000)).id).toBe(2);
+  expect((await cluster.master()).id).toBe(2);
 
   // Node 1 still believes that it is the master of a paused cluster.
   expect(await cluster.cli(['resume'])).toContain('Automatic failover is on.');

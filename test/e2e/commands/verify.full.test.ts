@@ -6,7 +6,7 @@ import type { NodeState } from '../../../node/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 
 type Found = Readonly<{
@@ -57,7 +57,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
   test('a table under a write load gives no false alarm, and commits hardly wait', async () => {
     const { rw } = await cluster.master();
     // On a busy machine the master may change, here and below, so the clients reconnect.
-    await eventually('two tables', 120_000, () =>
+    await eventually('two tables', () =>
       cluster.sql(
         rw,
         `DROP TABLE IF EXISTS v.busy, v.bag; CREATE TABLE v.bag (n INT);
@@ -70,7 +70,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
     const stop = new AbortController();
     const writer = async (i: number): Promise<void> => {
       const enter = (): Promise<Connection> =>
-        eventually('a connection', 60_000, async () => {
+        eventually('a connection', async () => {
           const made = await cluster.connect(rw, 'v');
           // A lost connection shows in the next statement.
           made.on('error', () => {});
@@ -129,7 +129,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       `("日本31", 2026-01-01 00:06:59.000, 0x000001A3)`,
     ]);
     expect(said).toContain(`node ${node.id} is out of service (maintenance)`);
-    const answer = await eventually('out of the rotation', 30_000, async () => {
+    const answer = await promisedWithin(30_000, 'out of the rotation', async () => {
       const response = await fetch(`http://${node.http.host}:${node.http.port}/replica`);
       return response.status === 503 && response.text();
     });
@@ -143,7 +143,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
 
     // Follow the remedy. The node is re-cloned, and then nothing differs.
     await cluster.cli((/run phxsql (repair \d --from \d)/.exec(said)?.[1] ?? '').split(' '));
-    await cluster.converged(180_000);
+    await cluster.converged();
     await cluster.cli(['maintenance', 'off', String(node.id)]);
     expect((await verify()).code).toBe(0);
   });
@@ -182,7 +182,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
     ]);
     const rows = (): number =>
       existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as { rows: number }).rows : 0;
-    const before = await eventually('some rows compared', 60_000, async () => rows() > 0 && rows());
+    const before = await eventually('some rows compared', async () => rows() > 0 && rows());
     const gone = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGINT');
     await gone;

@@ -44,9 +44,7 @@ describe.runIf(FULL)('An operator watches a cluster.', () => {
           log += chunk;
         });
         try {
-          const metrics = await eventually('a scrape', 30_000, async () =>
-            (await fetch(`http://${address}/metrics`)).text(),
-          );
+          const metrics = await eventually('a scrape', async () => (await fetch(`http://${address}/metrics`)).text());
           expect(metrics, log).toMatch(/^mysql_up 1$/m);
           expect(metrics).toMatch(/^mysql_global_status_innodb_buffer_pool_reads \d/m);
           expect(metrics).toContain(`\nmysql_global_variables_read_only ${id === master ? 0 : 1}\n`);
@@ -71,11 +69,7 @@ describe.runIf(FULL)('An operator watches a cluster.', () => {
   test('A node that lost its disk does not record old elections again.', async () => {
     await cluster.cli(['switchover']);
     const { chosenIndex } = await cluster.converged();
-    await eventually(
-      'the elections are old',
-      60_000,
-      async () => (await cluster.status()).chosenIndex > chosenIndex + 40,
-    );
+    await eventually('the elections are old', async () => (await cluster.status()).chosenIndex > chosenIndex + 40);
     const elections = async (): Promise<{ at: string }[]> =>
       JSON.parse(await cluster.cli(['events', '--kind', 'election', '--json']));
     expect((await elections()).length).toBeGreaterThan(0);

@@ -58,7 +58,7 @@ describe.runIf(canRun(await dockerMissing()))('a volume of the mysql image', () 
     await startOfficial();
     await sql('ALTER TABLE d.t ENGINE=InnoDB; INSERT INTO d.t VALUES (2)');
     await type('docker rm -f db', ...COMPOSE_TASKS.adopt);
-    await expect.poll(() => type('docker exec db ls /var/lib/mysql'), { timeout: 120_000 }).toContain('phxsql_adopt.');
+    await expect.poll(() => type('docker exec db ls /var/lib/mysql')).toContain('phxsql_adopt.');
     await type('docker rm -f db', ...COMPOSE_TASKS.adopt);
     expect(await user.untilReady()).toContain('SET PERSIST');
     expect(await sql('INSERT INTO d.t VALUES (4); SELECT SUM(a), @@sql_mode FROM d.t')).toMatch(/^7\t.*NO_ENGINE_SUB/);
@@ -87,7 +87,7 @@ describe.runIf(canRun(await dockerMissing()))('a volume of the mysql image', () 
       'docker compose up --wait',
     );
     await user.type('docker compose kill node1');
-    await expect.poll(() => user.sql(2, 'SELECT SUM(a) FROM d.t'), { timeout: 60_000 }).toBe('15');
+    await expect.poll(() => user.sql(2, 'SELECT SUM(a) FROM d.t')).toBe('15');
     await user.type('docker compose down -t 0');
   });
 

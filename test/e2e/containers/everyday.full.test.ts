@@ -80,7 +80,7 @@ describe.runIf(canRun(await dockerMissing()))('the everyday tasks under Compose'
     const verify = `docker compose exec node1 sh -c 'MYSQL_PWD=$(cat /etc/phxsql/root.password) mysql -uroot -h ${user.project}-node2-1 --ssl-mode=VERIFY_IDENTITY --ssl-ca=/etc/phxsql/ca.pem -Ne "SELECT 1"'`;
     await expect(user.type(verify)).rejects.toThrow(/SSL/);
     await user.type(`echo PHXSQL_SERVICE_NAMES=${user.project}-node2-1 >> .env`, ...TASKS.start);
-    expect(await eventually('the new certificate', 60_000, () => user.type(verify), 1000)).toBe('1');
+    expect(await eventually('the new certificate', () => user.type(verify), { everyMs: 1000 })).toBe('1');
   });
 
   test('a new image replaces the old one', async () => {
@@ -94,9 +94,8 @@ describe.runIf(canRun(await dockerMissing()))('the everyday tasks under Compose'
     await user.type(...TASKS.backup);
     await eventually(
       'the first backup',
-      300_000,
       async () => /\bcomplete\b/.test(await user.type('docker compose exec node1 phxsql backup list')),
-      2000,
+      { limitMs: 300_000, everyMs: 2000 },
     );
     await user.sql(1, 'INSERT INTO shop.orders VALUES (2)');
     await user.type('docker compose exec node2 phxsql backup archive');
@@ -125,7 +124,7 @@ describe.runIf(canRun(await dockerMissing()))('the everyday tasks under Compose'
     expect(voters.total).toBe(5);
     expect(nodes.map(({ split }) => split?.port)).toEqual(Array(5).fill(54323));
     await user.type('docker compose kill node1 node2');
-    await eventually('a write', 120_000, async () => (await user.sql(5, 'REPLACE INTO shop.orders VALUES (5)')) === '');
+    await eventually('a write', async () => (await user.sql(5, 'REPLACE INTO shop.orders VALUES (5)')) === '');
     expect(await orders(4)).toMatch(/^1,.*5$/);
   });
 });

@@ -77,7 +77,7 @@ describe.runIf(canRun(await dockerMissing()))('a single node', () => {
     const words = `${client} 'SELECT words, @@max_connections FROM words'`;
 
     await user.type(`${run} --max-connections=77 --bind-address=0.0.0.0`);
-    await eventually('the fifth script', 180_000, async () => /^(waiting|phxsql:)/m.test(await logs()));
+    await eventually('the fifth script', async () => /^(waiting|phxsql:)/m.test(await logs()));
     await user.type(`docker stop ${user.project}`);
     expect(await logs()).toContain('/5.sh was interrupted');
 

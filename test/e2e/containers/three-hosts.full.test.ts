@@ -44,7 +44,7 @@ test.runIf(canRun(await dockerMissing()))('a cluster survives the loss of one ho
   const { master } = JSON.parse(await on(1, 'docker compose exec node phxsql status --json'));
   const other = (master % 3) + 1;
   await on(master, 'docker compose down -v -t 0');
-  await expect.poll(() => sql(other, 'REPLACE INTO d.t VALUES (2)'), { timeout: 60_000 }).toBeDefined();
+  await expect.poll(() => sql(other, 'REPLACE INTO d.t VALUES (2)')).toBeDefined();
   expect(await on(other, COMPOSE_TASKS.hostStatus[0])).toContain('Start its container');
   await healthy(master);
   await on(other, `docker compose exec node phxsql repair ${master} --from ${other} --yes`);

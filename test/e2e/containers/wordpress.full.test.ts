@@ -67,7 +67,7 @@ describe.runIf(canRun(await dockerMissing()))('WordPress on the cluster', () => 
     // The installer writes a post of its own.
     expect(await request('install', 'Before')).toMatchObject({ posts: 2, newest: 'Before', errors: [] });
     await user.type(`docker compose kill node${(await user.status()).master}`);
-    expect(await eventually('the site', 120_000, () => request('read', '-'))).toMatchObject({ newest: 'Before' });
+    expect(await eventually('the site', () => request('read', '-'))).toMatchObject({ newest: 'Before' });
     expect(await request('post', 'After')).toMatchObject({ posts: 3, newest: 'After', errors: [] });
   });
 

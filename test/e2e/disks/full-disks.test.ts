@@ -6,7 +6,7 @@ import { MIB, SmallCluster } from '../../support/faults/small-cluster.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
 import { canRun } from '../../support/tier.ts';
 
-const SOON = { timeout: 60_000, interval: 250 };
+const SOON = { interval: 250 };
 
 describe.runIf(canRun(SmallDisk.obstacle))('disks of 1 GiB', () => {
   let small: SmallCluster;

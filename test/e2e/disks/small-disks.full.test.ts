@@ -34,7 +34,7 @@ describe.skipIf(obstacle !== '')(`small disks ${obstacle}`, () => {
     await cluster.resume();
     await small.expectAllUpdates();
     for (const disk of small.disks) disk.free();
-    await expect.poll(small.tryWrite, { timeout: 30_000 }).toBe('written');
+    await expect.poll(small.tryWrite).toBe('written');
   });
 
   test('updates of several times their size cause no failed write and no change of master', async () => {
@@ -72,7 +72,7 @@ test.skipIf(obstacle !== '')('a node that is down and an unreachable archive are
     each.destroy(),
   );
   const { cluster } = small;
-  await expect.poll(() => cluster.status(), { timeout: 120_000, interval: 500 }).toMatchObject({ holds: [{}] });
+  await expect.poll(() => cluster.status(), { interval: 500 }).toMatchObject({ holds: [{}] });
   renameSync(target, `${target}.gone`);
   writeFileSync(target, '');
   const { epoch } = await cluster.healthy();

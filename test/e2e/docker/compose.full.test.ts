@@ -108,7 +108,7 @@ describe.skipIf(missing !== null)(
           const read = `/*phxsql:slave*/ SELECT id, @@server_id <> ${master?.['id']} AS slave FROM compose.t WHERE id = ${10 + node}`;
           const seen = new Set<unknown>();
           // If no replica has the write in time, the master serves the read.
-          await eventually(`node ${node} to read at a replica`, 20_000, async () => {
+          await eventually(`node ${node} to read at a replica`, async () => {
             const row = await ask(read);
             seen.add(row?.['id']);
             return row?.['slave'] === 1;
@@ -230,7 +230,7 @@ describe.skipIf(missing !== null)(
           await cluster.compose(['up', '--detach', '--no-deps', '--wait', `node${node}`]);
           const label = ['inspect', '--format', '{{index .Config.Labels "next"}}'];
           expect((await cluster.docker(label, node)).trim()).toBe('yes');
-          await eventually('writes go on', 60_000, () => acknowledged.length > before + 10);
+          await eventually('writes go on', () => acknowledged.length > before + 10);
         }
       } finally {
         over = true;

@@ -24,7 +24,7 @@ describe.runIf(canRun(await dockerMissing()))('the options of a container', () =
 
   async function start(words: string): Promise<void> {
     await user.type(`${run} -d -v ${user.project}:/var/lib/phxsql ${words}`);
-    await eventually('the node serves', 240_000, async () => (await sql('SELECT 1')) === '1');
+    await eventually('the node serves', async () => (await sql('SELECT 1')) === '1', { limitMs: 240_000 });
   }
 
   test.each([
@@ -54,16 +54,12 @@ describe.runIf(canRun(await dockerMissing()))('the options of a container', () =
       'log.keep_hours is not in effect: PHXSQL_LOG_KEEP_HOURS',
     );
     const record = `docker exec ${user.project} cat run/mysqld-settings.json`;
-    await eventually(
-      'the settings count as good',
-      60_000,
-      async () => JSON.parse(await user.type(record)).good !== null,
-    );
+    await eventually('the settings count as good', async () => JSON.parse(await user.type(record)).good !== null);
     await user.type(`docker stop -t 60 ${user.project}`, `docker rm ${user.project}`);
 
     await start(`-v ${user.project}-other:/tmp ${IMAGE} --datadir=/tmp/data --max-conections=88`);
     expect(await sql('USE kept; SELECT @@max_connections')).toBe('77');
-    await eventually('the log names the fallback', 60_000, async () =>
+    await eventually('the log names the fallback', async () =>
       /none of them is used.*max.conections/.test(await logs()),
     );
     expect(await logs()).toContain('datadir is on the volume at /tmp');

@@ -41,7 +41,7 @@ test('a report holds no secrets, keys or row values, whether the cluster is up o
   await cluster.sql(rw, `${insert}; ${create}`);
   await expect(cluster.sql(rw, insert)).rejects.toThrow(PLANTED);
   const logOf = (id: number, name: string): string => join(cluster.nodeDir(id), 'log', `${name}.log`);
-  await eventually('the logs quote the planted values', 20_000, () =>
+  await eventually('the logs quote the planted values', () =>
     [logOf(first.id, 'mysqld'), logOf(first.id, 'agent'), logOf(second.id, 'mysqld')].every((file) =>
       read(file).includes(PLANTED),
     ),

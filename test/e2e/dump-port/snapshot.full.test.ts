@@ -7,7 +7,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { CDC, Load, readToEnd, rowsOf, type Status, startSourceCluster, statusOf } from './source-cluster.ts';
 
 const BEGIN = 'START TRANSACTION /*!40100 WITH CONSISTENT SNAPSHOT */';
@@ -64,7 +64,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
     {
       await using load = new Load(cluster, master.rw, 48);
       const [replica] = (await cluster.replicas()) as [NodeState];
-      await eventually('a batch', 60_000, async () => {
+      await eventually('a batch', async () => {
         const [row] = await cluster.adminQuery(replica.id, 'SELECT @@gtid_executed AS executed');
         return !batchHoles(GtidSet.parse(String(row?.['executed']))).isEmpty;
       });
@@ -111,11 +111,11 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
     const blocked = await readerNode();
     await cluster.sql(master.rw, 'ALTER TABLE s.altered ADD v INT; INSERT INTO s.altered VALUES (2, 2)');
     // Any other session is killed after a second.
-    await eventually('a blocked applier', 30_000, async () => (await cluster.node(blocked.id)).lagMs! > 4000);
+    await eventually('a blocked applier', async () => (await cluster.node(blocked.id)).lagMs! > 4000);
     await cluster.cli(['switchover']);
     expect(await rowsOf(connection, 'SELECT * FROM altered')).toEqual([{ id: 1 }]);
     await cluster.cli(['maintenance', 'on', String(master.id)]);
-    await eventually('the end of the snapshot', 30_000, () =>
+    await promisedWithin(30_000, 'the end of the snapshot', () =>
       connection.ping().then(
         () => false,
         () => true,
@@ -131,7 +131,7 @@ describe.runIf(FULL)('a snapshot through the dump port', () => {
     await cluster.sql(master.rw, 'INSERT INTO s.t VALUES (2)');
     const other = (await cluster.replicas()).find(({ id }) => id !== held.id) as NodeState;
     await cluster.cli(['maintenance', 'on', String(other.id)]);
-    await eventually('the row on the replica', 30_000, async () => {
+    await eventually('the row on the replica', async () => {
       return (await cluster.adminQuery(held.id, 'SELECT id FROM s.t WHERE id = 2')).length === 1;
     });
     await expect(connection.query('UNLOCK TABLES')).rejects.toThrow();

@@ -47,7 +47,7 @@ export class Load {
   constructor(cluster: TestCluster, at: HostPort, sessions: number) {
     this.#sessions = Array.from({ length: sessions }, async () => {
       while (!this.#stopped) {
-        const connection = await eventually('a connection', 60_000, () => cluster.connect(at));
+        const connection = await eventually('a connection', () => cluster.connect(at));
         connection.on('error', () => {});
         await this.#insert(connection).catch(() => {});
         connection.destroy();
@@ -66,7 +66,7 @@ export class Load {
   /** Waits until this many more rows have been acknowledged. */
   async advance(rows: number): Promise<void> {
     const wanted = this.acknowledged + rows;
-    await eventually(`${rows} more commits`, 60_000, () => this.acknowledged >= wanted);
+    await eventually(`${rows} more commits`, () => this.acknowledged >= wanted);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

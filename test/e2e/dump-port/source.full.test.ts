@@ -252,7 +252,7 @@ describe.runIf(FULL)('the dump port as a source', () => {
     expect((await rowsOf(connection, 'SHOW BINARY LOGS')).slice(-1)).toMatchObject([
       { Log_name: File, File_size: Position },
     ]);
-    const again = await eventually('both rows', 10_000, async () => {
+    const again = await eventually('both rows', async () => {
       const reader = await readToEnd(cluster, master.dump, { file, position });
       return reader.ids.length === 2 && reader.ids;
     });

@@ -33,9 +33,13 @@ test.runIf(FULL)('replicas that crash at the same transaction again and again ar
   await cluster.converged();
 
   await cluster.sql(master.rw, 'UPDATE s.t SET n = 1');
-  await eventually('both replicas are re-cloned', 300_000, async () => {
-    return (await countLogged(cluster, 'the re-clone has finished')) === 2;
-  });
+  await eventually(
+    'both replicas are re-cloned',
+    async () => {
+      return (await countLogged(cluster, 'the re-clone has finished')) === 2;
+    },
+    { limitMs: 300_000 },
+  );
   await cluster.converged();
   expect(await cluster.cli(['events', '--kind', 'reprovision'])).toMatch(
     /crashed \d+ times in a row at the same place/,

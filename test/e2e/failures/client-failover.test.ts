@@ -5,14 +5,13 @@ import { readJournal } from '../../../node/journal/journal-file.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { count, FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { median, Writers } from '../../support/workloads/writers.ts';
 import { RawSession } from '../proxy/raw-session.ts';
 
 const IDLE_PER_NODE = count(20, 4);
 const ROUNDS = count(3, 1);
 const ROOT = { user: 'root', password: 'test root password' };
-const BACK_MS_MAX = 90_000;
 /** The longest time from the end of the old master's epoch until the end of its sessions. */
 const CLOSE_MS_MAX = 200;
 /** Streams rows for 45 s. Each row is larger than mysqld's send buffer. */
@@ -86,7 +85,7 @@ describe('clients during a change of master', () => {
       for (let i = 0; i < IDLE_PER_NODE; i += 1) idle.push(untilClosed(node.id, await open(node)));
       const session = await open(node);
       session.send(encodeQuery(LONG_RESULT));
-      await eventually('rows', 20_000, () => session.bytesIn > 60_000);
+      await eventually('rows', () => session.bytesIn > 60_000);
       reading.push(untilClosed(node.id, session));
     }
     return { idle, reading };
@@ -110,9 +109,9 @@ describe('clients during a change of master', () => {
     ends: readonly End[],
     served: readonly Served[],
   ) {
-    const after = await cluster.healthy(BACK_MS_MAX);
+    const after = await cluster.healthy();
     const clients = "SELECT host, command, info FROM performance_schema.processlist WHERE user = 'root'";
-    await eventually('nobody is with the former master', 5000, async () => {
+    await promisedWithin(5000, 'nobody is with the former master', async () => {
       const attached = await cluster.adminQuery(former, clients);
       if (attached.length === 0) return true;
       throw new Error(JSON.stringify(attached));
@@ -155,7 +154,7 @@ describe('clients during a change of master', () => {
 
   for (let round = 1; round <= ROUNDS; round += 1) {
     test(`clients continue when the master's mysqld is killed (${round} of ${ROUNDS})`, async () => {
-      const before = await cluster.healthy(BACK_MS_MAX);
+      const before = await cluster.healthy();
       const master = before.nodes.find(({ id }) => id === before.master)!;
       const { idle, reading } = await sessions(before.nodes);
       const { commit, ended } = await writing(before.nodes.find(({ id }) => id !== master.id)!);
@@ -165,7 +164,7 @@ describe('clients during a change of master', () => {
       kill(master.pids.binlogsvr, 'SIGSTOP'); // nobody acknowledges a commit any more
       try {
         commit();
-        await eventually('the commit is under way', 5000, async () => {
+        await eventually('the commit is under way', async () => {
           const [rows] = await admin.query("SELECT 1 FROM performance_schema.processlist WHERE info = 'COMMIT'");
           return (rows as unknown[]).length > 0;
         });
@@ -184,7 +183,7 @@ describe('clients during a change of master', () => {
     });
 
     test.runIf(FULL)(`clients continue when the master's whole node freezes (${round} of ${ROUNDS})`, async () => {
-      const before = await cluster.healthy(BACK_MS_MAX);
+      const before = await cluster.healthy();
       const master = before.nodes.find(({ id }) => id === before.master)!;
       const others = before.nodes.filter(({ id }) => id !== master.id);
       const { idle, reading } = await sessions(others);
@@ -214,7 +213,7 @@ describe('clients during a change of master', () => {
     });
 
     test.runIf(FULL)(`clients continue after a planned switchover (${round} of ${ROUNDS})`, async () => {
-      const before = await cluster.healthy(BACK_MS_MAX);
+      const before = await cluster.healthy();
       const master = before.nodes.find(({ id }) => id === before.master)!;
       const { idle, reading } = await sessions(before.nodes);
       const askedAt = Date.now();
@@ -234,7 +233,7 @@ describe('clients during a change of master', () => {
 
   test('no acknowledged write is lost, and all nodes are equal', async () => {
     await writers.stop();
-    const { nodes } = await cluster.converged(BACK_MS_MAX);
+    const { nodes } = await cluster.converged();
     for (const { id } of nodes) expect(await writers.check(id)).toEqual({ lost: [], invented: [] });
     for (const schema of ['d', 'kills']) expect(new Set(await cluster.checksums(schema)).size).toBe(1);
   });

@@ -10,13 +10,12 @@ import { namespaceObstacle } from '../../support/network-namespace.ts';
 import { eventually } from '../../support/wait.ts';
 
 const obstacle = namespaceObstacle() ?? (spawnSync('iptables-restore', ['-V']).error ? 'iptables is missing' : null);
-const WAIT_MS = 90_000;
 const STANDBY = '--dir /var/lib/standby';
 
 describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, () => {
   let cluster: PartitionedCluster;
 
-  const until = <T>(what: string, probe: () => Promise<T>) => eventually(what, WAIT_MS, probe, 200);
+  const until = <T>(what: string, probe: () => Promise<T>) => eventually(what, probe, { everyMs: 200 });
   const codeOf = async (id: number, path: string): Promise<number> => (await cluster.http(id, path)).code;
   const lagOf = async (id: number): Promise<number | null> =>
     JSON.parse((await cluster.http(id, '/replica')).body).lag_ms;
@@ -90,7 +89,7 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     await until('the return', async () => (await metric(replica, 'replication_lag_known')) === 1);
     const missedMs = Date.now() - cutAt - 1000;
     expect(await lagOf(replica)).toBeGreaterThan(missedMs);
-    const { lagMs, pids } = await eventually('the node in the status', WAIT_MS, async () =>
+    const { lagMs, pids } = await eventually('the node in the status', async () =>
       (await statusOf(master)).nodes.find((node) => node.id === replica && node.lagMs !== null),
     );
     expect(lagMs).toBeGreaterThan(missedMs);

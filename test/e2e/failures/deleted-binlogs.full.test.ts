@@ -68,7 +68,7 @@ describe.runIf(FULL).each([
     const before = NODES.map(newestOf);
     for (const id of NODES) remove(filesOf(id, names));
     await write();
-    await eventually('new files', 20_000, () => NODES.every((id, i) => newestOf(id) > before[i]!));
+    await eventually('new files', () => NODES.every((id, i) => newestOf(id) > before[i]!));
     // mysqld's own purging must get past the files that are missing or empty.
     for (const [i, id] of NODES.entries())
       await cluster.adminQuery(id, `PURGE BINARY LOGS TO '${basename(before[i]!)}'`);
@@ -106,11 +106,7 @@ describe.runIf(FULL).each([
     } finally {
       kill(pids.agent, 'SIGCONT');
     }
-    await eventually(
-      'a restart',
-      30_000,
-      async () => ![null, pids.mysqld].includes((await cluster.node(id)).pids.mysqld),
-    );
+    await eventually('a restart', async () => ![null, pids.mysqld].includes((await cluster.node(id)).pids.mysqld));
     await cluster.converged();
     await expectWhole();
   });

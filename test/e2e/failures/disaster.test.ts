@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { recoveryMsMax } from '../../../base/recovery-time.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
 const RECOVERY_MS = recoveryMsMax({ leaseMs: DEFAULT_LEASE.leaseMs, roundTripMs: 0, backlogMs: 0 });
@@ -44,9 +44,9 @@ describe('losing more nodes than the cluster tolerates', () => {
         () => (acknowledged += 1),
         () => {},
       );
-      await eventually('both wait in mysqld', 5000, async () => (await waitingCommits(admin)) >= 2);
+      await eventually('both wait in mysqld', async () => (await waitingCommits(admin)) >= 2);
       // Only after its epoch has ended is it certain that the log will refuse whatever sync still holds.
-      await eventually('failover', 20_000, async () => {
+      await promisedWithin(FAILOVER_MS, 'failover', async () => {
         const status = await cluster.status();
         return status.epoch > before.epoch && status.master !== null;
       });
@@ -93,13 +93,13 @@ describe('losing more nodes than the cluster tolerates', () => {
         () => {},
       );
       // Longer than the lease and the takeover together.
-      await eventually('no master in status', 15_000, async () => (await cluster.status()).master === null);
+      await promisedWithin(FAILOVER_MS, 'no master in status', async () => (await cluster.status()).master === null);
       await Promise.race([late, new Promise((resolve) => setTimeout(resolve, 9000))]);
       expect(acknowledged).toBe(0);
     } finally {
       for (const pid of frozen[0]!) kill(pid, 'SIGCONT');
     }
-    await eventually('service resumes with two of three', 30_000, async () => {
+    await promisedWithin(FAILOVER_MS, 'service resumes with two of three', async () => {
       await cluster.sql(first!.rw, 'INSERT IGNORE INTO ua.t VALUES (4)');
       return true;
     });
@@ -123,8 +123,10 @@ describe('losing more nodes than the cluster tolerates', () => {
     const resumed = cluster.resume();
     // The time to start the processes depends on the machine, and `npm run bench:size` measures it.
     const anyAnswer = () => Promise.any(nodes.map(({ id }) => cluster.adminQuery(id, 'SELECT 1')));
-    await eventually('the first mysqld', 60_000, anyAnswer, LOOK_MS);
-    await eventually('a master', RECOVERY_MS, async () => (await cluster.status()).master !== null, LOOK_MS);
+    await eventually('the first mysqld', anyAnswer, { everyMs: LOOK_MS });
+    await promisedWithin(RECOVERY_MS, 'a master', async () => (await cluster.status()).master !== null, {
+      everyMs: LOOK_MS,
+    });
     await resumed;
     await cluster.converged();
     for (const { id } of nodes) expect(await writers.check(id)).toEqual({ lost: [], invented: [] });

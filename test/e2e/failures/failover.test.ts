@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LastFailover } from '../../../node/status/last-failover.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { count } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { longestGap, median, Writers } from '../../support/workloads/writers.ts';
 
 const REPETITIONS = count(20, 2);
@@ -36,7 +36,7 @@ describe('killing the master under a 4-thread insert load', () => {
       await writers.firstAckAfter(Date.now(), 10_000);
       const killedAt = Date.now();
       await (kind === 'mysqld' ? cluster.killMysqld(victim) : cluster.killNode(victim));
-      await eventually('a new epoch', 20_000, async () => {
+      await promisedWithin(FAILOVER_MS, 'a new epoch', async () => {
         const { epoch, master, nodes } = await cluster.status();
         if (epoch > before.epoch && master !== null) return true;
         throw new Error(`epoch ${epoch}: ${nodes.map((n) => `${n.id} ${n.state} ${n.reason}`).join('; ')}`);

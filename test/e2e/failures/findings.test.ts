@@ -25,7 +25,7 @@ import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 
 /** Longer than the lease and the takeover together. */
 const NOBODY_TAKES_OVER_MS = 6000;
@@ -64,20 +64,20 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     kill(pids.agent, 'SIGSTOP');
     try {
       kill(pids.mysqld);
-      await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${pids.mysqld}/cmdline`));
+      await eventually('mysqld ended', () => !existsSync(`/proc/${pids.mysqld}/cmdline`));
       await act();
     } finally {
       kill(pids.agent, 'SIGCONT');
     }
   };
   const equal = async (): Promise<void> => {
-    await cluster.converged(120_000);
+    await cluster.converged();
     expect(new Set(await cluster.checksums('f')).size).toBe(1);
   };
   /** The number of re-clone log lines seen so far for each node. Each line stands for one re-clone. */
   const told = new Map<number, number>();
   const reprovisioned = (id: number, words: RegExp): Promise<true> =>
-    eventually(`node ${id} re-cloned because of ${words}`, 90_000, async () => {
+    eventually(`node ${id} re-cloned because of ${words}`, async () => {
       const log = readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8');
       const lines = log.split('\n').filter((line) => line.includes('"msg":"the re-clone has finished"'));
       const at = lines.findIndex((line, i) => i >= (told.get(id) ?? 0) && words.test(line));
@@ -90,7 +90,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const [, slave] = await masterAndReplica();
     kill(slave.pids.binlogsvr);
     const id = await write();
-    await eventually('the row is there', 8000, async () => {
+    await promisedWithin(8000, 'the row is there', async () => {
       const rows = await cluster.adminQuery(slave.id, `SELECT 1 FROM f.t WHERE id = ${id}`);
       return rows.length === 1;
     });
@@ -103,7 +103,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const app = await createConnection({ ...slave.mysql, user: 'app', password: 'app' });
     app.on('error', () => {});
     app.query('ANALYZE TABLE f.t UPDATE HISTOGRAM ON v WITH 4 BUCKETS').catch(() => {});
-    await eventually('the replica was restarted', 30_000, async () => {
+    await eventually('the replica was restarted', async () => {
       const now = await cluster.node(slave.id);
       return now.pids.mysqld !== slave.pids.mysqld && now.state === 'slave';
     });
@@ -146,7 +146,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const [first] = await cluster.adminQuery<{ File: string }>(master.id, 'SHOW BINARY LOG STATUS');
     await cluster.adminQuery(master.id, `PURGE BINARY LOGS TO '${first?.File}'`);
     await cluster.killMysqld(master.id);
-    await eventually('failover', 20_000, async () => (await cluster.status()).epoch > before.epoch);
+    await promisedWithin(FAILOVER_MS, 'failover', async () => (await cluster.status()).epoch > before.epoch);
     await write();
     await equal();
   });
@@ -155,7 +155,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, 'RESET BINARY LOGS AND GTIDS');
-    await eventually('failover', 20_000, async () => (await cluster.status()).epoch > before.epoch);
+    await promisedWithin(FAILOVER_MS, 'failover', async () => (await cluster.status()).epoch > before.epoch);
     await write();
     await reprovisioned(master.id, /./);
     await equal();
@@ -175,7 +175,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       expect(GtidSet.parse((await cluster.status()).gtid).contains(gtid)).toBe(true);
       await stopper.query(WAIT_FOR_ONE_ACK);
       stopper.query('SHUTDOWN').catch(() => {});
-      await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
+      await eventually('mysqld ended', () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
     } finally {
       kill(slave.pids.agent, 'SIGCONT');
       for (const each of [writer, stopper]) each.destroy();
@@ -204,7 +204,11 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       writer.query("INSERT INTO f.t VALUES (-10, 'never acknowledged')").catch(() => {});
       await waitsForAck(looker);
       kill(old.pids.mysqld);
-      await eventually('the replica is master', 30_000, async () => (await cluster.status()).master === slave.id);
+      await promisedWithin(
+        FAILOVER_MS,
+        'the replica is master',
+        async () => (await cluster.status()).master === slave.id,
+      );
       // This write would get the GTID of the waiting commit if the server_uuid were still the same.
       await write();
     } finally {
@@ -225,7 +229,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       await once(other, 'listening');
     });
     try {
-      await eventually('the status tells of the port', 60_000, async () => {
+      await eventually('the status tells of the port', async () => {
         const { state, reason } = await cluster.node(slave.id);
         if (/port|address/i.test(reason)) return true;
         throw new Error(`${state}: ${reason}`);
@@ -250,12 +254,12 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       await waitsForAck(stopper);
       await stopper.query(WAIT_FOR_ONE_ACK);
       stopper.query('SHUTDOWN').catch(() => {});
-      await eventually('mysqld ended', 30_000, () => !existsSync(`/proc/${master.pids.mysqld}/cmdline`));
+      await eventually('mysqld ended', () => !existsSync(`/proc/${master.pids.mysqld}/cmdline`));
     } finally {
       for (const pid of [master.pids.binlogsvr, master.pids.agent]) kill(pid, 'SIGCONT');
       for (const each of [writer, stopper]) each.destroy();
     }
-    await eventually('failover', 30_000, async () => (await cluster.status()).epoch > before.epoch);
+    await promisedWithin(FAILOVER_MS, 'failover', async () => (await cluster.status()).epoch > before.epoch);
     await write();
     await reprovisioned(master.id, /not in the log|with different content than in the log/);
     await equal();
@@ -264,7 +268,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const { gtids, aside } = journal.findLast(({ what }) => what.includes('may have been told'))!.facts;
     const alarm = `mysql.${aside} holds the transactions ${gtids}`;
     expect(gtids).toMatch(/^[\w-]{36}:\d+$/);
-    await eventually('the alarm', 30_000, async () => (await cluster.status()).warnings.join().includes(alarm));
+    await eventually('the alarm', async () => (await cluster.status()).warnings.join().includes(alarm));
   });
 
   test.runIf(FULL)(
@@ -275,7 +279,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       try {
         await cluster.adminQuery(slave.id, 'STOP REPLICA; RESET BINARY LOGS AND GTIDS');
         kill(slave.pids.mysqld);
-        await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
+        await eventually('mysqld ended', () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
       } finally {
         kill(slave.pids.agent, 'SIGCONT');
       }
@@ -306,7 +310,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       writer.on('error', () => {});
       const said = readFileSync(join(cluster.nodeDir(slave.id), 'log', 'agent.log'), 'utf8').length;
       writer.query(`${statement}; INSERT INTO f.t VALUES (-5, 'nobody agreed')`).catch(() => {});
-      await eventually('another mysqld', 40_000, async () => {
+      await eventually('another mysqld', async () => {
         const { pids } = await cluster.node(slave.id);
         return pids.mysqld !== null && pids.mysqld !== slave.pids.mysqld;
       });
@@ -323,7 +327,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, "SET GLOBAL binlog_format = 'STATEMENT'").catch(() => {});
-    await eventually('failover', 30_000, async () => (await cluster.status()).epoch > before.epoch);
+    await promisedWithin(FAILOVER_MS, 'failover', async () => (await cluster.status()).epoch > before.epoch);
     await write();
     await equal();
     expect(await cluster.adminQuery(master.id, 'SELECT @@GLOBAL.binlog_format AS f')).toEqual([{ f: 'ROW' }]);
@@ -350,11 +354,11 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     await replica.query(`SET GLOBAL gtid_purged = '${(await cluster.converged()).gtid}'`);
     await replica.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '${master.mysql.host}', SOURCE_PORT = ${master.mysql.port}, SOURCE_USER = 'stranger',
         SOURCE_PASSWORD = 'x', SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, GET_SOURCE_PUBLIC_KEY = 1; START REPLICA`);
-    await eventually('sent away', 30_000, async () =>
+    await promisedWithin(30_000, 'sent away', async () =>
       (await events()).includes('disconnecting a replica that connected directly to mysqld'),
     );
     await replica.query('STOP REPLICA');
-    await eventually('sync is alone', 10_000, async () => {
+    await promisedWithin(10_000, 'sync is alone', async () => {
       const [row] = await cluster.adminQuery<{ Value: string }>(
         master.id,
         "SHOW STATUS LIKE 'Rpl_semi_sync_source_clients'",
@@ -375,7 +379,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     let theirs: StrayMysqld;
     try {
       await cluster.killNode(slave.id);
-      await eventually('its mysqld is gone', 10_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
+      await eventually('its mysqld is gone', () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
       const secret = readFileSync(join(cluster.dir, 'cluster.secret'), 'utf8').trim();
       theirs = StrayMysqld.start(nodePaths(cluster.nodeDir(slave.id)), secret, join(cluster.dir, 'theirs.cnf'));
       onTestFinished(() => theirs.kill());
@@ -384,8 +388,8 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       kill(cluster.managerPid, 'SIGCONT');
     }
     const bytes = theirs.binlogBytes();
-    await eventually('it waited in vain once', 90_000, () => said().includes('holds its data directory after'));
-    await eventually('the status says who', 20_000, async () =>
+    await eventually('it waited in vain once', () => said().includes('holds its data directory after'));
+    await eventually('the status says who', async () =>
       (await cluster.node(slave.id)).reason.includes(`process ${theirs.pid} holds its data directory`),
     );
     expect({ ended: theirs.ended, bytes: theirs.binlogBytes() }).toEqual({ ended: false, bytes });
@@ -396,7 +400,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     expect(await cluster.adminQuery(slave.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
     // The nodes are equal, so the operator may end the alarm.
     rmSync((await cluster.node(slave.id)).unlogged!.file);
-    await eventually('the alarm ends', 30_000, async () => !(await cluster.node(slave.id)).suspect);
+    await promisedWithin(30_000, 'the alarm ends', async () => !(await cluster.node(slave.id)).suspect);
   });
 
   test('13: a table whose rows a binlog truncation could not undo cannot be created', async () => {
@@ -428,7 +432,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
       kill(manager.pid, 'SIGSTOP');
       try {
         await cluster.killNode(slave.id);
-        await eventually('its mysqld is gone', 10_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
+        await eventually('its mysqld is gone', () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
         rmSync(data, { recursive: true });
         renameSync(foreign.datadir, data);
       } finally {
@@ -463,7 +467,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     await cluster.cli(['cluster', 'stop']);
     const alone = runNode(cluster, slave.id);
     try {
-      await eventually('it serves reads', 40_000, async () => {
+      await eventually('it serves reads', async () => {
         const [read] = await cluster.sql<{ n: number }>(slave.ro, 'SELECT MAX(id) AS n FROM f.t');
         return read?.n === rows;
       });
@@ -500,7 +504,7 @@ describe.runIf(FULL)('a cluster with sync_master', () => {
     const master = await cluster.master();
     for (const relaxed of [0, 2]) {
       await cluster.adminQuery(master.id, `SET GLOBAL innodb_flush_log_at_trx_commit = ${relaxed}`);
-      await eventually('it is as it was', 10_000, async () => {
+      await eventually('it is as it was', async () => {
         const [row] = await cluster.adminQuery<{ f: number }>(
           master.id,
           'SELECT @@GLOBAL.innodb_flush_log_at_trx_commit AS f',
@@ -515,13 +519,13 @@ describe.runIf(FULL)('a cluster with sync_master', () => {
     const { epoch } = await cluster.converged();
     const master = await cluster.master();
     await cluster.adminQuery(master.id, 'SET GLOBAL sync_binlog = 0');
-    await eventually('failover', 30_000, async () => (await cluster.status()).epoch > epoch);
+    await promisedWithin(FAILOVER_MS, 'failover', async () => (await cluster.status()).epoch > epoch);
     expect(readFileSync(join(cluster.nodeDir(master.id), 'log', 'agent.log'), 'utf8')).toContain('sync_binlog is 0');
   });
 });
 
 async function waitsForAck(admin: Connection): Promise<void> {
-  await eventually('it waits for its ack', 5000, async () => {
+  await eventually('it waits for its ack', async () => {
     const [rows] = await admin.query(
       "SELECT 1 FROM performance_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%' AND info LIKE '%INSERT%'",
     );
@@ -540,7 +544,7 @@ function runNode(cluster: TestCluster, id: number): { stop(): Promise<void> } {
   return {
     async stop() {
       child.kill('SIGTERM');
-      await eventually('the node ended', 40_000, () => ended);
+      await eventually('the node ended', () => ended);
     },
   };
 }

@@ -30,7 +30,7 @@ describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout
     await cluster.cli(['node', 'stop', '2']);
     expect(await failure(cluster.cli(['node', 'stop', '3']))).toContain('no majority');
     await cluster.cli(['node', 'stop', '3', '--force']);
-    await eventually('no master', 60_000, async () => (await cluster.status()).master === null);
+    await eventually('no master', async () => (await cluster.status()).master === null);
 
     expect(await failure(force())).toContain('--others-are-lost-for-ever');
     expect((await cluster.status()).master).toBeNull();
@@ -44,7 +44,7 @@ describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout
   test('the survivor keeps every row and stays the only member when all its processes are killed', async () => {
     await cluster.killAll();
     await cluster.resume();
-    const { rw } = await cluster.master(60_000);
+    const { rw } = await cluster.master();
     await cluster.sql(rw, 'INSERT INTO q.t VALUES (101)');
     const rows = await cluster.sql<{ id: number }>(rw, 'SELECT id FROM q.t ORDER BY id');
     expect(rows.map(({ id }) => id)).toEqual([...Array(20).keys(), 100, 101]);
@@ -55,7 +55,7 @@ describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout
     const config = `${cluster.nodeDir(2)}/node.toml`;
     const node = spawn(process.execPath, [BIN, 'node', '--config', config], { stdio: 'ignore' });
     try {
-      const said = await eventually('its removal', 60_000, async () => {
+      const said = await eventually('its removal', async () => {
         // The status of its own configuration shows it although it is no member.
         const text = await cluster
           .cliAt(['status', '--json', '--config', config])
@@ -79,7 +79,7 @@ describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout
     const sums = await cluster.checksums('q');
     expect(new Set(sums).size).toBe(1);
     await cluster.killNode(master!);
-    const { rw } = await cluster.master(60_000);
+    const { rw } = await cluster.master();
     await cluster.sql(rw, 'INSERT INTO q.t VALUES (200)');
     await cluster.healthy();
     rmSync(cluster.nodeDir(2), { recursive: true, force: true });
@@ -95,7 +95,7 @@ describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout
       for (const name of ['mysql', 'store']) rmSync(`${cluster.nodeDir(id)}/${name}`, { recursive: true });
       await failure(cluster.cli(['node', 'start', String(id), '--timeout', '5']));
     }
-    await eventually('the advice', 60_000, async () =>
+    await eventually('the advice', async () =>
       (await cluster.refused('status')).includes('No master can be elected while nodes 4 and 5 cannot vote.'),
     );
     expect(await failure(force('--others-are-lost-for-ever'))).toContain('It cannot vote, so stop it first.');

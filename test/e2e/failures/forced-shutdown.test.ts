@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
 test("SIGTERM to the master's mysqld loses nothing while its binlogsvr is dead (docs/SCHEDULES.md 9.6)", async () => {
@@ -21,15 +21,13 @@ test("SIGTERM to the master's mysqld loses nothing while its binlogsvr is dead (
   try {
     kill(master.pids.binlogsvr);
     kill(master.pids.mysqld, 'SIGTERM');
-    await eventually('mysqld closes its sessions', 30_000, () =>
-      /Forcing close|Shutdown complete/.test(logOf('mysqld')),
-    );
+    await eventually('mysqld closes its sessions', () => /Forcing close|Shutdown complete/.test(logOf('mysqld')));
   } finally {
     kill(master.pids.agent, 'SIGCONT');
   }
   expect(logOf('mysqld').match(/Forced shutdown.*/g)).toBeNull();
 
-  await eventually('a new epoch', 30_000, async () => (await cluster.status()).epoch > before.epoch);
+  await promisedWithin(FAILOVER_MS, 'a new epoch', async () => (await cluster.status()).epoch > before.epoch);
   await writers.firstAckAfter(Date.now(), 30_000);
   await writers.stop();
   await cluster.converged();

@@ -4,8 +4,6 @@ import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { FRESH_TABLE, FreshReads } from '../../support/workloads/fresh-reads.ts';
 
-const BACK_MS_MAX = 90_000;
-
 type Pids = (pids: NodeState['pids']) => readonly (number | null)[];
 const all: Pids = ({ supervisor, agent, binlogsvr, mysqld, proxy }) => [...proxy, supervisor, agent, binlogsvr, mysqld];
 const signal = (pids: readonly (number | null)[], name: NodeJS.Signals): void => {
@@ -39,14 +37,14 @@ describe.each(['lease', 'quorum'] as const)('fresh_reads = %s', (mode) => {
 
   /** Stops the `frozen` processes of the master's node, and resumes them in the order of `thaw`. */
   async function freeze(frozen: Pids, thaw: readonly Pids[]): Promise<void> {
-    const { nodes, master } = await cluster.healthy(BACK_MS_MAX);
+    const { nodes, master } = await cluster.healthy();
     const victim = nodes.find(({ id }) => id === master) as NodeState;
     const [row] = await cluster.adminQuery<{ id: number }>(victim.id, 'SELECT @@server_id AS id');
     const goOn = (some: Pids) => (): void => signal(some(victim.pids), 'SIGCONT');
     await clients.survive({
       server: Number(row?.id),
       inflict: () => signal(frozen(victim.pids), 'SIGSTOP'),
-      heal: [...thaw.map(goOn), goOn(all), () => cluster.healthy(BACK_MS_MAX)],
+      heal: [...thaw.map(goOn), goOn(all), () => cluster.healthy()],
     });
   }
 

@@ -6,7 +6,7 @@ import { GreyFaults } from '../../support/faults/grey.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
 import { StallingDisk } from '../../support/faults/stalling-disk.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
 /** The bounds of docs/RECOVERY.md, "Grey failures". */
@@ -70,7 +70,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
 
   /** Waits until the node's status says why it does not serve. */
   const says = (id: number, reason: RegExp): Promise<unknown> =>
-    eventually(`the status of node ${id} says ${reason}`, STATUS_SAYS_MS_MAX, async () => {
+    promisedWithin(STATUS_SAYS_MS_MAX, `the status of node ${id} says ${reason}`, async () => {
       const node = await cluster.node(id);
       if (node.state !== 'master' && reason.test(node.reason)) return true;
       throw new Error(`${node.state}: ${node.reason}`);

@@ -5,7 +5,7 @@ import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { type Fault, GreyFaults } from '../../support/faults/grey.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { Crowd } from '../../support/workloads/crowd.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
@@ -94,7 +94,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
     for (const pid of master.pids.proxy) kill(pid, 'SIGSTOP');
     const began = Date.now();
     // Of those that hang, and of those that come anew: all of them at this node's port.
-    await eventually('a write through the port of the frozen proxy', PROXY_REPLACED_MS_MAX, async () => {
+    await promisedWithin(PROXY_REPLACED_MS_MAX, 'a write through the port of the frozen proxy', async () => {
       await cluster.sql(master.rw, 'SELECT 1');
       return true;
     });
@@ -109,7 +109,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
   test('a node whose supervisor is frozen ends and starts again', async () => {
     const { master } = await grey.victim();
     kill(master.pids.supervisor, 'SIGSTOP');
-    await eventually('another supervisor', SUPERVISOR_ENDED_MS_MAX, async () => {
+    await promisedWithin(SUPERVISOR_ENDED_MS_MAX, 'another supervisor', async () => {
       const { supervisor } = (await cluster.node(master.id)).pids;
       return supervisor !== null && supervisor !== master.pids.supervisor;
     });
@@ -120,16 +120,14 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
   test('when clients have used up its connections, they get error 1040 but the processes of PhxSQL do not', async () => {
     const { before, master } = await grey.victim();
     await using crowd = new Crowd(cluster, master.rw, GREEDY);
-    await eventually('mysqld refuses clients', 30_000, () =>
-      crowd.refused.some((error) => /1040|Too many/.test(error)),
-    );
+    await eventually('mysqld refuses clients', () => crowd.refused.some((error) => /1040|Too many/.test(error)));
     await writers.firstAckAfter(Date.now(), 10_000);
-    await eventually('the status says so', 30_000, async () =>
+    await eventually('the status says so', async () =>
       (await cluster.status()).warnings.some((said) => /mysqld refused \d+ connections.*max_connections/.test(said)),
     );
 
     kill(master.pids.agent);
-    await eventually('another agent, of the same master', 30_000, async () => {
+    await eventually('another agent, of the same master', async () => {
       const node = await cluster.node(master.id);
       if (node.pids.agent !== null && node.pids.agent !== master.pids.agent && node.state === 'master') return true;
       throw new Error(`${node.state} ${node.reason}`);
@@ -160,7 +158,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
     );
     kill(master.pids.agent, 'SIGSTOP');
     try {
-      await eventually('another master', 20_000, async () => {
+      await promisedWithin(FAILOVER_MS, 'another master', async () => {
         const { epoch, master: now } = await cluster.status();
         return epoch > before.epoch && now !== null;
       });
@@ -181,9 +179,9 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
       for (const { id, mysql } of (await cluster.healthy()).nodes) {
         if (id === master.id) continue;
         // A former master has to be a replica for the takeover time before it admits readers.
-        const reader = await eventually(`node ${id} takes readers`, 10_000, () => cluster.connect(mysql));
+        const reader = await eventually(`node ${id} takes readers`, () => cluster.connect(mysql));
         reader.on('error', () => {});
-        await eventually(`node ${id} has the table`, 30_000, () => reader.query('LOCK TABLES grey.blocked READ'));
+        await eventually(`node ${id} has the table`, () => reader.query('LOCK TABLES grey.blocked READ'));
         readers.push(reader);
       }
       await cluster.sql(master.rw, 'ALTER TABLE grey.blocked ADD COLUMN w INT');
@@ -209,7 +207,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
     await admin.query(
       `CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT=1, SOURCE_USER='x', SOURCE_PASSWORD='x' FOR CHANNEL 'other'`,
     );
-    await eventually('another epoch', 20_000, async () => (await cluster.status()).epoch > before.epoch);
+    await promisedWithin(FAILOVER_MS, 'another epoch', async () => (await cluster.status()).epoch > before.epoch);
     admin.destroy();
     await grey.comesBack(master.id);
     const channels = 'SELECT CHANNEL_NAME AS name FROM performance_schema.replication_connection_configuration';

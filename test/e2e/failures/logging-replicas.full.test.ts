@@ -8,8 +8,6 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { XaWriters } from '../../support/workloads/xa-writers.ts';
 
-const WAIT_MS = 120_000;
-
 describe.runIf(FULL)('replicas that log what they replicate, while XA transactions are in use', () => {
   let cluster: TestCluster;
   let writers: XaWriters;
@@ -30,8 +28,8 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
 
   async function commitsGoOn(): Promise<ClusterStatus> {
     const before = writers.ackTimes.length;
-    await eventually('more XA commits', WAIT_MS, () => writers.ackTimes.length > before + 20);
-    return await cluster.healthy(WAIT_MS);
+    await eventually('more XA commits', () => writers.ackTimes.length > before + 20);
+    return await cluster.healthy();
   }
 
   const replicasIn = ({ nodes, master }: ClusterStatus): readonly NodeState[] =>
@@ -51,7 +49,7 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
   ])('after %s no replica has restarted its mysqld', async (_, event) => {
     const before = await commitsGoOn();
     await event(before.master as number);
-    await eventually('a new master', WAIT_MS, async () => {
+    await eventually('a new master', async () => {
       const { epoch, master } = await cluster.status();
       return epoch > before.epoch && master !== null;
     });
@@ -62,7 +60,7 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
   test('a replica whose mysqld is killed keeps its data', async () => {
     const [{ id, pids }] = replicasIn(await commitsGoOn()) as [NodeState];
     await cluster.killMysqld(id);
-    await eventually('another mysqld', WAIT_MS, async () => {
+    await eventually('another mysqld', async () => {
       const now = await cluster.node(id);
       return now.state === 'slave' && now.pids.mysqld !== null && now.pids.mysqld !== pids.mysqld;
     });
@@ -73,7 +71,7 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
   test('a replica on which a client has committed is re-cloned, and can become master afterwards', async () => {
     const [{ id, ro }] = replicasIn(await commitsGoOn()) as [NodeState];
     await cluster.sql(ro, 'FLUSH PRIVILEGES');
-    await eventually('its data is set aside', WAIT_MS, () => wasRecloned(id));
+    await eventually('its data is set aside', () => wasRecloned(id));
     await commitsGoOn();
     await cluster.cli(['switchover', String(id), '--timeout', '60']);
     expect((await commitsGoOn()).master).toBe(id);
@@ -84,7 +82,7 @@ describe.runIf(FULL)('replicas that log what they replicate, while XA transactio
     await writers.stop();
     await cluster.sql((await cluster.master()).rw, "XA COMMIT 'long'");
     const expected = [0, ...writers.decided].sort((a, b) => a - b).map((id) => ({ id }));
-    for (const { id } of (await cluster.converged(WAIT_MS)).nodes) {
+    for (const { id } of (await cluster.converged()).nodes) {
       expect(await cluster.adminQuery(id, 'SELECT id FROM xa.t ORDER BY id')).toEqual(expected);
       expect(await cluster.adminQuery(id, 'XA RECOVER')).toEqual([]);
     }

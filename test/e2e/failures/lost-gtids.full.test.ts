@@ -31,7 +31,7 @@ async function crashDuringRotation(
     kill(pids.binlogsvr, 'SIGSTOP');
     const commit = writer.query('INSERT INTO d.keyless VALUES (1)');
     try {
-      await eventually('the commit waits for its ack', 2_000, async () => {
+      await eventually('the commit waits for its ack', async () => {
         const [[row]] = (await watcher.query("SHOW STATUS LIKE 'Rpl_semi_sync_source_wait_sessions'")) as unknown as [
           { Value: string }[],
         ];
@@ -47,7 +47,7 @@ async function crashDuringRotation(
     beforeKill?.(id);
     kill(pids.mysqld);
     stall.end();
-    await eventually('mysqld has restarted', 60_000, async () => {
+    await eventually('mysqld has restarted', async () => {
       const { mysqld } = (await cluster.node(id)).pids;
       return mysqld !== null && mysqld !== pids.mysqld;
     });
@@ -67,11 +67,7 @@ describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP bega
       const { id, rows } = await crashDuringRotation(cluster);
       const log = join(cluster.nodeDir(id), 'log', 'agent.log');
       const cloned = new RegExp(`${LOST}.*"msg":"the re-clone has finished"`, 'g');
-      await eventually(
-        'the former master is cloned',
-        180_000,
-        () => readFileSync(log, 'utf8').match(cloned)?.length === round,
-      );
+      await eventually('the former master is cloned', () => readFileSync(log, 'utf8').match(cloned)?.length === round);
       const { nodes, warnings } = await cluster.converged();
       for (const node of nodes) expect(await rowsOn(cluster, node.id), `node ${node.id}`).toBe(rows);
       expect(warnings.join()).not.toContain(LOST);
@@ -85,7 +81,7 @@ describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP bega
       for (const file of globSync(join(cluster.nodeDir(master), 'mysql', 'binlog.*')))
         rmSync(file, { recursive: true });
     });
-    await cluster.converged(180_000);
+    await cluster.converged();
     expect(readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8')).toContain(LOST);
     expect(await rowsOn(cluster, id)).toBe(rows);
   });
@@ -94,7 +90,7 @@ describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP bega
     await using cluster = await TestCluster.start({ config: CONFIG });
     for (const { id } of await cluster.replicas()) await cluster.cli(['member', 'remove', String(id), '--delete-data']);
     const { id, rows } = await crashDuringRotation(cluster);
-    await eventually('the status warns', 60_000, async () => (await cluster.status()).warnings.join().includes(LOST));
+    await eventually('the status warns', async () => (await cluster.status()).warnings.join().includes(LOST));
     await cluster.converged();
     expect(await rowsOn(cluster, id)).toBe(rows);
     for (const command of ['status', 'doctor', 'events']) {

@@ -35,7 +35,7 @@ async function write(count: number): Promise<void> {
 
 async function expectAllRows(): Promise<void> {
   await write(1);
-  for (const { id } of (await cluster.converged(180_000)).nodes) {
+  for (const { id } of (await cluster.converged()).nodes) {
     expect(await cluster.adminQuery(id, 'SELECT COUNT(*) AS n FROM d.t'), `node ${id}`).toEqual([{ n: rows }]);
   }
 }
@@ -46,7 +46,7 @@ async function laggingReplica() {
   const blocker = await cluster.admin(replica!.id);
   await blocker.on('error', () => {}).query('LOCK TABLES d.t READ');
   await write(14);
-  await eventually('the relay logs', 30_000, () => relayLogs(replica!.id).length >= 6);
+  await eventually('the relay logs', () => relayLogs(replica!.id).length >= 6);
   return { ...replica!, blocker };
 }
 
@@ -73,7 +73,7 @@ test('a master whose binlogs are deleted just before a rotation goes on with a h
 test.each(['rm relay.0*', 'rm relay*'])('a replica that lags needs no clone after %s', async (command) => {
   const { id, blocker } = await laggingReplica();
   const { gtid } = await cluster.status();
-  await eventually('the receiver has it all', 30_000, async () => {
+  await eventually('the receiver has it all', async () => {
     const [status] = await cluster.adminQuery(id, 'SHOW REPLICA STATUS');
     return String(status?.Retrieved_Gtid_Set).endsWith(gtid.slice(gtid.lastIndexOf('-')));
   });
@@ -89,7 +89,7 @@ test('a replica needs no clone if its relay logs are deleted while its mysqld is
   kill(pids.agent, 'SIGSTOP');
   try {
     kill(pids.mysqld);
-    await eventually('mysqld has ended', 30_000, () => !cluster.owns(pids.mysqld!));
+    await eventually('mysqld has ended', () => !cluster.owns(pids.mysqld!));
     shell(id, 'rm relay.0*');
   } finally {
     kill(pids.agent, 'SIGCONT');
@@ -103,7 +103,7 @@ test('a replica that gives the name of a deleted relay log to a new one is re-cl
   const newest = () => relayLogs(id).at(-1);
   kill(pids.agent, 'SIGSTOP');
   try {
-    await eventually('a name is used twice', 30_000, async () => {
+    await eventually('a name is used twice', async () => {
       shell(id, `rm ${newest()}`);
       await write(2);
       return new Set(relayLogs(id)).size < relayLogs(id).length;
@@ -112,7 +112,7 @@ test('a replica that gives the name of a deleted relay log to a new one is re-cl
   } finally {
     kill(pids.agent, 'SIGCONT');
   }
-  await eventually('the data is set aside', 120_000, () => setAside(id).length === 1);
+  await eventually('the data is set aside', () => setAside(id).length === 1);
   await expectAllRows();
 });
 
@@ -128,7 +128,7 @@ test('nodes that all start without their stores keep their data, and serve again
   for (const store of stores) renameSync(store, `${store}.away`);
   await cluster.refused('cluster', 'start', '--detach', '--timeout', '1');
   for (const id of ids) {
-    await eventually(`node ${id} waits`, 120_000, async () => /keeps its data/.test((await cluster.node(id)).reason));
+    await eventually(`node ${id} waits`, async () => /keeps its data/.test((await cluster.node(id)).reason));
   }
   expect(binlogs()).toEqual(before.binlogs);
   expect(JSON.stringify(await cluster.statusByCommand())).toContain('All nodes have lost the log');
@@ -174,7 +174,7 @@ test('a node keeps its data and waits for the operator if that mysqld wrote to t
   const { id } = (await cluster.replicas())[1]!;
   await writeByHand(id);
   await cluster.refused('node', 'start', String(id), '--timeout', '1');
-  await eventually('the node keeps its data', 120_000, async () => (await cluster.node(id)).keepsData);
+  await eventually('the node keeps its data', async () => (await cluster.node(id)).keepsData);
   expect(globSync(`${pathsOf(id).datadir}/d/by_hand.ibd`)).toHaveLength(1);
   expect(await cluster.cli(['status', '--timeout', '10'])).toContain(`phxsql repair ${id} --from`);
 });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
 const FAILOVER_MS_MAX = 30_000;
@@ -20,7 +20,7 @@ test.runIf(FULL)(
     try {
       await writers.firstAckAfter(Date.now(), FAILOVER_MS_MAX);
       kill(master.pids.mysqld, 'SIGTERM');
-      await eventually('a failover', FAILOVER_MS_MAX, async () => (await cluster.status()).epoch > epoch);
+      await promisedWithin(FAILOVER_MS_MAX, 'a failover', async () => (await cluster.status()).epoch > epoch);
       await writers.firstAckAfter(Date.now(), FAILOVER_MS_MAX);
     } finally {
       await writers.stop();

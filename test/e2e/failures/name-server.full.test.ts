@@ -37,7 +37,7 @@ test.skipIf(networkObstacle() !== null)('a failover and `status` do not wait for
     const status = JSON.parse(run('status', '--json', ...config(1)).stdout) as ClusterStatus;
     return status.master !== null && status.nodes.every(({ state }) => /master|slave/.test(state)) && status;
   };
-  const { master, nodes } = await eventually('a healthy cluster', 180_000, healthy, 3000);
+  const { master, nodes } = await eventually('a healthy cluster', healthy, { everyMs: 3000 });
   const password = readFileSync(join(nodeDir(1), 'root.password'), 'utf8').trim();
   const writeAt = async (id: number): Promise<boolean> => {
     const at = { host: hosts[id - 1]!.address, port: nodes[id - 1]!.rw.port };
@@ -45,11 +45,11 @@ test.skipIf(networkObstacle() !== null)('a failover and `status` do not wait for
     await connection.query<RowDataPacket[]>('CREATE DATABASE IF NOT EXISTS d').finally(() => connection.destroy());
     return true;
   };
-  for (const id of IDS) await eventually(`a write through node ${id}`, 30_000, () => writeAt(id));
+  for (const id of IDS) await eventually(`a write through node ${id}`, () => writeAt(id));
 
   writeFileSync(join(dir, 'hosts'), '');
   kill(readLivePids(nodeDir(master!)).mysqld);
-  for (const id of IDS) await eventually(`a write through node ${id} after the crash`, 30_000, () => writeAt(id));
+  for (const id of IDS) await eventually(`a write through node ${id} after the crash`, () => writeAt(id));
 
   await network.shape({ roundTripMs: 0, isCut: true });
   // A client is refused after 8 s without a master. By then each proxy has replaced its silent connections.
@@ -58,9 +58,9 @@ test.skipIf(networkObstacle() !== null)('a failover and `status` do not wait for
       () => false,
       ({ errno }) => errno === 1053,
     );
-  await eventually('a refused client', 60_000, isRefused);
+  await eventually('a refused client', isRefused);
   await network.shape({ roundTripMs: 0 });
-  for (const id of IDS) await eventually(`a write through node ${id} after the cut`, 60_000, () => writeAt(id));
+  for (const id of IDS) await eventually(`a write through node ${id} after the cut`, () => writeAt(id));
 
   // A lookup takes 150 s, so a command that waits for one is killed and has no status.
   const asked = run('status', '--timeout', '2', ...config(1));

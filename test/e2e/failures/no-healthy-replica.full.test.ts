@@ -39,7 +39,7 @@ describe.runIf(FULL)('a cluster whose replicas are all busy with a DDL', { timeo
     for (const lock of locks) await lock.query('BEGIN; SELECT * FROM d.t');
     await cluster.sql(master.rw, 'ALTER TABLE d.t ADD COLUMN v INT, FORCE');
     // Flow control would be at its longest delay by a lag of 4 s.
-    const flow = await eventually('a lag of 5 s', 60_000, async () => {
+    const flow = await eventually('a lag of 5 s', async () => {
       const { flow } = await cluster.status();
       return (flow?.candidateLagMs ?? 0) > 5000 && flow;
     });
@@ -54,7 +54,7 @@ describe.runIf(FULL)('a cluster whose replicas are all busy with a DDL', { timeo
 
     for (const lock of locks) await lock.query('COMMIT');
     for (const reader of readers) {
-      await eventually('its reads go to a replica', 60_000, async () => (await servedBy(reader)) === 'replica');
+      await eventually('its reads go to a replica', async () => (await servedBy(reader)) === 'replica');
     }
     expect(writers.errors).toEqual([]);
 

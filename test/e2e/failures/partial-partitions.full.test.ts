@@ -58,7 +58,7 @@ describe.runIf(FULL && obstacle === '').each([3, 4, 5])(`a cluster of %i nodes $
   async function healed(): Promise<number> {
     await cluster.cut([]);
     const from = Date.now();
-    return eventually('a write through every node', 60_000, () => {
+    return eventually('a write through every node', () => {
       const writes = cluster.writesSince(from);
       return cluster.ids.every((id) => writes.some(({ through }) => through === id)) && writes.at(-1)?.master;
     });
@@ -66,7 +66,7 @@ describe.runIf(FULL && obstacle === '').each([3, 4, 5])(`a cluster of %i nodes $
 
   /** Returns the longest time without an acknowledged write, from `from` until a write after `until`. */
   async function longestGapMs(from: number, until: number): Promise<number> {
-    await eventually('a later write', 60_000, () => cluster.writesSince(until).length > 0, 250);
+    await eventually('a later write', () => cluster.writesSince(until).length > 0, { everyMs: 250 });
     const times = [from, ...cluster.writesSince(from).map(({ at }) => at)];
     return Math.max(...times.slice(1).map((at, i) => at - times[i]!));
   }
@@ -92,7 +92,7 @@ describe.runIf(FULL && obstacle === '').each([3, 4, 5])(`a cluster of %i nodes $
   it.runIf(size === 3)('takes no write in a one-way ring, and writes again within two leases of its end', async () => {
     await partition(ring);
     const from = Date.now();
-    await eventually('the end of the partition', 2 * PARTITION_MS, () => Date.now() > from + PARTITION_MS);
+    await eventually('the end of the partition', () => Date.now() > from + PARTITION_MS);
     expect(cluster.writesSince(from + LEASE_MS)).toEqual([]);
     await cluster.cut([]);
     const end = Date.now();

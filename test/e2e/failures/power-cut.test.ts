@@ -19,7 +19,6 @@ const CUTS_OF_ONE = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 0));
 const CUTS_OF_ALL = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 2));
 const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? count(Date.now() % 1_000_000, 1));
 const SERVED_MS_MAX = 60_000;
-const HEALTHY_MS_MAX = 120_000;
 /** A cut may tear a page that InnoDB cannot restore (docs/LIMITS.md). That node then needs room and time for a clone. */
 const FREE_MIB = 600;
 const CLONED_MS_MAX = 280_000;
@@ -77,7 +76,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
     const wasCloned = async (id: number): Promise<boolean> =>
       (await readJournal(cluster.nodeDir(id), 0, 100_000)).some(({ what }) => what === 're-cloning this node');
     const allWell = async (): Promise<void> => {
-      const { master, nodes } = await cluster.healthy(HEALTHY_MS_MAX);
+      const { master, nodes } = await cluster.healthy();
       await bank.serves(performance.now(), 'each', SERVED_MS_MAX);
       for (const { id } of nodes) await bank.heldBy(id, SERVED_MS_MAX);
       expect(bank.faults).toEqual([]);
@@ -119,7 +118,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
       const role = i % 2 === 1 ? 'master' : 'slave';
       test(`power cut of the ${role}'s machine (${i} of ${CUTS_OF_ONE})`, async () => {
         const work = async (): Promise<void> => {
-          const status = await cluster.healthy(HEALTHY_MS_MAX);
+          const status = await cluster.healthy();
           const node = status.nodes.find(({ state }) => state === role)?.id as number;
           const at = performance.now();
           log.note(`power of node ${node}, disk keeps of the unsynced: ${keptOf(i)[0]}`);
@@ -175,7 +174,7 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
     test('nothing acknowledged is lost, all nodes are equal, and the disks did lose something', async () => {
       await bank.stop();
       await log.step('the end', async () => {
-        const { nodes } = await cluster.converged(HEALTHY_MS_MAX);
+        const { nodes } = await cluster.converged();
         expect(bank.faults).toEqual([]);
         for (const { id } of nodes) expect(await bank.check(id), `node ${id}`).toEqual([]);
         expect(new Set(nodes.map(({ gtidExecuted }) => gtidExecuted)).size).toBe(1);

@@ -12,7 +12,6 @@ const SEED = Number(process.env['PHXSQL_KILL_SEED'] ?? Date.now() % 1_000_000);
 /** This many kills may follow each other without a recovery. After that all three nodes must be healthy again. */
 const KILLS_IN_A_ROW = 5;
 const SERVED_MS_MAX = 60_000;
-const HEALTHY_MS_MAX = 120_000;
 
 /**
  * Random processes of random nodes are killed again and again under a bank workload, and no operator helps. When a
@@ -40,7 +39,6 @@ describe.runIf(FULL)('random kills under a bank-transfer load', () => {
   const killOne = async (): Promise<void> => {
     const victim = await eventually(
       'somebody to kill',
-      SERVED_MS_MAX,
       async (): Promise<Victim | null> => pickVictim(await cluster.status(), random),
     );
     for (const pid of victim.pids) kill(pid);
@@ -59,7 +57,7 @@ describe.runIf(FULL)('random kills under a bank-transfer load', () => {
       await log.step(
         `all three well after kill ${i}`,
         async () => {
-          const { master, epoch } = await cluster.healthy(HEALTHY_MS_MAX);
+          const { master, epoch } = await cluster.healthy();
           await bank.serves(performance.now(), 'each', SERVED_MS_MAX);
           log.note(`well: master ${master}, epoch ${epoch}, ${bank.book.acknowledged} transfers acknowledged`);
         },
@@ -71,7 +69,7 @@ describe.runIf(FULL)('random kills under a bank-transfer load', () => {
   test('no acknowledged transfer is lost, no other appears, the total is unchanged, and all nodes are equal', async () => {
     await bank.stop();
     await log.step('the end', async () => {
-      const { nodes } = await cluster.converged(HEALTHY_MS_MAX);
+      const { nodes } = await cluster.converged();
       expect(nodes.map(({ state }) => state).sort()).toEqual(['master', 'slave', 'slave']);
       expect(bank.faults).toEqual([]);
       const executed = new Set<unknown>();

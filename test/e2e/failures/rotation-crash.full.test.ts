@@ -31,7 +31,7 @@ test.runIf(FULL)(
     for (const { pids } of replicas) kill(pids.binlogsvr, 'SIGSTOP');
     try {
       session.query(insert(30_000)).catch(() => {});
-      await eventually('sync has read the transaction', 2_000, async () => {
+      await eventually('sync has read the transaction', async () => {
         const metrics = await (await fetch(`http://${master.http.host}:${master.http.port}/metrics`)).text();
         return /^phxsql_sync_commits_waiting\S* 1$/m.test(metrics);
       });
@@ -39,10 +39,10 @@ test.runIf(FULL)(
     } finally {
       for (const { pids } of replicas) kill(pids.binlogsvr, 'SIGCONT');
     }
-    await eventually('the log has it', 10_000, async () => (await cluster.status()).gtid !== gtid);
+    await eventually('the log has it', async () => (await cluster.status()).gtid !== gtid);
     kill(master.pids.mysqld);
 
-    await eventually('mysqld has restarted', 60_000, async () => {
+    await eventually('mysqld has restarted', async () => {
       const { mysqld } = (await cluster.node(master.id)).pids;
       return mysqld !== null && mysqld !== master.pids.mysqld;
     });

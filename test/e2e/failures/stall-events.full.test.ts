@@ -58,7 +58,7 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
 
   /** Reads the master's journal directly, which is quick enough to end a fault before the lease does. */
   const recorded = (since: number, state: string, cause: RegExp): Promise<unknown> =>
-    eventually(`writes ${state}: ${cause}`, 30_000, async () => {
+    eventually(`writes ${state}: ${cause}`, async () => {
       const all = await readJournal(cluster.nodeDir(MASTER), since, 100);
       if (all.some(({ facts }) => facts['state'] === state && cause.test(String(facts['cause'])))) return true;
       throw new Error(all.map(({ what }) => what).join(' | '));
@@ -185,9 +185,9 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
   test('flow control is one period, however many commits it delays', async () => {
     await prepare(2);
     await cluster.healthy();
-    await eventually('no delay', 30_000, async () => (await cluster.status()).flow?.delayMs === 0);
+    await eventually('no delay', async () => (await cluster.status()).flow?.delayMs === 0);
     // The large transaction before may have begun a period too, which ends a little after its last delay.
-    await eventually('every period has ended', 30_000, async () => {
+    await eventually('every period has ended', async () => {
       const states = (await events(Date.now() - 3_600_000)).map(({ facts }) => String(facts['state']));
       return states.findLast((state) => state.endsWith('throttled')) !== 'throttled';
     });
@@ -197,7 +197,7 @@ describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
       slow.finishFirst();
       await recorded(since, 'throttled', /no replica/);
       const before = writers.ackTimes.length;
-      await eventually('delayed commits', 30_000, () => writers.ackTimes.length > before + 6);
+      await eventually('delayed commits', () => writers.ackTimes.length > before + 6);
     }
     await recorded(since, 'unthrottled', /no replica/);
     expect((await events(since)).map(({ facts }) => facts['state'])).toEqual(['throttled', 'unthrottled']);

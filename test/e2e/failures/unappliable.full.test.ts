@@ -56,11 +56,11 @@ function withCluster(config: string) {
     run: async (schema: string, sql: string): Promise<unknown> =>
       cluster.sql((await cluster.master()).rw, `CREATE DATABASE IF NOT EXISTS ${schema}; USE ${schema}; ${sql}`),
     async allEqual(schema: string): Promise<void> {
-      await cluster.converged(180_000);
+      await cluster.converged();
       expect(new Set(await cluster.checksums(schema)).size).toBe(1);
     },
     until: (what: string, holds: (status: ClusterStatus) => boolean): Promise<ClusterStatus> =>
-      eventually(what, 120_000, async () => {
+      eventually(what, async () => {
         const status = await cluster.status();
         if (holds(status)) return status;
         throw new Error([...status.warnings, ...status.nodes.map(({ reason }) => reason)].join(' | '));

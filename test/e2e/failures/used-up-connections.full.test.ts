@@ -32,7 +32,7 @@ test.runIf(FULL)(
       await using crowds = new AsyncDisposableStack();
       for (const { mysql } of nodes) {
         const crowd = crowds.use(new Crowd(cluster, mysql, MAX_CONNECTIONS + 5));
-        await eventually('mysqld refuses clients', 30_000, () => crowd.refused.some((said) => /^1040/.test(said)));
+        await eventually('mysqld refuses clients', () => crowd.refused.some((said) => /^1040/.test(said)));
       }
 
       await cluster.cli(['verify']);

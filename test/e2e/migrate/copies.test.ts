@@ -22,7 +22,7 @@ import { runSetup, runTransactions, scenarioOf } from '../../support/differentia
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { count } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { promisedWithin } from '../../support/wait.ts';
 import { ALL_TYPES, allValuesOf } from '../../support/workloads/all-types.ts';
 import { GTIDS, MOVER_PASSWORD, StockSource, secretFile } from '../standby/site.ts';
 import { LATER_WORK, oddSchema, SERVER_OBJECTS, withExpressions, ZONE } from './awkward.ts';
@@ -230,7 +230,7 @@ test('The copy follows later work on the source.', async () => {
   await query(`START REPLICA USER = 'mover' PASSWORD = ${JSON.stringify(MOVER_PASSWORD)}`);
   const state = `SELECT GTID_SUBTRACT('${await source.executed()}', @@gtid_executed) AS lacks, MAX(LAST_ERROR_MESSAGE) AS error
     FROM performance_schema.replication_applier_status_by_worker`;
-  await eventually('the applier ends', 60_000, async () =>
+  await promisedWithin(60_000, 'the applier ends', async () =>
     (await query(state)).some(({ lacks, error }) => !lacks || error),
   );
   expect(await query(state)).toEqual([{ lacks: '', error: '' }]);

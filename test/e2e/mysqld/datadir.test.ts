@@ -161,7 +161,7 @@ test('replication starts again after kill -9 at any moment, with RESET REPLICA A
     SOURCE_PASSWORD='r', SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=1, GET_SOURCE_PUBLIC_KEY=1; START REPLICA`;
   const caughtUp = async (): Promise<void> => {
     const [wanted] = await source.query('SELECT @@global.gtid_executed AS g');
-    await eventually('replica has caught up', 60_000, async () => {
+    await eventually('replica has caught up', async () => {
       const [found] = await replica.query('SELECT @@global.gtid_executed AS g');
       if (found?.['g'] === wanted?.['g']) return true;
       const [status] = await replica.query('SHOW REPLICA STATUS');
@@ -197,7 +197,7 @@ test("the file that an applier leaves when mysqld is killed does not stop the ne
   writeFileSync(join(String(row?.['folder']), `SQL_LOAD-${row?.['uuid']}`), '');
   await replica.start();
   await replica.query("CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1'; START REPLICA SQL_THREAD");
-  const status = await eventually('the applier waits for events or has failed', 30_000, async () => {
+  const status = await eventually('the applier waits for events or has failed', async () => {
     const [found] = await replica.query('SHOW REPLICA STATUS');
     const waits = String(found?.['Replica_SQL_Running_State']).includes('has read all relay log');
     return (waits || found?.['Last_SQL_Error'] !== '') && found;

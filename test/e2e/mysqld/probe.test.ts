@@ -29,10 +29,10 @@ test('a master answers its probe while CREATE USER waits for its ack and nobody 
   client.on('error', () => {});
   await client.query('SET GLOBAL super_read_only = OFF');
   client.query('CREATE USER waits').catch(() => {}); // ends with the server
-  await eventually('the commit waits', 10_000, async () => (await admin.waiters()).length === 1);
+  await eventually('the commit waits', async () => (await admin.waiters()).length === 1);
   // This probe still takes mysqld for a replica, and its XA RECOVER hangs.
   expect(await admin.regularProbe(true, null)).toMatchObject([{ semiSync: { waiting: 1 } }, null]);
-  await eventually('a probe that shows it', 10_000, async () => (await admin.probe()).semiSync.waiting === 1);
+  await eventually('a probe that shows it', async () => (await admin.probe()).semiSync.waiting === 1);
   expect(await admin.canLogIn(300)).toBe(false);
   expect(await admin.probe()).toMatchObject({ superReadOnly: false, semiSync: { waiting: 1 } });
 });
@@ -48,7 +48,7 @@ test('a regular probe takes one round trip, and finds what the separate statemen
     const [probe, channel] = await admin.regularProbe(true, null);
     return { probe, channel, statements: run.mock.calls.map(([statements]) => statements.length) };
   };
-  const finds = (expected: object) => expect.poll(regular, { timeout: 10_000 }).toMatchObject(expected);
+  const finds = (expected: object) => expect.poll(regular).toMatchObject(expected);
   await finds({ statements: [2], channel: null, probe: { pinned: '', prepared: [], flushes: true, syncBinlog: 1 } });
 
   await server.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${server.port}`);
@@ -85,7 +85,7 @@ async function watchWithoutRegularProbes(server: TestMysqld) {
   const watch = new MysqldWatch({ admin: await connectAdmin(server), clock, log: silentLogger, changed: () => {} });
   onTestFinished(() => watch.close());
   watch.begin(server.pid, 0);
-  await eventually('the first probe', 10_000, () => watch.probe !== null);
+  await eventually('the first probe', () => watch.probe !== null);
   return watch;
 }
 
@@ -95,7 +95,7 @@ test.each(['SIGTERM', 'SHUTDOWN'])('%s is noticed before the next regular probe'
   expect(watch.facts(null, 0)).toMatchObject({ shuttingDown: false });
   if (how === 'SIGTERM') process.kill(server.pid, how);
   else await server.query(how);
-  await expect.poll(() => watch.facts(null, 0), { timeout: 10_000 }).toMatchObject({ shuttingDown: true });
+  await expect.poll(() => watch.facts(null, 0)).toMatchObject({ shuttingDown: true });
 });
 
 test('a mysqld whose socket somebody has removed does not count as shutting down', async () => {
@@ -103,6 +103,6 @@ test('a mysqld whose socket somebody has removed does not count as shutting down
   const watch = await watchWithoutRegularProbes(server);
   const before = watch.probe;
   rmSync(server.socket);
-  await eventually('another probe', 10_000, () => watch.probe !== before);
+  await eventually('another probe', () => watch.probe !== before);
   expect(watch.facts(null, 0)).toMatchObject({ shuttingDown: false });
 });

@@ -92,7 +92,6 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
       const ended = new Promise((resolve) => child.once('close', resolve));
       await eventually(
         'some packages are there',
-        120_000,
         () => existsSync(archives) && readdirSync(archives).some((name) => name.endsWith('.deb')),
       );
       child.kill('SIGKILL');

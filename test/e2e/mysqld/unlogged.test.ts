@@ -27,7 +27,7 @@ const logIn = (user: string): Promise<Connection> =>
 
 async function logOut(connection: Connection): Promise<void> {
   await connection.end();
-  await eventually('the session is gone', 10_000, async () => {
+  await eventually('the session is gone', async () => {
     const sql = `SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_ID = ${connection.threadId}`;
     return (await server.query(sql)).length === 0;
   });

@@ -7,7 +7,7 @@ import type { KeyRange, KeyValue, Table } from '../../../compare/table.ts';
 import { OBJECT_KINDS } from '../../../mysqld/accounts/describe-procedure.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
 import { ReadServer, SECURITY } from '../../support/read-server.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 
 const ALL: KeyRange = { after: null, upTo: null };
@@ -191,7 +191,7 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     const patient = await server.open(600_000);
     await patient.snapshot();
     const reading = expect(patient.read(table, [endless])).rejects.toMatchObject({ kind: 'locked' });
-    await eventually('the read', 10_000, async () => {
+    await eventually('the read', async () => {
       const [rows] = await admin.query("SELECT 1 FROM performance_schema.processlist WHERE STATE = 'User sleep'");
       return (rows as unknown[]).length > 0;
     });
@@ -212,10 +212,10 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     await waiting.snapshot();
     const reading = waiting.read({ schema: 'o', name: 't' }, ["DO BENCHMARK(10000000000, SHA2('x', 256))"]);
     const failing = expect(reading).rejects.toThrow('no answer within 61000 ms');
-    await eventually('the statement runs', 10_000, isRunning);
+    await eventually('the statement runs', isRunning);
     await clock.pass(61_000);
     await failing;
-    await eventually('the statement has ended', 10_000, async () => !(await isRunning()));
+    await promisedWithin(10_000, 'the statement has ended', async () => !(await isRunning()));
   });
 
   test('tables that are described together look as they do one by one, and need no further statement', async () => {

@@ -87,7 +87,7 @@ test('warming ends at its time limit', async () => {
 
 test('a restart waits while the pool is loading, but only up to its limit', async () => {
   await server.admin.query('SET GLOBAL innodb_buffer_pool_dump_now = ON');
-  await eventually('the dump', 30_000, async () => /completed/.test(await status('buffer_pool_dump_status')));
+  await eventually('the dump', async () => /completed/.test(await status('buffer_pool_dump_status')));
   // While clients write, InnoDB loads only innodb_io_capacity pages a second.
   await server.admin.query('SET GLOBAL innodb_io_capacity = 100');
   const whileWriting: Query = async (sql) => {
@@ -95,7 +95,7 @@ test('a restart waits while the pool is loading, but only up to its limit', asyn
     return await query(sql);
   };
   const lines: string[] = [];
-  await eventually('a wait that ends at its limit', 30_000, async () => {
+  await eventually('a wait that ends at its limit', async () => {
     await server.admin.query('SET GLOBAL innodb_buffer_pool_load_now = ON');
     await untilPoolIsLoaded(whileWriting, 0, (line) => lines.push(line));
     return lines.length > 0;

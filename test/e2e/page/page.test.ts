@@ -266,7 +266,7 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
     const [newest = ''] = await legend('g-tps');
     expect(points.get(newest)).toBe(HISTORY.at(-1));
     await page.locator('#g-tps .u-over').hover({ position: { x: 30, y: 30 } });
-    const [time = '', rate = ''] = await eventually('the legend to follow the pointer', 10_000, async () => {
+    const [time = '', rate = ''] = await eventually('the legend to follow the pointer', async () => {
       const values = await legend('g-tps');
       return values[0] === newest ? null : values;
     });
@@ -280,7 +280,7 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
   test('the displayed lease counts down between two answers of the node', async () => {
     const { page } = await open();
     const lease = async () => Number(/([\d.]+) s left/.exec(await page.locator('#facts').innerText())?.[1]);
-    await eventually('it to run down', 10_000, async () => (await lease()) < 2.5);
+    await eventually('it to run down', async () => (await lease()) < 2.5);
     await page.close();
   });
 
@@ -314,7 +314,7 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
       await page.getByLabel('Switchover token').fill(token);
       await page.getByLabel('New master').selectOption('1');
       await page.getByRole('button', { name: 'Switch over' }).click();
-      return eventually('an outcome', 10_000, async () => {
+      return eventually('an outcome', async () => {
         const text = await page.locator('#outcome').innerText();
         return text.startsWith('Switching') ? null : text;
       });

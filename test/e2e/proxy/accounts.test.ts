@@ -18,7 +18,7 @@ import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
 import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { count, FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { account, dial, TwoServers, who } from './two-servers.ts';
 
@@ -231,7 +231,7 @@ describe('a saved password', () => {
     const session = await dial(proxy, { ...user, password: 'new' });
     expect(await who(session)).toBe('master');
     await servers.both(change);
-    await eventually('a read at the replica', 10_000, async () => (await who(session)) === 'slave');
+    await eventually('a read at the replica', async () => (await who(session)) === 'slave');
     await session.end();
     expect(Number(await failedLogins(servers.replica)) - Number(before)).toBe(failures);
   });
@@ -410,7 +410,7 @@ describe('the packets that end a login', () => {
     onTestFinished(async () => void (await servers.master.query('SET GLOBAL offline_mode = 0')));
     await servers.master.query('SET GLOBAL offline_mode = 1');
     const login = dial(proxy, user);
-    await eventually('a refused login', 10_000, async () => (await failedLogins(servers.master)) > before);
+    await eventually('a refused login', async () => (await failedLogins(servers.master)) > before);
     proxy.master(2, servers.replica.port, 2);
     expect(await who(await login)).toBe('slave');
   });
@@ -452,6 +452,6 @@ describe('an abandoned connect', () => {
       socket.write(encodePacket(request, 1), () => (i % 2 === 0 ? socket.destroy() : socket.resetAndDestroy()));
     }
     expect(await tryRead(port, account)).toMatch(/^(master|slave)$/);
-    await eventually('no connection', 5000, async () => proxy.worker.stats[name]?.connections === 0);
+    await promisedWithin(5000, 'no connection', async () => proxy.worker.stats[name]?.connections === 0);
   });
 });

@@ -21,11 +21,7 @@ it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a clus
     const counts = await Promise.all(replicas.map(({ id }) => cluster.adminQuery<{ n: number }>(id, sql)));
     return counts.reduce((sum, [row]) => sum + Number(row?.n), 0);
   };
-  await eventually(
-    'the row on both replicas',
-    30_000,
-    async () => (await onReplicas('SELECT COUNT(*) AS n FROM d.t')) === 2,
-  );
+  await eventually('the row on both replicas', async () => (await onReplicas('SELECT COUNT(*) AS n FROM d.t')) === 2);
   const running = "SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE STATE = 'User sleep'";
   const atMaster = nodes.find(({ id }) => id === master)!;
   const pairs = [
@@ -36,7 +32,7 @@ it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a clus
   for (const [victimAt, killerAt] of pairs) {
     const [victim, killer] = [await cluster.connect(victimAt), await cluster.connect(killerAt)];
     const killed = victim.query<RowDataPacket[]>(SLOW_READ).catch((error: unknown) => error);
-    await eventually('the read on a replica', 30_000, async () => (await onReplicas(running)) === 1);
+    await eventually('the read on a replica', async () => (await onReplicas(running)) === 1);
     await killer.query(`KILL QUERY ${victim.threadId}`);
     expect(await killed).toMatchObject({ errno: 1317 });
     await victim.end();

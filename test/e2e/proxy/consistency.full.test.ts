@@ -115,7 +115,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
       return connection;
     }
     const waiting = (server: 'master' | 'replica', count: number): Promise<boolean> =>
-      eventually(`${count} sessions that wait on the ${server}`, 10_000, async () => {
+      eventually(`${count} sessions that wait on the ${server}`, async () => {
         const sql = "SELECT 1 FROM performance_schema.processlist WHERE STATE LIKE '%lock'";
         return (await servers[server].query(sql)).length === count;
       });
@@ -169,7 +169,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
       await writer.query(LOCK);
       expect(await who(reader)).toBe('master');
       await end(writer);
-      await eventually('a read on the replica', 10_000, async () => (await who(reader, READ)) === 'slave');
+      await eventually('a read on the replica', async () => (await who(reader, READ)) === 'slave');
     });
 
     it('keep no read from the replica if they are only for reading, or were refused', async () => {

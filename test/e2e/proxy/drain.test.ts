@@ -73,7 +73,7 @@ const undo = (): void => {
 const drained = (): Promise<void> => until(() => reports > 0, 'the report');
 const rows = async (): Promise<number> => (await server.query('SELECT id FROM d.t')).length;
 const running = (): Promise<unknown> =>
-  eventually('a running statement', 10_000, async () => (await sessions.list()).some((each) => each.statementMs > 5));
+  eventually('a running statement', async () => (await sessions.list()).some((each) => each.statementMs > 5));
 
 async function expectClosed(connection: Connection): Promise<void> {
   await expect(connection.query('INSERT INTO t VALUES (99)')).rejects.toThrow();
@@ -255,9 +255,7 @@ it('asks mysqld once about all idle sessions, and not during a plain transaction
   const writer = await dial({});
   await writer.query('BEGIN');
   for (let i = 0; i < 40; i += 1) await dial({});
-  await eventually('all sessions sleep', 10_000, async () =>
-    (await sessions.list()).every(({ state }) => state !== 'running'),
-  );
+  await eventually('all sessions sleep', async () => (await sessions.list()).every(({ state }) => state !== 'running'));
   drain();
   await until(() => proxy.worker.stats.rw.sessions[1] === 1, 'the idle sessions to be closed');
   await writer.query(INSERT);

@@ -185,5 +185,5 @@ test('a chosen sql_mode outlasts a switchover, and the default returns when it i
   expect(await value(root, 'SELECT @@innodb_strict_mode')).toBe(0);
   await expect(root.query('CREATE TABLE x (a INT) ENGINE=MyISAM')).rejects.toMatchObject({ errno: 3161 });
   await cluster.cli(['config', 'unset', 'sql_mode']);
-  await expect.poll(forbids, { timeout: 10_000 }).toEqual([false, false, false]);
+  await expect.poll(forbids).toEqual([false, false, false]);
 });

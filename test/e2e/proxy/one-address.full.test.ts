@@ -41,7 +41,7 @@ describe.skipIf(!FULL || obstacle !== null)(
         await using proxy = await proxyBefore(server);
         await failHandshakes(proxy[name], FAILURES);
         // The failed handshakes did reach mysqld. The statement-aware port closes its connection when the client leaves.
-        await eventually('mysqld to have counted them', 20_000, async () => (await failures(server)) >= FAILURES);
+        await eventually('mysqld to have counted them', async () => (await failures(server)) >= FAILURES);
         expect(await logIn(proxy[name])).toBe('logged in');
       },
     );

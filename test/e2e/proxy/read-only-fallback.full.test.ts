@@ -7,7 +7,7 @@ import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { leaseFor, TestWorker } from '../../unit/proxy/fakes.ts';
 import { account, TwoServers, who } from './two-servers.ts';
 
@@ -185,7 +185,7 @@ describe.runIf(FULL)('the read-only port without a healthy replica', () => {
     expect(await who(connection)).toBe('master');
     expect(proxy.worker.stats.ro).toMatchObject({ connections: 1, sessions: { 1: 1 }, refused: 0 });
     connection.destroy();
-    await eventually('the slot is free', 10_000, () => proxy.worker.stats.ro.connections === 0);
+    await promisedWithin(10_000, 'the slot is free', () => proxy.worker.stats.ro.connections === 0);
   });
 
   it('reads at a replica that is healthy again, and ends a connection after its next transaction', async () => {
@@ -207,7 +207,7 @@ describe.runIf(FULL)('the read-only port without a healthy replica', () => {
     const [victim, killer] = [await dial(proxy), await dial(proxy)];
     const sleeping = errnoOf(victim.query('SELECT SLEEP(60) FROM who'));
     const running = "SELECT 1 FROM performance_schema.processlist WHERE INFO LIKE 'SELECT SLEEP%'";
-    await eventually('the statement runs', 10_000, async () => (await servers.master.query(running)).length > 0);
+    await eventually('the statement runs', async () => (await servers.master.query(running)).length > 0);
     expect(await errnoOf(killer.query('KILL QUERY 12'))).toBe(1290);
     await killer.query(`KILL QUERY ${victim.threadId}`);
     expect(await sleeping).toBe(1317);

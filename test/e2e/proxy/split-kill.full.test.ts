@@ -7,7 +7,7 @@ import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
 
@@ -21,7 +21,7 @@ describe.runIf(FULL)('KILL through the proxy', () => {
   let locker: Connection;
 
   const running = (server: TestMysqld, count: number, text = BLOCKED_READ): Promise<boolean> =>
-    eventually(`${count} of ${text}`, 20_000, async () => {
+    promisedWithin(20_000, `${count} of ${text}`, async () => {
       const sql = `SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE user = 'plain' AND info LIKE '${text}'`;
       return Number((await server.query<{ n: number }>(sql))[0]?.n) === count;
     });
@@ -122,7 +122,7 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     await expect(killer.query(`KILL QUERY ${id}`)).rejects.toMatchObject({ errno: 1094 });
     await running(servers.replica, 1);
     await twin.end();
-    await eventually('the id is unique again', 20_000, () => killer.query(`KILL QUERY ${id}`));
+    await eventually('the id is unique again', () => killer.query(`KILL QUERY ${id}`));
     expect(await spared).toMatchObject({ errno: 1317 });
     for (const connection of [bystander, killer]) await connection.end();
   });

@@ -107,7 +107,7 @@ describe.runIf(FULL)("the proxy's own statements", () => {
     const id = await ask(replicaSession);
     expect([await ask('INSERT INTO selects VALUES (1)'), await ask(read())]).toEqual(['ok', 'master']);
     await servers.replicate();
-    await eventually('a read on the replica', 10_000, async () => (await ask(read())) === 'slave');
+    await eventually('a read on the replica', async () => (await ask(read())) === 'slave');
 
     // The same session on the replica takes further settings, and judges views.
     await ask("SET time_zone = _utf8mb4'+03:00'");
@@ -151,7 +151,7 @@ describe.runIf(FULL)("the proxy's own statements", () => {
       expect(await ask(`SET ${setting}`)).toBe('ok');
       const killed = victim.query('SELECT 1 FROM who WHERE SLEEP(60)').catch((error: unknown) => error);
       const sleeping = "SELECT 1 FROM performance_schema.processlist WHERE STATE = 'User sleep'";
-      await eventually('the statement', 10_000, async () => (await servers.master.query(sleeping)).length === 1);
+      await eventually('the statement', async () => (await servers.master.query(sleeping)).length === 1);
       expect(await ask(`KILL QUERY ${victim.threadId}`)).toBe('ok');
       expect(await killed).toMatchObject({ errno: 1317 });
       // The lookups leave nothing in the killer's session, even if no KILL follows them.

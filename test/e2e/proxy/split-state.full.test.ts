@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { switchOff } from '../../../base/rules.ts';
 import { lockFunctionStatements } from '../../../mysqld/accounts/lock-function.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
 
@@ -246,11 +246,7 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
   ] as const)('without the rule %s, the replica answers for such a view', async (rule, before, state) => {
     onTestFinished(switchOff(rule));
     // The cached definition may expire before the second read of a slow run.
-    await eventually(
-      'a wrong answer',
-      30_000,
-      async () => (await readReplaced(before, state, WHO_RUNS_IT)) === 'slave',
-    );
+    await eventually('a wrong answer', async () => (await readReplaced(before, state, WHO_RUNS_IT)) === 'slave');
   });
 
   describe('a lock that stored code has taken', () => {
@@ -325,7 +321,7 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
 
     async function reasonAfter(statements: readonly string[]): Promise<string> {
       const { errors } = await afterFailover(statements);
-      return eventually('the end of the session', 10_000, () => errors[0]?.message);
+      return promisedWithin(10_000, 'the end of the session', () => errors[0]?.message);
     }
 
     it.each([

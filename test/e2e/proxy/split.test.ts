@@ -130,7 +130,6 @@ describe('the statement-aware port in front of two mysqlds', () => {
     await until(() => proxy.worker.stats.split?.replicaSessions[2] === 2, 'both to have a replica');
     await eventually(
       'the replica again',
-      5000,
       async () => (await who(writer)) === 'slave' && (await who(other)) === 'slave',
     );
     await writer.end();
@@ -275,7 +274,7 @@ describe('the statement-aware port in front of two mysqlds', () => {
     const plain = { user: 'plain', password: 'plain password' };
     const [victim, other, killer] = [await dial(proxy, plain), await dial(proxy, plain), await dial(proxy, plain)];
     const sleeping = (server: TestMysqld, count: number): Promise<boolean> =>
-      eventually(`${count} to sleep`, 10_000, async () => {
+      eventually(`${count} to sleep`, async () => {
         const mine = "info LIKE 'SELECT SLEEP(20)%' AND user = 'plain'";
         const sql = `SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE ${mine}`;
         return Number((await server.query<{ n: number }>(sql))[0]?.n) === count;

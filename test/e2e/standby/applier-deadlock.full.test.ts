@@ -22,7 +22,7 @@ test('a standby gets through backlogs of deadlocks, and then has all its workers
   await using standby = await initStandby(join(home.path, 'standby'), source.url, source.passwordFile);
   await standby.resume();
   await standby.cli(['member', 'add']);
-  await standby.converged(120_000);
+  await standby.converged();
   standby.expectDifferences(/full_text/, 'fulltext');
   const rescues = await countRescues(standby);
   const { id } = await standby.master();
@@ -33,7 +33,7 @@ test('a standby gets through backlogs of deadlocks, and then has all its workers
   const reader = await standby.admin(id);
   await reader.query('BEGIN; SELECT * FROM shop.orders WHERE w = 1 AND n = 1 FOR SHARE');
   await source.server.query('DELETE FROM shop.orders WHERE w = 1', 'DELETE FROM shop.orders WHERE w = 2');
-  await eventually('the second worker waits for the first', 60_000, async () =>
+  await eventually('the second worker waits for the first', async () =>
     (await withNode(standby, id, readWorkers)).some(({ state }) => state.includes('preceding transaction')),
   );
   const [rows] = await reader.query('SELECT n FROM shop.orders WHERE w = 2 AND n = 2 FOR SHARE');
@@ -54,7 +54,7 @@ test('a standby gets through backlogs of deadlocks, and then has all its workers
   const connect = () => createConnection({ socketPath: source.server.socket, user: 'root' });
   for (const [name, workload] of Object.entries(GAP_CONFLICTS)) {
     await asBacklog(() => writeGapConflicts(connect, `shop.${name}`, workload, 60));
-    await eventually('all workers run', 90_000, async () => (await withNode(standby, id, readWorkers)).length === 16);
+    await eventually('all workers run', async () => (await withNode(standby, id, readWorkers)).length === 16);
   }
 
   const expected = await contentsOf((sql) => source.server.query(sql), 'shop');

@@ -42,9 +42,9 @@ describe.runIf(FULL)('a standby that is made from the configuration of a node', 
       return (await session.query(sql).finally(() => session.destroy()))[0];
     };
     const rows = (): Promise<unknown> => query('SELECT n FROM shop.orders ORDER BY n');
-    await eventually('the standby serves reads', 90_000, rows, 250);
+    await eventually('the standby serves reads', rows, { everyMs: 250 });
     await source.server.query('INSERT INTO shop.orders VALUES (1, 2)');
-    await expect.poll(rows, { timeout: 30_000 }).toEqual([{ n: 1 }, { n: 2 }]);
+    await expect.poll(rows).toEqual([{ n: 1 }, { n: 2 }]);
     await expect(query('INSERT INTO shop.orders VALUES (1, 3)')).rejects.toMatchObject({ errno: 1290 });
 
     const promoted = await phxsql('promote', '--config', file);

@@ -39,7 +39,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
 
   const caughtUp = async (): Promise<void> => await untilItHas(standby, await source.executed());
   const laterThan = (epoch: number): Promise<boolean> =>
-    eventually('a new epoch', 90_000, async () => (await standby.status()).epoch > epoch);
+    eventually('a new epoch', async () => (await standby.status()).epoch > epoch);
 
   test("its master is lost with the source's transactions unacknowledged, and an XA transaction prepared", async () => {
     await source.server.query("XA START 'x'", "INSERT INTO shop.notes VALUES ('xa')", "XA END 'x'", "XA PREPARE 'x'");
@@ -50,7 +50,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     kill(pids.binlogsvr, 'SIGSTOP');
     try {
       await source.server.query("INSERT INTO shop.notes VALUES ('waits')");
-      await eventually('the applier waits for an ack', 10_000, async () => {
+      await eventually('the applier waits for an ack', async () => {
         const [rows] = await admin.query("SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_wait_sessions'");
         return Number((rows as { Value: string }[])[0]?.Value) > 0;
       });
@@ -62,7 +62,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     await laterThan(epoch);
     await source.server.query("XA COMMIT 'x'");
     await caughtUp();
-    await standby.healthy(120_000);
+    await standby.healthy();
   });
 
   test('the next master skips a transaction if the one that was asked to is lost first', async () => {
@@ -76,7 +76,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     const owner = (await standby.admin(id)).on('error', () => {});
     await owner.query('SET gtid_next = ?', [gtid]);
     const skipping = standby.cli(['skip-transaction', gtid, '--discard-its-changes', '--json']);
-    await eventually('the log has the request', 60_000, async () =>
+    await eventually('the log has the request', async () =>
       (await standby.cli(['events'])).includes("the standby's source was updated"),
     );
     await standby.killNode(id);
@@ -84,7 +84,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     skipped = gtid;
     await laterThan(epoch);
     await caughtUp();
-    await standby.healthy(120_000);
+    await standby.healthy();
   });
 
   test('it keeps following after a switchover', async () => {
@@ -92,7 +92,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     await standby.cli(['switchover', '--timeout', '60']);
     await laterThan(epoch);
     await caughtUp();
-    await standby.healthy(120_000);
+    await standby.healthy();
   });
 
   test('every node has each row once, and none was cloned again', async () => {

@@ -143,11 +143,11 @@ describe.runIf(FULL && noOtherMysql() === '').each([
     application.ports.push(rw.port);
     const promoted = standby.cli(['promote', '--when-read-only']);
     const waitsFrom = application.ackTimes.length;
-    await eventually('more writes', 30_000, () => application.ackTimes.length > waitsFrom + 800);
+    await eventually('more writes', () => application.ackTimes.length > waitsFrom + 800);
     const first = application.ackTimes.length - 1;
     await source.server.query('SET GLOBAL read_only = ON');
     expect(await promoted).toContain('It has every transaction of the source.');
-    await eventually('writes on the cluster', 30_000, () => (application.ackedAt.get(rw.port) ?? 0) > 100);
+    await eventually('writes on the cluster', () => (application.ackedAt.get(rw.port) ?? 0) > 100);
     await application.stop();
     const gapMs = longestGap(application.ackTimes.slice(first));
     await annotate(`writes stopped for ${gapMs} ms`);

@@ -33,7 +33,7 @@ describe.runIf(FULL)('a standby whose source has faults, and is lost in the end'
   }
   const caughtUp = async (): Promise<void> => await untilItHas(standby, await source.executed());
   const warned = (pattern: RegExp): Promise<string> =>
-    eventually('a warning', 60_000, async () => {
+    eventually('a warning', async () => {
       const warnings = (await standby.status()).warnings.join('\n');
       expect(warnings).toMatch(pattern);
       return warnings;
@@ -97,7 +97,7 @@ describe.runIf(FULL)('a standby whose source has faults, and is lost in the end'
     }
     await source.server.query('INSERT INTO shop.orders VALUES (1, 1)');
     await caughtUp();
-    await eventually('the passwords are restored', 60_000, async () =>
+    await eventually('the passwords are restored', async () =>
       (await standby.cli(['events'])).includes("restored the passwords of the cluster's accounts"),
     );
     expect(await standby.adminQuery(1, 'SELECT * FROM shop.orders')).toEqual([{ w: 1, n: 1 }]);
@@ -112,7 +112,7 @@ describe.runIf(FULL)('a standby whose source has faults, and is lost in the end'
     await warned(/the standby does not follow MySQL at .*Access denied/);
     await standby.cli(['follow', source.url, '--password-file', secretFile(home, 'mover.password', 'the next one')]);
     await caughtUp();
-    await eventually('the warning is gone', 30_000, async () => (await statusOf(standby)).standby?.error === null);
+    await eventually('the warning is gone', async () => (await statusOf(standby)).standby?.error === null);
   });
 
   test('a transaction that cannot be applied stops the standby, which keeps serving reads', async () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 import { longestGap } from '../../support/workloads/writers.ts';
 import { Application } from './application.ts';
 import { filesWith, initStandby, StockSource, statusOf, untilItHas } from './site.ts';
@@ -44,7 +44,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     await standby.resume();
     await caughtUp();
     const { rw, http } = await standby.master();
-    await eventually('the metric', 30_000, async () =>
+    await eventually('the metric', async () =>
       /^phxsql_standby_following\S* 1$/m.test(await (await fetch(`http://${http.host}:${http.port}/metrics`)).text()),
     );
     const [row] = await standby.sql<{ n: number }>(rw, 'SELECT COUNT(*) AS n FROM shop.orders');
@@ -67,7 +67,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
       'COMMIT',
     );
     await caughtUp();
-    await eventually('SUPER is revoked', 30_000, async () => {
+    await promisedWithin(30_000, 'SUPER is revoked', async () => {
       const rows = await onMaster("SELECT Select_priv AS s, Super_priv AS super FROM mysql.user WHERE User = 'dba'");
       expect(rows).toEqual([{ s: 'Y', super: 'N' }]);
       return true;
@@ -83,7 +83,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     await standby.healthy();
     await source.server.query('INSERT INTO shop.later VALUES (1)');
     const { ro } = await standby.master();
-    await eventually('the row', 30_000, async () => (await standby.sql(ro, 'SELECT id FROM shop.later')).length === 1);
+    await eventually('the row', async () => (await standby.sql(ro, 'SELECT id FROM shop.later')).length === 1);
   });
 
   test("the source's password is in no file, statement history or status", async () => {
@@ -107,7 +107,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     const first = application.ackTimes.length - 1;
     const said = await standby.cli(['promote', '--stop-source-writes']);
     expect(said).toContain('It has every transaction of the source.');
-    await eventually('writes on the cluster', 30_000, () => (application.ackedAt.get(rw.port) ?? 0) > 100);
+    await eventually('writes on the cluster', () => (application.ackedAt.get(rw.port) ?? 0) > 100);
     await application.stop();
     const gapMs = longestGap(application.ackTimes.slice(first));
     await annotate(`writes stopped for ${gapMs} ms`);
@@ -120,19 +120,15 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
   });
 
   test('the promoted cluster is an ordinary one, which runs the events and does not follow after a failover', async () => {
-    await eventually(
-      'the event runs here',
-      30_000,
-      async () => (await onMaster('SELECT * FROM shop.ticks')).length === 2,
-    );
+    await eventually('the event runs here', async () => (await onMaster('SELECT * FROM shop.ticks')).length === 2);
     expect(await standby.refused('promote')).toContain('the cluster is not a standby');
     const before = await standby.status();
     await standby.killMysqld(before.master as number);
-    await eventually('a new epoch', 60_000, async () => (await standby.status()).epoch > before.epoch);
+    await eventually('a new epoch', async () => (await standby.status()).epoch > before.epoch);
     await standby.sql((await standby.master()).rw, 'INSERT INTO shop.later VALUES (2)');
     expect(await onMaster('SELECT * FROM performance_schema.replication_connection_status')).toEqual([]);
     expect((await statusOf(standby)).standby).toBeUndefined();
-    await standby.healthy(90_000);
-    await eventually('equal tables', 60_000, async () => new Set(await standby.checksums('shop')).size === 1);
+    await standby.healthy();
+    await eventually('equal tables', async () => new Set(await standby.checksums('shop')).size === 1);
   });
 });

@@ -35,7 +35,7 @@ test('a promoted standby has every row of its source, and runs only the events t
     'CREATE EVENT shop.daily ON SCHEDULE EVERY 1 DAY DO DO 1',
   );
   await standby.resume();
-  await eventually('the event has run', 30_000, async () => (await source.server.query('TABLE shop.runs')).length > 0);
+  await eventually('the event has run', async () => (await source.server.query('TABLE shop.runs')).length > 0);
   await untilItHas(standby, await source.executed());
   const { id: master, rw } = await standby.master();
   await expect(standby.sql(rw, 'INSERT INTO shop.orders VALUES (-1, 0)')).rejects.toMatchObject({ errno: 1290 });
@@ -43,9 +43,9 @@ test('a promoted standby has every row of its source, and runs only the events t
   const sawDeletion = async () => (await standby.cli(['events'])).includes('relay log was deleted');
   expect(await sawDeletion()).toBe(false);
   for (const file of globSync(`${standby.nodeDir(master)}/mysql/relay-*.0*`)) rmSync(file);
-  await eventually('the deletion is noticed', 30_000, sawDeletion);
+  await eventually('the deletion is noticed', sawDeletion);
   const first = `${standby.nodeDir(master)}/mysql/relay-*.000001`;
-  await eventually('a new relay log', 30_000, () => globSync(first).length === 1);
+  await eventually('a new relay log', () => globSync(first).length === 1);
   await untilItHas(standby, await source.executed());
 
   expect(await standby.refused('verify', '--source')).toContain('GRANT SELECT, LOCK TABLES ON *.* TO `mover`@`%`');
@@ -60,11 +60,11 @@ test('a promoted standby has every row of its source, and runs only the events t
   expect(await standby.cli(['promote', '--stop-source-writes'])).toContain(
     `It was told to skip 1 transaction of the source: ${gtid}\nIt has every other transaction of the source.`,
   );
-  await eventually('writes on the cluster', 30_000, () => (application.ackedAt.get(rw.port) ?? 0) > 100);
+  await eventually('writes on the cluster', () => (application.ackedAt.get(rw.port) ?? 0) > 100);
   await application.stop();
   const rows = await standby.sql<{ id: string }>(rw, "SELECT CONCAT(w, ':', n) AS id FROM shop.orders");
   expect(new Set(rows.map(({ id }) => id))).toEqual(application.acked);
-  await eventually('the events have the states of the source', 30_000, async () => {
+  await eventually('the events have the states of the source', async () => {
     expect(await standby.sql(rw, EVENTS)).toEqual(await source.server.query(EVENTS));
     return true;
   });

@@ -24,7 +24,7 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
   await standby.cli(['member', 'add']);
   // The relay log then has many files, and a transaction can span several.
   await standby.cli(['config', 'set', 'max_relay_log_size=65536']);
-  await standby.converged(120_000);
+  await standby.converged();
   const rescues = await countRescues(standby);
   const run = async (sql: string): Promise<void> => {
     const session = await createConnection({
@@ -51,7 +51,7 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
     const gtids = await source.executed();
     const arrived = `SELECT 1 FROM performance_schema.replication_connection_status
       WHERE GTID_SUBSET('${gtids}', CONCAT(RECEIVED_TRANSACTION_SET, ',', @@gtid_executed))`;
-    await eventually('the backlog arrives', 60_000, async () => (await standby.adminQuery(id, arrived)).length === 1);
+    await eventually('the backlog arrives', async () => (await standby.adminQuery(id, arrived)).length === 1);
     lock.destroy();
     await untilItHas(standby, gtids);
     await standby.converged();
@@ -89,9 +89,7 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
   await run(
     `USE ${schema}; SET sql_log_bin = 0; INSERT INTO t VALUES (-1, 0); SET sql_log_bin = 1; DELETE FROM t WHERE pos < 0`,
   );
-  await eventually('the error', 60_000, async () =>
-    /applier error 1032/.test((await statusOf(standby)).warnings.join()),
-  );
+  await eventually('the error', async () => /applier error 1032/.test((await statusOf(standby)).warnings.join()));
   const promoted = await phxsql('promote', '--force', '--dir', standby.dir);
   expect(promoted.code, promoted.stderr).toBe(0);
   await standby.sql((await standby.master()).rw, `DELETE FROM ${schema}.t`);

@@ -89,15 +89,11 @@ test('the lag of a standby grows while its source is silent', async () => {
   };
   {
     using _frozen = freeze(source);
-    await eventually('the silence is noticed', 60_000, async () => (await metric('following')) === 0);
+    await eventually('the silence is noticed', async () => (await metric('following')) === 0);
     expect(await metric('lag_seconds')).toBeGreaterThanOrEqual(4);
-    await eventually('status has no lag', 30_000, async () => (await statusOf(standby)).standby?.lagMs === null);
+    await eventually('status has no lag', async () => (await statusOf(standby)).standby?.lagMs === null);
   }
-  await eventually(
-    'no lag',
-    60_000,
-    async () => (await metric('following')) === 1 && (await metric('lag_seconds')) === 0,
-  );
+  await eventually('no lag', async () => (await metric('following')) === 1 && (await metric('lag_seconds')) === 0);
 });
 
 test('promote refuses a secondary of Group Replication while the primary writes, and takes the primary', async () => {
@@ -115,7 +111,7 @@ test('promote refuses a secondary of Group Replication while the primary writes,
     );
   }
   const online = "SELECT 1 FROM performance_schema.replication_group_members WHERE MEMBER_STATE = 'ONLINE'";
-  await eventually('the group', 90_000, async () => (await source.server.query(online)).length === 2);
+  await eventually('the group', async () => (await source.server.query(online)).length === 2);
 
   const denied = await refusal('--stop-source-writes');
   expect(denied).toContain('may not read the state of the group');
@@ -126,7 +122,7 @@ test('promote refuses a secondary of Group Replication while the primary writes,
   await using cleanup = new AsyncDisposableStack();
   const application = new Application(primary.port, 1);
   cleanup.defer(() => application.stop());
-  await eventually('a refusal that is not about lag', 60_000, async () =>
+  await eventually('a refusal that is not about lag', async () =>
     (await refusal('--stop-source-writes')).includes('the source replicates from a server that may still take writes'),
   );
 

@@ -39,12 +39,12 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     await standby.resume();
     await caughtUp();
     // Node 1 of both clusters has the same server id. The list of consumers is refreshed once a second.
-    await eventually('the source lists the standby', 10_000, async () => {
+    await eventually('the source lists the standby', async () => {
       expect((await statusOf(source)).consumers).toMatchObject([{ node: 1 }]);
       return true;
     });
     // The other nodes would clone with this account. Its password comes from the standby's secret.
-    await eventually('the password of phxsql_clone differs from that of the source', 30_000, async () => {
+    await eventually('the password of phxsql_clone differs from that of the source', async () => {
       const sql = "SELECT HEX(authentication_string) AS hash FROM mysql.user WHERE User = 'phxsql_clone'";
       expect(await standby.adminQuery(1, sql)).not.toEqual(await source.adminQuery(1, sql));
       return true;
@@ -69,7 +69,7 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
   });
 
   const untilPasswordFollowsFrom = (secret: string): Promise<boolean> =>
-    eventually("the account has the standby's password", 30_000, async () => {
+    eventually("the account has the standby's password", async () => {
       const login = { user: 'phxsql_verify', password: internalPassword(secret, 'verify') };
       (await standby.connect((await standby.master()).mysql, undefined, login)).destroy();
       return true;

@@ -95,7 +95,7 @@ export const statusOf = async (cluster: TestCluster): Promise<ClusterStatus> =>
 
 /** Waits until the standby has a master, and its log has `gtids`. */
 export async function untilItHas(standby: TestCluster, gtids: string): Promise<void> {
-  await eventually('the standby has the transactions of the source', 90_000, async () => {
+  await eventually('the standby has the transactions of the source', async () => {
     const { gtid, master, standby: state, nodes } = await statusOf(standby);
     const lacks = GtidSet.parse(gtids.replaceAll('\n', '')).subtract(GtidSet.parse(gtid));
     const why = JSON.stringify([state, nodes.map(({ reason }) => reason)]);
@@ -107,7 +107,7 @@ export async function untilItHas(standby: TestCluster, gtids: string): Promise<v
 /** Runs `sql` on the source, and returns its GTID once the standby has stopped at it. */
 export async function stopWith(standby: TestCluster, source: StockSource, sql: string): Promise<string> {
   await source.server.query(sql);
-  return await eventually('the standby stops', 60_000, async () => {
+  return await eventually('the standby stops', async () => {
     const error = (await statusOf(standby)).standby?.error ?? '';
     expect(error).toContain('applier error');
     return /in transaction (\S+)/.exec(error)?.[1] ?? '';

@@ -107,7 +107,7 @@ test.each(['SIGKILL', 'SIGSTOP'] as const)(
   async (signal) => {
     const isLocked = async (): Promise<boolean> => (await source.server.query(TABLE_LOCKS)).length > 0;
     await using cleanup = new AsyncDisposableStack();
-    await eventually('the command is stopped while it has the lock', 120_000, async () => {
+    await eventually('the command is stopped while it has the lock', async () => {
       const command = spawn(process.execPath, [BIN, 'verify', '--source', '--table', 'shop.hot', ...here()]);
       cleanup.defer(() => void command.kill('SIGKILL'));
       while (command.exitCode === null) {

@@ -8,7 +8,7 @@ import { Sync } from '../../../sync/sync.ts';
 import { runToEnd } from '../../support/cluster.ts';
 import { MemoryLog } from '../../support/fakes/memory-log.ts';
 import { startTestMysqld, TEST_SYNC_PASSWORD, type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 const REPLICA = { user: INTERNAL_ACCOUNTS.replica, password: 'replica password' };
 
@@ -34,13 +34,13 @@ describe('binlog from a real master through the log to a real replica', () => {
     });
   const attach = async (): Promise<void> => {
     sync.setTarget({ epoch: 1, socketPath: master.socket });
-    await eventually('sync attached', 10_000, () => {
+    await eventually('sync attached', () => {
       if (sync.status.state === 'attached' && sync.status.spareReady) return true;
       throw new Error(JSON.stringify(sync.status));
     });
   };
   const caughtUp = async (): Promise<void> => {
-    await eventually('replica has executed the log', 30_000, async () => {
+    await eventually('replica has executed the log', async () => {
       const [row] = await replica.query<{ g: string }>('SELECT @@global.gtid_executed AS g');
       const [status] = await replica.query<{ e: string; w: string }>(
         `SELECT (SELECT LAST_ERROR_MESSAGE FROM performance_schema.replication_connection_status) AS e,
@@ -143,7 +143,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     const waiting = master.query('INSERT INTO d.lost VALUES (1)').then(() => {
       done = performance.now();
     });
-    await eventually('the insert waits', 5000, async () => (await waiters(master)) === 1);
+    await eventually('the insert waits', async () => (await waiters(master)) === 1);
     const [thread] = await master.query<{ id: number }>(
       "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'",
     );
@@ -152,7 +152,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     open();
     const from = performance.now();
     const before = sync.status.repeatedAcks;
-    await eventually('the ack is repeated', 1000, () => sync.status.repeatedAcks > before);
+    await promisedWithin(1000, 'the ack is repeated', () => sync.status.repeatedAcks > before);
     await waiting;
     // mysqld notices the new stream only after its ack receiver has finished a poll of 1 s on the old one.
     expect(done - from).toBeLessThan(1500);
@@ -162,7 +162,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     const { promise, resolve: open } = Promise.withResolvers<void>();
     log.gate = promise;
     const created = master.query("CREATE USER spare@'%' IDENTIFIED BY 'p'");
-    await eventually('it waits', 5000, async () => (await waiters(master)) === 1);
+    await eventually('it waits', async () => (await waiters(master)) === 1);
     const [thread] = await master.query<{ id: number }>(
       "SELECT PROCESSLIST_ID AS id FROM performance_schema.threads WHERE PROCESSLIST_COMMAND LIKE 'Binlog Dump%'",
     );
@@ -177,7 +177,7 @@ describe('binlog from a real master through the log to a real replica', () => {
   test('a new sync process continues exactly where the log ends', async () => {
     await sync.close();
     const waiting = master.query("INSERT INTO d.t (v) VALUES ('while sync is away')");
-    await eventually('it waits', 5000, async () => (await waiters(master)) === 1);
+    await eventually('it waits', async () => (await waiters(master)) === 1);
     sync = newSync();
     await attach();
     await waiting;
@@ -188,7 +188,7 @@ describe('binlog from a real master through the log to a real replica', () => {
   test('a commit that waits in a file that was rotated while sync was down reaches the log before it is acked', async () => {
     await sync.close();
     const waiting = master.query('FLUSH STATUS'); // no XID: rotation does not wait for it, nor does the new file know of it
-    await eventually('it waits', 5000, async () => (await waiters(master)) === 1);
+    await eventually('it waits', async () => (await waiters(master)) === 1);
     await master.query('FLUSH BINARY LOGS');
     sync = newSync();
     await attach();
@@ -203,7 +203,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     await using fresh = await startTestMysqld({ name: 'fresh' });
     const source = `SOURCE_HOST='127.0.0.1', SOURCE_PORT=${dump.port}, SOURCE_USER='${REPLICA.user}', SOURCE_AUTO_POSITION=1, SOURCE_SSL=0`;
     await fresh.query(`CHANGE REPLICATION SOURCE TO ${source}, SOURCE_PASSWORD='wrong'; START REPLICA`);
-    await eventually('the refusal is reported', 10_000, async () => {
+    await eventually('the refusal is reported', async () => {
       const [row] = await fresh.query<{ e: string }>(
         'SELECT LAST_ERROR_MESSAGE AS e FROM performance_schema.replication_connection_status',
       );
@@ -212,7 +212,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     await fresh.query(
       `STOP REPLICA; CHANGE REPLICATION SOURCE TO ${source}, SOURCE_PASSWORD='${REPLICA.password}'; START REPLICA`,
     );
-    await eventually('it has everything', 60_000, async () => {
+    await eventually('it has everything', async () => {
       const [row] = await fresh.query<{ g: string }>('SELECT @@global.gtid_executed AS g');
       return row?.g.replaceAll('\n', '') === log.state.gtidSet.toString();
     });

@@ -9,7 +9,7 @@ import { Sync } from '../../../sync/sync.ts';
 import { MemoryLog } from '../../support/fakes/memory-log.ts';
 import { startTestMysqld, TEST_SYNC_PASSWORD } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 const CASES: [string, string, string[]][] = [
   ['not confirmed', 'with standing acks', []],
@@ -43,7 +43,7 @@ async function startMaster(cnfOverrides: string[] = [], isGuarded = true) {
   });
   onTestFinished(() => sync.close());
   sync.setTarget({ epoch: 1, socketPath: mysqld.socket });
-  await eventually('sync attaches', 10_000, () => sync.status.state === 'attached');
+  await eventually('sync attaches', () => sync.status.state === 'attached');
   await mysqld.query('SET GLOBAL read_only = OFF; CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)');
   const status = async (name: string) =>
     Number((await mysqld.query(`SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_${name}'`))[0]!.Value);
@@ -54,7 +54,7 @@ async function startMaster(cnfOverrides: string[] = [], isGuarded = true) {
       () => 'confirmed',
       () => 'not confirmed',
     );
-    await eventually('the insert waits', 5_000, async () => (await status('wait_sessions')) === 1);
+    await eventually('the insert waits', async () => (await status('wait_sessions')) === 1);
     return { outcome };
   };
   return { mysqld, guard, log, sync, status, waitingInsert };
@@ -64,7 +64,7 @@ async function startMaster(cnfOverrides: string[] = [], isGuarded = true) {
 test.each(CASES)('a commit that waits during a shutdown without sync is %s %s', async (expected, _, overrides) => {
   const { mysqld, sync, status, waitingInsert } = await startMaster(overrides);
   await sync.close();
-  await eventually('mysqld has no replica', 5_000, async () => (await status('clients')) === 0);
+  await eventually('mysqld has no replica', async () => (await status('clients')) === 0);
   const { outcome } = await waitingInsert();
   process.kill(mysqld.pid, 'SIGTERM');
   expect(await outcome).toBe(expected);
@@ -95,7 +95,7 @@ test('mysqld never counts three replicas while every stream fails', async () => 
     counts.push(await status('clients'));
     return failures >= 5;
   };
-  await eventually('five streams fail', 30_000, countReplicas, 10);
+  await eventually('five streams fail', countReplicas, { everyMs: 10 });
   expect(Math.max(...counts)).toBeLessThan(3);
   log.append = append;
   expect(await outcome).toBe('confirmed');
@@ -139,7 +139,7 @@ test('mysqld ends when a commit fills its file after rm -rf binlog*', async () =
   spawnSync('sh', ['-c', 'rm -rf binlog*'], { cwd: mysqld.datadir });
   await guard.cover('binlog.000002');
   await expect(mysqld.query("INSERT INTO d.big VALUES (REPEAT('x', 5000))")).rejects.toThrow();
-  await eventually('mysqld ends', 30_000, () => mysqld.pid === 0);
+  await promisedWithin(30_000, 'mysqld ends', () => mysqld.pid === 0);
 });
 
 test('mysqld rotates again once its guard is restored', async () => {

@@ -75,7 +75,7 @@ async function stop(node: number): Promise<void> {
 /** Starts the nodes and has them all apply more instances than are sealed together. */
 async function filled(): Promise<number> {
   for (const node of [1, 2, 3]) await start(node);
-  await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
+  await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum).toBe(true);
   const lease = new LeaseService(at(1).replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
   expect(await lease.campaign('', 0, 10_000)).toMatchObject({ accepted: true });
@@ -88,7 +88,7 @@ async function filled(): Promise<number> {
     return at(1).replicatedLog.propose(value, 'data', 30_000);
   });
   await Promise.all(appends);
-  await expect.poll(() => [2, 3].every((node) => applied(node) === applied(1)), { timeout: 20_000 }).toBe(true);
+  await expect.poll(() => [2, 3].every((node) => applied(node) === applied(1))).toBe(true);
   return applied(1);
 }
 
@@ -108,7 +108,7 @@ test.each([
   await expect(at(2).replicatedLog.readLog(instanceId(BAD), 1)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   expect(at(2).status().badValues).toContain(`log entry ${BAD} is bad`);
   for (const node of [1, 3]) await start(node);
-  await expect.poll(() => [1, 3].every((node) => applied(node) >= upTo), { timeout: 20_000 }).toBe(true);
+  await expect.poll(() => [1, 3].every((node) => applied(node) >= upTo)).toBe(true);
   expect(repairs).toEqual([{ node: 2, by }]);
   expect(at(2).status().badValues).toBe('');
   for (const node of [1, 2, 3]) expect(await at(node).replicatedLog.readLog(instanceId(BAD), 1)).toEqual(before);

@@ -194,7 +194,7 @@ test('a distant node is reachable, although its first answer takes longer than t
   // Each attempt opens a new connection, which takes three round trips here. A busy machine may need several attempts.
   const isReachable = async () =>
     (await statusAt({ ...nodes[0]!, rpc: nodes[1]!.rpc }, admin, 1000)).nodes[0]?.reachable;
-  await expect.poll(isReachable, { timeout: 30_000 }).toBe(true);
+  await expect.poll(isReachable).toBe(true);
 });
 
 test.each([
@@ -289,19 +289,19 @@ test('a peer is refused if its certificate is that of another node or of an admi
   const one = await start(1, await asNode(1));
   const reason = (node: number): string => one.status().peers.find((peer) => peer.node === node)?.reason ?? '';
   await start(3, await asNode(2)); // it says it is node 3
-  await eventually('node 1 refuses it', 20_000, async () => {
+  await eventually('node 1 refuses it', async () => {
     const said = warnings.filter((line) => line.includes('it says it is node 3, with the certificate of node 2'));
     if (said.length === 0) throw new Error(warnings.join('\n'));
     return true;
   });
   await start(2, await asAdmin());
-  await eventually('node 1 refuses the administrator', 20_000, async () => {
+  await eventually('node 1 refuses the administrator', async () => {
     if (!warnings.some((line) => line.includes('only nodes may ask'))) throw new Error(warnings.join('\n'));
     return true;
   });
   expect(one.status().peers.map(({ connected }) => connected)).toEqual([false, false]);
   // Node 1 may have dialled node 3 before that listened: it dials again.
-  await eventually('node 1 says why', 20_000, async () => {
+  await eventually('node 1 says why', async () => {
     if (!/that of node 2, not of node 3/.test(reason(3))) throw new Error(reason(3));
     return true;
   });
@@ -347,7 +347,7 @@ test('a peer that accepts connections and stays silent is dialled with one conne
   const silent = { ...nodes[1]!, rpc: portOf(hole) };
   const one = await start(1, await asNode(1), [nodes[0]!, silent, nodes[2]!]);
   await start(3, await asNode(3));
-  await eventually('it was dialled again and again', 20_000, async () => {
+  await eventually('it was dialled again and again', async () => {
     if (dialled < 5) throw new Error(`${dialled} times`);
     return true;
   });
@@ -370,14 +370,14 @@ test('new certificates are used without a restart, and an invalid one is ignored
   expect(before.problem).toBe('');
   expect(before.endsInMs).toBeGreaterThan(700 * DAY_MS);
   await writeFile(security.tls!.cert, await issue(ours, { ...nodeRequest(CLUSTER, 1, 'x'), days: 5 }, Date.now()));
-  const after = await eventually('the new one is shown', 15_000, async () => {
+  const after = await eventually('the new one is shown', async () => {
     const now = (await shown())!;
     if (now.serial === before.serial) throw new Error(now.serial);
     return now;
   });
   expect(after.endsInMs).toBeLessThan(6 * DAY_MS);
   await writeFile(security.tls!.cert, 'no certificate at all');
-  await eventually('it says why it does not use that', 15_000, async () => {
+  await eventually('it says why it does not use that', async () => {
     const now = (await shown())!;
     if (now.problem === '' || now.serial !== after.serial) throw new Error(JSON.stringify(now));
     return true;

@@ -81,7 +81,7 @@ const at = (node: number): Binlogsvr => running.get(node) as Binlogsvr;
 const applied = (node: number): number => at(node).replicatedLog.state.appliedIndex;
 
 async function elect(): Promise<void> {
-  await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
+  await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum).toBe(true);
   const lease = new LeaseService(at(1).replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
   expect(await lease.campaign('', 0, 10_000)).toMatchObject({ accepted: true });
@@ -122,7 +122,7 @@ test('a node that asks for purged entries gets a snapshot and the log after it',
   for (const node of [1, 2, 3]) await start(node, small);
   await elect();
   await append(10);
-  await expect.poll(() => applied(3), { timeout: 10_000 }).toBe(applied(1));
+  await expect.poll(() => applied(3)).toBe(applied(1));
   const before = applied(3);
   await stop(3);
   await append(512);
@@ -140,8 +140,8 @@ test('a node that asks for purged entries gets a snapshot and the log after it',
     await start(node, small); // The restart ensures that nothing is served from memory.
   }
   await start(3, small);
-  await expect.poll(() => applied(3), { timeout: 30_000 }).toBeGreaterThanOrEqual(512);
-  await expect.poll(() => applied(3) === applied(1), { timeout: 30_000 }).toBe(true);
+  await expect.poll(() => applied(3)).toBeGreaterThanOrEqual(512);
+  await expect.poll(() => applied(3) === applied(1)).toBe(true);
   expect(at(3).replicatedLog.state.gtidSet.toString()).toBe(`${UUID}:1-522`);
   expect(at(3).status().purge?.firstRetained).toBeGreaterThan(before + 1);
   await report(3, true);
@@ -152,7 +152,7 @@ test('a node that asks for purged entries gets a snapshot and the log after it',
   await stop(3);
   await start(3, small);
   expect(at(3).status().purge?.firstRetained).toBe(first);
-  await expect.poll(() => at(3).replicatedLog.mayVote, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => at(3).replicatedLog.mayVote).toBe(true);
 });
 
 test('a node far behind catches up from the retained log while the leader goes on', async () => {
@@ -180,6 +180,6 @@ test('a node far behind catches up from the retained log while the leader goes o
   expect(latencies.at(-1)).toBeLessThan(3000);
   // The node caught up from the log, not from a snapshot.
   expect(at(3).status().purge?.firstRetained).toBe(1);
-  await expect.poll(() => applied(3) === applied(1), { timeout: 30_000 }).toBe(true);
+  await expect.poll(() => applied(3) === applied(1)).toBe(true);
   expect(at(3).replicatedLog.state.gtidSet.equals(at(1).replicatedLog.state.gtidSet)).toBe(true);
 });

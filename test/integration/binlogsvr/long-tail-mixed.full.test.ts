@@ -52,7 +52,7 @@ describe.each(RELEASES.filter(({ commit }) => inHistory(commit)))('with nodes of
     const cluster = await LongTail.stage([THIS_BUILD, THIS_BUILD, older], 72, [1, 2]);
     await cluster.start([2, 3]);
     const free = (node: number): boolean => cluster.log(node).quorum && cluster.log(node).takeoverInMs === 0;
-    await expect.poll(() => free(2) && free(3), { timeout: 30_000 }).toBe(true);
+    await expect.poll(() => free(2) && free(3)).toBe(true);
     return cluster;
   }
 

@@ -21,7 +21,6 @@ import { rpcNodes } from '../../support/rpc-nodes.ts';
 const LEASE: LeaseTimes = { leaseMs: 2000, renewMs: 300, takeoverMs: 2400 };
 const SECURITY = { clusterSecret: 'a secret', tls: null };
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
-const WAIT = { timeout: 15_000, interval: 50 };
 
 type Client = ReturnType<typeof createBinlogsvrClient>;
 let dir: string;
@@ -97,7 +96,7 @@ function append(node: number, epoch: number, follows: number): Promise<Applied> 
 test('a cluster grows from 3 to 5 nodes and shrinks again under load, with nothing lost and no stall as long as a lease', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
-  await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(1)).view.voting).toBe(true);
   expect(await client(1).baseline('', 5000)).toMatchObject({ accepted: true });
   const { epoch } = await client(1).campaign('', 0, 5000);
   let going = true;
@@ -115,7 +114,7 @@ test('a cluster grows from 3 to 5 nodes and shrinks again under load, with nothi
   load.catch(() => {}); // told at the end
   const renewing = (async () => {
     for (let due = performance.now(); going; ) {
-      if (performance.now() < due) await expect.poll(() => performance.now() >= due || !going, WAIT).toBe(true);
+      if (performance.now() < due) await expect.poll(() => performance.now() >= due || !going).toBe(true);
       due += LEASE.renewMs;
       await client(1).renew(epoch, 2000);
     }
@@ -126,49 +125,45 @@ test('a cluster grows from 3 to 5 nodes and shrinks again under load, with nothi
   await start(4, [1], true);
   await start(5, [2], true);
   for (const node of [4, 5]) {
-    await expect
-      .poll(async () => (await status(1)).members?.find((each) => each.node === node)?.kind, WAIT)
-      .toBe('learner');
+    await expect.poll(async () => (await status(1)).members?.find((each) => each.node === node)?.kind).toBe('learner');
     await change(1, { change: 'add', node, kind: 'voter', election: 'neutral' });
   }
   expect((await status(1)).members).toMatchObject([1, 2, 3, 4, 5].map((node) => ({ node, kind: 'voter' })));
-  await expect.poll(async () => (await status(5)).peers.filter((peer) => peer.connected).length, WAIT).toBe(4);
+  await expect.poll(async () => (await status(5)).peers.filter((peer) => peer.connected).length).toBe(4);
   expect(await client(2).changeMember({ change: 'remove', node: 3 }, 2000)).toMatchObject({
     accepted: false,
     code: 'NOT_LEADER',
     ask: 1,
   });
   for (const node of [2, 3]) await change(1, { change: 'remove', node });
-  await expect.poll(async () => (await status(4)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(4)).view.voting).toBe(true);
   going = false;
   await Promise.all([load, renewing]);
 
   expect(longestMs).toBeLessThan(LEASE.leaseMs);
   expect(appended).toBeGreaterThan(20);
   for (const node of [1, 4, 5]) {
-    await expect.poll(async () => (await status(node)).view.appendSeq, WAIT).toBe(appended);
+    await expect.poll(async () => (await status(node)).view.appendSeq).toBe(appended);
     expect((await status(node)).view).toMatchObject({ epoch, master: 1, gtidSet: `${UUID}:1-${appended}` });
   }
   // Who was removed says so itself, is let go by the others, and is refused when it comes back.
-  await expect.poll(async () => (await status(2)).view.membership?.kind, WAIT).toBe('removed');
+  await expect.poll(async () => (await status(2)).view.membership?.kind).toBe('removed');
   expect((await status(2)).view.votingReason).toContain('removed');
-  await expect.poll(async () => (await status(1)).peers.some((peer) => peer.node === 3), WAIT).toBe(false);
+  await expect.poll(async () => (await status(1)).peers.some((peer) => peer.node === 3)).toBe(false);
   await at(3).close();
   await start(3, founders);
-  await expect
-    .poll(async () => (await status(3)).peers.find((peer) => peer.node === 1)?.reason, WAIT)
-    .toContain('removed');
+  await expect.poll(async () => (await status(3)).peers.find((peer) => peer.node === 1)?.reason).toContain('removed');
   // The two that joined are a majority of the three: they go on without the last founder but one.
   await at(4).close();
   running.delete(4);
   await start(4, [1]);
-  await expect.poll(async () => (await status(4)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(4)).view.voting).toBe(true);
 });
 
 test('phxsql member adds a joining node with its address, removes one, and replaces one', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
-  await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(1)).view.voting).toBe(true);
   await client(1).baseline('', 5000);
   await start(4, [1], true);
   // As a configuration that knows one member and the newcomer.
@@ -180,7 +175,7 @@ test('phxsql member adds a joining node with its address, removes one, and repla
   const { members } = await reach(added(4, 'voter', 'never', ''), options);
   expect(members).toMatchObject([{ node: 1 }, { node: 2 }, { node: 3 }, { node: 4, kind: 'voter', election: 'never' }]);
   await expect
-    .poll(async () => (await status(2)).view.members?.at(-1), WAIT)
+    .poll(async () => (await status(2)).view.members?.at(-1))
     .toEqual({
       node: 4,
       storeId: expect.stringMatching(/./),
@@ -208,15 +203,15 @@ test('phxsql member adds a joining node with its address, removes one, and repla
 test('the status shows election rules and witnesses, and a node that may not campaign says why', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
-  await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(1)).view.voting).toBe(true);
   await client(1).baseline('', 5000);
   await start(4, [1, 2, 3], true);
-  await expect.poll(async () => (await status(1)).members?.length, WAIT).toBe(4);
+  await expect.poll(async () => (await status(1)).members?.length).toBe(4);
   await change(1, { change: 'add', node: 4, kind: 'witness', election: 'neutral' });
   await change(1, { change: 'setElection', node: 2, election: 'never' });
   await change(1, { change: 'setElection', node: 3, election: 'prefer' });
-  await expect.poll(async () => (await status(4)).view.membership?.standRefusal, WAIT).toContain('witness');
-  await expect.poll(async () => (await status(2)).view.membership?.standRefusal, WAIT).toContain('never');
+  await expect.poll(async () => (await status(4)).view.membership?.standRefusal).toContain('witness');
+  await expect.poll(async () => (await status(2)).view.membership?.standRefusal).toContain('never');
   expect((await status(3)).view.membership).toMatchObject({ kind: 'voter', election: 'prefer', standInMs: 0 });
   expect((await status(2)).members).toMatchObject([
     { node: 1, kind: 'voter', election: 'neutral', host: '127.0.0.1', rpc: nodes[0]?.rpc },
@@ -238,24 +233,24 @@ test('the status shows election rules and witnesses, and a node that may not cam
 test("a node that learns of a member's removal and return in one step keeps that member", async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
-  await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(1)).view.voting).toBe(true);
   await client(1).baseline('', 5000);
   const seatOf = async (node: number) => (await status(1)).members?.find((each) => each.node === node)?.kind;
   await start(4, [1], true);
-  await expect.poll(() => seatOf(4), WAIT).toBe('learner');
+  await expect.poll(() => seatOf(4)).toBe('learner');
   await change(1, { change: 'remove', node: 4 });
   await at(4).close();
   await rm(join(dir, '4'), { recursive: true });
   await start(4, [1], true);
-  await expect.poll(() => seatOf(4), WAIT).toBe('learner');
+  await expect.poll(() => seatOf(4)).toBe('learner');
   // Node 1 refuses the change until it is connected to the new store. `phxsql member add` asks again too.
   const promote = () => client(1).changeMember({ change: 'add', node: 4, kind: 'voter', election: 'neutral' }, 15_000);
-  await expect.poll(promote, WAIT).toMatchObject({ accepted: true });
+  await expect.poll(promote).toMatchObject({ accepted: true });
 
   await start(5, [1], true);
-  await expect.poll(() => seatOf(5), WAIT).toBe('learner');
+  await expect.poll(() => seatOf(5)).toBe('learner');
   // A removed node is let go of a second after the log says so.
-  await expect.poll(async () => (await status(5)).uptimeMs, WAIT).toBeGreaterThan(3000);
+  await expect.poll(async () => (await status(5)).uptimeMs).toBeGreaterThan(3000);
   const { peers } = await status(5);
   expect(peers.filter(({ connected }) => connected).map(({ node }) => Number(node))).toEqual([1, 2, 3, 4]);
 });
@@ -263,7 +258,7 @@ test("a node that learns of a member's removal and return in one step keeps that
 test('a member that lost its store rejoins although all nodes in its configuration have been replaced', async () => {
   const founders = [1, 2, 3];
   for (const node of founders) await start(node, founders);
-  await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(1)).view.voting).toBe(true);
   await client(1).baseline('', 5000);
   for (const node of [4, 5]) await start(node, [1], true);
   // A node takes no seat of its own away: node 4 is a voter by then.
@@ -271,10 +266,8 @@ test('a member that lost its store rejoins although all nodes in its configurati
     [1, 2, 4],
     [4, 1, 5],
   ] as const) {
-    await expect
-      .poll(async () => (await status(1)).members?.find((each) => each.node === node)?.kind, WAIT)
-      .toBe('learner');
-    await expect.poll(async () => (await status(asked)).view.voting, WAIT).toBe(true);
+    await expect.poll(async () => (await status(1)).members?.find((each) => each.node === node)?.kind).toBe('learner');
+    await expect.poll(async () => (await status(asked)).view.voting).toBe(true);
     await change(asked, { change: 'replace', node: leaves, by: node });
     await at(leaves).close();
     running.delete(leaves);
@@ -283,12 +276,12 @@ test('a member that lost its store rejoins although all nodes in its configurati
   await rm(join(dir, '3'), { recursive: true });
   await start(3, founders);
   // Somebody has to lead, to bind its new store.
-  await expect.poll(async () => (await client(4).campaign('', 0, 5000)).accepted, WAIT).toBe(true);
-  await expect.poll(async () => (await status(3)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await client(4).campaign('', 0, 5000)).accepted).toBe(true);
+  await expect.poll(async () => (await status(3)).view.voting).toBe(true);
   expect((await status(3)).members?.map(({ node }) => Number(node)).sort()).toEqual([3, 4, 5]);
   const connected = async (): Promise<number[]> =>
     (await status(3)).peers.filter((peer) => peer.connected).map(({ node }) => Number(node));
-  await expect.poll(async () => (await connected()).sort(), WAIT).toEqual([4, 5]);
+  await expect.poll(async () => (await connected()).sort()).toEqual([4, 5]);
 });
 
 test('a member that was away forms a majority with a member that it has never met', async () => {
@@ -298,18 +291,18 @@ test('a member that was away forms a majority with a member that it has never me
     running.delete(node);
   };
   for (const node of founders) await start(node, founders);
-  await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(1)).view.voting).toBe(true);
   await client(1).baseline('', 5000);
-  await expect.poll(async () => (await status(2)).view.baseline, WAIT).toBe(true);
+  await expect.poll(async () => (await status(2)).view.baseline).toBe(true);
   await stop(2);
   await start(4, [1], true);
-  await expect.poll(async () => (await status(4)).view.membership?.kind, WAIT).toBe('learner');
+  await expect.poll(async () => (await status(4)).view.membership?.kind).toBe('learner');
   await change(1, { change: 'replace', node: 3, by: 4 });
-  await expect.poll(async () => (await status(4)).view.voting, WAIT).toBe(true);
+  await expect.poll(async () => (await status(4)).view.voting).toBe(true);
   for (const node of [3, 1]) await stop(node);
   await start(2, founders);
-  await expect.poll(async () => (await client(4).campaign('', 0, 5000)).accepted, WAIT).toBe(true);
-  await expect.poll(async () => (await status(2)).view.master, WAIT).toBe(4);
+  await expect.poll(async () => (await client(4).campaign('', 0, 5000)).accepted).toBe(true);
+  await expect.poll(async () => (await status(2)).view.master).toBe(4);
 });
 
 test.each([
@@ -319,7 +312,7 @@ test.each([
   'a node that bootstrapped alone, %s, is found by members that it does not list after it gets a new disk',
   async (_, more) => {
     await start(1, [], false, { listenMs: 100 });
-    await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+    await expect.poll(async () => (await status(1)).view.voting).toBe(true);
     await client(1).baseline('', 5000);
     const { epoch } = await client(1).campaign('', 0, 5000);
     for (const node of [2, 3]) {
@@ -330,18 +323,18 @@ test.each([
           .catch(() => {}); // as a master does
         return (await status(1)).members?.find((each) => each.node === node)?.kind;
       };
-      await expect.poll(seat, WAIT).toBe('learner');
+      await expect.poll(seat).toBe('learner');
       // Until the second voter has said so as well it is not known whether the change was made.
       await client(1)
         .changeMember({ change: 'add', node, kind: 'voter', election: 'neutral' }, 15_000)
         .catch(() => {});
-      await expect.poll(seat, WAIT).toBe('voter');
+      await expect.poll(seat).toBe('voter');
     }
     await at(1).close();
     await rm(join(dir, '1'), { recursive: true });
     await start(1, [], false, more);
-    await expect.poll(async () => (await client(2).fence(epoch, false, 5000)).accepted, WAIT).toBe(true);
-    await expect.poll(async () => (await status(1)).view, WAIT).toMatchObject({ voting: true, epoch });
+    await expect.poll(async () => (await client(2).fence(epoch, false, 5000)).accepted).toBe(true);
+    await expect.poll(async () => (await status(1)).view).toMatchObject({ voting: true, epoch });
     expect((await status(1)).members).toHaveLength(3);
   },
 );

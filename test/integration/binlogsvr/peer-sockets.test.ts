@@ -79,9 +79,9 @@ async function start(node: number, security: Security, { build = startBinlogsvr,
 }
 
 async function expectConnections(kind: string): Promise<void> {
-  await expect.poll(() => kinds[0]!.slice(-2), { timeout: 20_000 }).toEqual([kind, kind]);
+  await expect.poll(() => kinds[0]!.slice(-2)).toEqual([kind, kind]);
   const { replicatedLog } = running.get(1);
-  await expect.poll(() => replicatedLog.quorum && replicatedLog.mayVote, { timeout: 20_000 }).toBe(true);
+  await expect.poll(() => replicatedLog.quorum && replicatedLog.mayVote).toBe(true);
   await replicatedLog.lead(20_000);
   expect(await replicatedLog.propose({ kind: 'noop' }, 'data', 20_000)).toHaveProperty('instance');
 }

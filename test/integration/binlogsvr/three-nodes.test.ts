@@ -86,7 +86,7 @@ async function viewWhere(node: number, holds: (view: View) => boolean, ms = 10_0
         if (holds(view)) return view;
       }
     } catch {
-      await eventually('the node is up', until - performance.now(), () => client(node).status(1000));
+      await eventually('the node is up', () => client(node).status(1000), { limitMs: until - performance.now() });
     }
   }
   throw new Error(`node ${node} never showed it; last view ${JSON.stringify(last)}`);
@@ -170,7 +170,7 @@ test('a leader is found after all nodes have lost power during an import', async
   // A power cut loses the applied state, except for what a checkpoint has synced.
   for (const node of [1, 2, 3]) await rm(join(dir, String(node), 'store', 'state'), { recursive: true });
   for (const node of [1, 2, 3]) await start(node);
-  await eventually('somebody leads', 20_000, async () => {
+  await eventually('somebody leads', async () => {
     const { view } = await client(2).status(1000);
     if (view.appendSeq === 24) return true;
     const said = await client(2).baseline('', 5000);

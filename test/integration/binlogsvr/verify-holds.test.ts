@@ -95,7 +95,7 @@ async function start(self: NodeAddress): Promise<void> {
 
 async function elect(): Promise<void> {
   const { replicatedLog } = (nodes[0] as Node).svr;
-  await expect.poll(() => replicatedLog.mayVote && replicatedLog.quorum, { timeout: 30_000 }).toBe(true);
+  await expect.poll(() => replicatedLog.mayVote && replicatedLog.quorum).toBe(true);
   const lease = new LeaseService(replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
   expect(await lease.campaign('', 0, 10_000)).toMatchObject({ accepted: true });
@@ -171,9 +171,7 @@ test('all nodes take their snapshots at the same log position while clients writ
   }
   expect(taken).toBe(SNAPSHOTS);
   const before = nodes.map(({ mysql }) => mysql.executed);
-  await expect
-    .poll(() => nodes.every(({ mysql }, i) => mysql.executed > before[i]! + 5), { timeout: 30_000 })
-    .toBe(true);
+  await expect.poll(() => nodes.every(({ mysql }, i) => mysql.executed > before[i]! + 5)).toBe(true);
   stop.abort();
   await Promise.all(work);
   for (const { client } of [master!, ...replicas]) await client[Symbol.asyncDispose]();
@@ -189,7 +187,7 @@ test('the master resumes commits by itself if the caller hangs, and that snapsho
   let writing: Promise<void> = Promise.resolve();
   const snapshot = async (): Promise<string> => {
     writing = write({ gate, svr, mysql } as Node);
-    await expect.poll(() => mysql.executed, { timeout: 30_000 }).toBeGreaterThan(3);
+    await expect.poll(() => mysql.executed).toBeGreaterThan(3);
     return '';
   };
   const limits = { masterMs: HOLD_COMMITS_MS, replicaMs: 2_000, epoch: 1, clock: systemClock };
@@ -209,11 +207,11 @@ test("the end of an epoch releases a replica's hold at once, so that the replica
   await elect();
   const replica = held(1);
   const { replicatedLog } = (nodes[0] as Node).svr;
-  await expect.poll(() => (nodes[1] as Node).log.state.epoch, { timeout: 10_000 }).toBe(1);
+  await expect.poll(() => (nodes[1] as Node).log.state.epoch).toBe(1);
   const { epoch, appliedIndex, appendSeq } = replicatedLog.state;
   const { id } = await replica.client.hold({ what: 'dump', epoch, index: appliedIndex, appendSeq, ms: 15_000 }, 10_000);
   await new LeaseService(replicatedLog, nodeId(1), systemClock).fence(1, true, 10_000);
-  await expect.poll(() => (nodes[1] as Node).log.state.open, { timeout: 10_000 }).toBe(false);
+  await expect.poll(() => (nodes[1] as Node).log.state.open).toBe(false);
   const behind = await (nodes[1] as Node).log.readLog(instanceId(appliedIndex + 1), 1000);
   expect(behind.map(({ value }) => value.kind)).toContain('fence');
   expect(await replica.client.endHold(id, 10_000)).toBe(false);

@@ -40,7 +40,7 @@ export const countRescues = async (cluster: TestCluster): Promise<number> => (aw
 
 /** Waits until the replicas have applied everything. Describes the first difference in `schema`, or returns null. */
 export async function differenceOfReplicas(cluster: TestCluster, schema: string): Promise<string | null> {
-  const { master, nodes } = await cluster.converged(180_000);
+  const { master, nodes } = await cluster.converged();
   const expected = await contentsAt(cluster, master as number, schema);
   for (const { id } of nodes.filter((node) => node.id !== master)) {
     const difference = differenceOf(expected, await contentsAt(cluster, id, schema));
@@ -69,7 +69,7 @@ export async function beginRestore(cluster: TestCluster) {
     [Symbol.dispose]: () => work.remove(),
     /** Restores to the present, and passes a connection to the restored data and what the command printed. */
     async use<T>(use: (query: Query, output: string) => Promise<T>): Promise<T> {
-      await cluster.converged(180_000);
+      await cluster.converged();
       await cluster.cli(['backup', 'archive', '--to', target]);
       using restored = mkdtempDisposableSync(join(work.path, 'restored-'));
       const where = ['--dir', restored.path, '--port-offset', String(cluster.offset + 50)];

@@ -74,7 +74,7 @@ function confine(
   for (const pid of pids) move(pid, group);
   return async () => {
     for (const [file, , afterwards] of settings) writeFileSync(join(group, file), afterwards);
-    await eventually('the control group is empty', 30_000, () => {
+    await eventually('the control group is empty', () => {
       for (const pid of readFileSync(join(group, 'cgroup.procs'), 'utf8').match(/\d+/g) ?? [])
         move(Number(pid), parent);
       rmdirSync(group);

@@ -49,12 +49,12 @@ export async function untilDamage(cluster: TestCluster, ...wanted: string[]): Pr
     if (listed.sort().join() === wanted.sort().join()) return true;
     throw new Error(JSON.stringify(damage));
   };
-  await eventually(`the damage [${wanted}]`, 180_000, look, 200);
+  await eventually(`the damage [${wanted}]`, look, { everyMs: 200 });
 }
 
 /** Waits until the node has set its data aside `times` times in all, and the cluster is whole again. */
 export async function untilRecloned(cluster: TestCluster, node: number, times: number): Promise<void> {
-  await eventually('a re-clone', 180_000, () => asidesOf(cluster, node) === times);
-  await cluster.converged(120_000);
+  await eventually('a re-clone', () => asidesOf(cluster, node) === times);
+  await cluster.converged();
   await untilDamage(cluster);
 }

@@ -23,7 +23,7 @@ export async function diverge(
   try {
     await writer.query('SET GLOBAL super_read_only = OFF');
     writer.query("INSERT INTO data.t VALUES (?, 'nobody agreed')", [row]).catch(() => {});
-    await eventually('it waits for its ack', 5000, async () => {
+    await eventually('it waits for its ack', async () => {
       const [rows] = await stopper.query(
         "SELECT 1 FROM performance_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%' AND info LIKE 'INSERT%'",
       );
@@ -31,7 +31,7 @@ export async function diverge(
     });
     await stopper.query(WAIT_FOR_ONE_ACK);
     stopper.query('SHUTDOWN').catch(() => {});
-    await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${node.pids.mysqld}/cmdline`));
+    await eventually('mysqld ended', () => !existsSync(`/proc/${node.pids.mysqld}/cmdline`));
     unseen();
   } finally {
     kill(node.pids.agent, 'SIGCONT');

@@ -3,7 +3,7 @@
 import { expect } from 'vitest';
 import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 import type { TestCluster } from '../cluster.ts';
-import { eventually } from '../wait.ts';
+import { eventually, promisedWithin } from '../wait.ts';
 import { longestGap, type Writers } from '../workloads/writers.ts';
 
 /** A node recovers by itself within this time, which covers watchdogs, a lock wait and a start of mysqld. */
@@ -32,7 +32,7 @@ export class GreyFaults {
 
   /** Waits until the cluster is healthy and node `id` is master, switching over if necessary. */
   async makeMaster(id: number): Promise<ClusterStatus> {
-    return await eventually(`node ${id} is master`, BACK_MS_MAX, async () => {
+    return await eventually(`node ${id} is master`, async () => {
       const status = await this.#cluster.healthy();
       if (status.master === id) return status;
       await this.#cluster.cli(['switchover', String(id)], 30_000);
@@ -56,7 +56,7 @@ export class GreyFaults {
     try {
       await fault.inflict(master);
       await fault.meanwhile?.();
-      await eventually(`${what}: another master`, withinMs + 20_000, async () => {
+      await promisedWithin(withinMs + 20_000, `${what}: another master`, async () => {
         const { epoch, master: now, nodes } = await this.#cluster.status();
         if (epoch > before.epoch && now !== null && now !== master.id) return true;
         throw new Error(`epoch ${epoch}: ${nodes.map((n) => `${n.id} ${n.state} ${n.reason}`).join('; ')}`);
@@ -73,7 +73,7 @@ export class GreyFaults {
 
   /** Waits until all nodes, including `id`, are healthy, and checks that no row was lost or invented. */
   async comesBack(id: number): Promise<ClusterStatus> {
-    const after = await this.#cluster.healthy(BACK_MS_MAX);
+    const after = await this.#cluster.healthy();
     expect(after.nodes.find((node) => node.id === id)?.state).toMatch(/slave|master/);
     await this.nothingLost(after);
     return after;
@@ -82,9 +82,7 @@ export class GreyFaults {
   async nothingLost(status: ClusterStatus): Promise<void> {
     for (const node of status.nodes) {
       // Retry, because a status request that times out on a busy machine says nothing about the rows.
-      const { lost, invented } = await eventually(`rows of node ${node.id}`, 30_000, () =>
-        this.#writers().check(node.id),
-      );
+      const { lost, invented } = await eventually(`rows of node ${node.id}`, () => this.#writers().check(node.id));
       expect(invented).toEqual([]);
       // A replica may lag a little.
       if (node.id === status.master) expect(lost).toEqual([]);
@@ -94,7 +92,7 @@ export class GreyFaults {
   /** Stops the load and checks that all nodes hold the same, correct data. */
   async allEqual(schema: string): Promise<void> {
     await this.#writers().stop();
-    await this.#cluster.converged(BACK_MS_MAX);
+    await this.#cluster.converged();
     for (const { id } of (await this.#cluster.status()).nodes)
       expect(await this.#writers().check(id)).toEqual({ lost: [], invented: [] });
     expect(new Set(await this.#cluster.checksums(schema)).size).toBe(1);

@@ -53,7 +53,7 @@ export class PartitionedCluster implements Disposable {
     writeFileSync(this.#record, '');
     const writer = `${process.execPath} ${WRITER} ${this.#record} prod/node-1/root.password ${names.join(' ')}`;
     await this.#run(CLIENT, writer, { leaveAfter: /writing/ });
-    await eventually('a write', 200_000, () => this.writesSince(0).length > 0, 500);
+    await eventually('a write', () => this.writesSince(0).length > 0, { limitMs: 200_000, everyMs: 500 });
   }
 
   /** Waits until every node is master or replica. A former master first has to restart its mysqld. */
@@ -63,7 +63,7 @@ export class PartitionedCluster implements Disposable {
       const states = (await this.#run(hostOf(1), status)).match(/"state": ?"(master|slave)"/g);
       return states?.length === this.ids.length;
     };
-    await eventually('all nodes', 100_000, serving, 1000);
+    await eventually('all nodes', serving, { everyMs: 1000 });
   }
 
   /** Drops the packets of exactly these links from now on, in the direction that each one names. */

@@ -21,11 +21,11 @@ export async function twoSlowTransactions(
     for (const { id } of replicas) {
       // The agent does not kill the sessions of its own account.
       const session = locks.adopt(await cluster.admin(id), (each) => each.destroy());
-      await eventually('the table is locked', 30_000, () => session.query(`LOCK TABLES ${tables[i]} READ`));
+      await eventually('the table is locked', () => session.query(`LOCK TABLES ${tables[i]} READ`));
     }
   }
   const untilLag = (ms: number): Promise<number> =>
-    eventually(`a lag of ${ms} ms`, 30_000, async () => {
+    eventually(`a lag of ${ms} ms`, async () => {
       const lagMs = (await cluster.status()).flow?.candidateLagMs ?? 0;
       return lagMs >= ms && lagMs;
     });

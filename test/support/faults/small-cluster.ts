@@ -115,7 +115,7 @@ export class SmallCluster {
       }
     };
     await expect(insert()).rejects.toMatchObject({ errno: 1290 });
-    await cluster.converged(120_000);
+    await cluster.converged();
     await read();
     for (const { id } of nodes)
       expect(await cluster.adminQuery(id, 'SELECT COUNT(*) AS n FROM d.`big-one`')).toEqual([{ n: rows }]);
@@ -124,11 +124,11 @@ export class SmallCluster {
         () => 'exit 0',
         (error: { stdout: string }) => error.stdout,
       );
-    await expect.poll(statusWithFailure, { timeout: 30_000 }).toMatch(/^Writes are refused.*tables: d.big-one/s);
+    await expect.poll(statusWithFailure).toMatch(/^Writes are refused.*tables: d.big-one/s);
     const shown = JSON.parse(await cluster.cli(['disk', 'show', '--json']));
     console.log(await statusWithFailure(), await cluster.cli(['disk', 'show']));
     expect(await cluster.cli(['disk', 'drop', 'd.big-one', '--yes'])).toContain('d.big-one was dropped.');
-    await expect.poll(this.tryWrite, { timeout: 30_000 }).toBe('written');
+    await expect.poll(this.tryWrite).toBe('written');
     await read();
     expect((await cluster.status()).epoch).toBe(epoch);
     expect(await refusals()).toBe(before + 1);

@@ -3,7 +3,6 @@
 import type { Connection } from 'mysql2/promise';
 import { eventually } from '../wait.ts';
 
-const WAIT_MS_MAX = 10_000;
 const ANSWER_MS = 200;
 
 /** All three connections have the agent's account. */
@@ -31,7 +30,7 @@ export class StalledGtidSave {
 
   /** Waits until a rotation holds the binlog's lock, as it does while a commit waits for its ack. */
   async rotationWaits(): Promise<void> {
-    await eventually('the rotation holds the binlog', WAIT_MS_MAX, () =>
+    await eventually('the rotation holds the binlog', () =>
       this.#waiter.query({ sql: 'SHOW BINARY LOG STATUS', timeout: ANSWER_MS }).then(
         () => false,
         () => true,
@@ -44,7 +43,7 @@ export class StalledGtidSave {
    * was first and is the one that waits, which happens in a few runs of a hundred.
    */
   async reached(): Promise<boolean> {
-    const thread = await eventually('an insert into mysql.gtid_executed waits', WAIT_MS_MAX, async () => {
+    const thread = await eventually('an insert into mysql.gtid_executed waits', async () => {
       const [rows] = await this.#asker.query(
         `SELECT t.NAME AS name FROM performance_schema.data_lock_waits w
          LEFT JOIN performance_schema.threads t ON t.THREAD_ID = w.REQUESTING_THREAD_ID`,

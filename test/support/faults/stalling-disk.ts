@@ -40,7 +40,7 @@ export class StallingDisk implements AsyncDisposable {
     const env = { ...process.env, STALLFS_ROOT: realPath, STALLFS_STALL: stallFile };
     const server = spawn(build(), ['-f', path], { stdio: ['ignore', 'ignore', 'inherit'], env });
     const disk = new StallingDisk(path, stallFile, server);
-    await eventually(`stallfs at ${path}`, 10_000, () => isMounted(path));
+    await eventually(`stallfs at ${path}`, () => isMounted(path));
     return disk;
   }
 

@@ -49,12 +49,12 @@ export class StrayMysqld {
   /** Runs a statement and returns once it is in the binlog. The statement then waits for an ack that never comes. */
   async write(statement: string): Promise<void> {
     const login = { socketPath: this.#paths.socket, user: INTERNAL_ACCOUNTS.agent, password: this.#password };
-    const writer = await eventually('the stray mysqld answers', 60_000, () => createConnection(login));
+    const writer = await eventually('the stray mysqld answers', () => createConnection(login));
     writer.on('error', () => {});
     await writer.query('SET GLOBAL super_read_only = OFF');
     const before = this.binlogBytes();
     writer.query(statement).catch(() => {});
-    await eventually('it is in the binlog', 20_000, () => this.binlogBytes() > before);
+    await eventually('it is in the binlog', () => this.binlogBytes() > before);
   }
 
   /** Returns the total size of its binlog files. */
@@ -66,6 +66,6 @@ export class StrayMysqld {
 
   async kill(): Promise<void> {
     if (!this.#ended) process.kill(this.pid, 'SIGKILL');
-    await eventually('the stray mysqld ended', 20_000, () => this.#ended);
+    await eventually('the stray mysqld ended', () => this.#ended);
   }
 }

@@ -4,8 +4,6 @@ import { kill, type TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
 import type { CutReport, PowerCut, PowerCutDisk } from './disk.ts';
 
-const GONE_MS_MAX = 20_000;
-
 /**
  * Cuts and restores the power of one node. All its processes are killed at once, and its disk loses unsynced data as
  * `cut` says. The cluster's manager, which acts as the init system, is paused meanwhile and then restarts the node.
@@ -33,7 +31,7 @@ export async function cutAllPower(cluster: TestCluster, disk: PowerCutDisk, cut:
 }
 
 async function killUntilGone(cluster: TestCluster, dir: string): Promise<void> {
-  await eventually(`all processes of ${dir} gone`, GONE_MS_MAX, async () => {
+  await eventually(`all processes of ${dir} gone`, async () => {
     // For a node, the trailing slash keeps node-1 from matching node-10.
     const pids = await cluster.processes(dir === cluster.dir ? dir : `${dir}/`);
     for (const pid of pids) kill(pid);

@@ -89,7 +89,10 @@ function builtCluster(size: Size, signal?: AbortSignal): Promise<string> {
       await adoptReference(size, home, cluster);
       // An adopted or cloned node opens every object once, which would otherwise burden each copy.
       const isChecked = (id: number): boolean => existsSync(nodePaths(cluster.nodeDir(id)).checkedVersion);
-      await eventually('the objects are checked', STEP_MS_MAX, () => [1, 2, 3].every(isChecked), 500);
+      await eventually('the objects are checked', () => [1, 2, 3].every(isChecked), {
+        limitMs: STEP_MS_MAX,
+        everyMs: 500,
+      });
     } finally {
       await cluster.cli(['cluster', 'stop'], STEP_MS_MAX);
     }

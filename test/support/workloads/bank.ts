@@ -68,21 +68,29 @@ export class Bank {
 
   /** Waits until any port, or each port, has acknowledged a transfer that began after `since` (performance.now()). */
   async serves(since: number, through: 'any' | 'each', timeoutMs: number): Promise<void> {
-    await eventually(`transfers through ${through} port`, timeoutMs, () => {
-      const late = this.#lastBegun.map((at) => at > since);
-      if (through === 'any' ? late.includes(true) : !late.includes(false)) return true;
-      throw new Error(`ports ${late.map(Number).join(' ')}; last errors: ${this.errors.slice(-5).join(' | ')}`);
-    });
+    await eventually(
+      `transfers through ${through} port`,
+      () => {
+        const late = this.#lastBegun.map((at) => at > since);
+        if (through === 'any' ? late.includes(true) : !late.includes(false)) return true;
+        throw new Error(`ports ${late.map(Number).join(' ')}; last errors: ${this.errors.slice(-5).join(' | ')}`);
+      },
+      { limitMs: timeoutMs },
+    );
   }
 
   /** Waits until a mysqld, which may lag, holds everything acknowledged so far and nothing that it should not. */
   async heldBy(node: number, timeoutMs: number): Promise<void> {
     const acked = this.book.acked();
-    await eventually(`the bank's books on node ${node}`, timeoutMs, async () => {
-      const faults = await this.check(node, acked);
-      if (faults.length > 0) throw new Error(faults.join('; '));
-      return true;
-    });
+    await eventually(
+      `the bank's books on node ${node}`,
+      async () => {
+        const faults = await this.check(node, acked);
+        if (faults.length > 0) throw new Error(faults.join('; '));
+        return true;
+      },
+      { limitMs: timeoutMs },
+    );
   }
 
   /** Compares a mysqld's data with the book and lists the differences. Transfers may continue meanwhile. */

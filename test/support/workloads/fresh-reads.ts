@@ -3,7 +3,7 @@
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { expect } from 'vitest';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
-import { eventually } from '../wait.ts';
+import { eventually, promisedWithin } from '../wait.ts';
 
 const READERS_PER_DOOR = 6;
 /** The new master acknowledges this many writes before the old one resumes, so that one's data is clearly stale. */
@@ -48,7 +48,6 @@ export class FreshReads implements AsyncDisposable {
   async atWork(): Promise<void> {
     await eventually(
       'readers and writers are at work',
-      20_000,
       () => this.#reads.length > 5 * READS_MIN && this.#acks.length > ACKS_MIN,
     );
   }
@@ -58,18 +57,18 @@ export class FreshReads implements AsyncDisposable {
    */
   async survive({ server, inflict, heal }: FreshFault): Promise<void> {
     const from = this.#reads.length;
-    await eventually('clients read from it', 10_000, () => this.#reads.length > from + READS_MIN);
+    await eventually('clients read from it', () => this.#reads.length > from + READS_MIN);
     await inflict();
     const hurtAt = Date.now();
     const leaseOverAt = hurtAt + DEFAULT_LEASE.leaseMs;
     try {
-      await eventually('another master', FAILOVER_MS_MAX, () =>
+      await promisedWithin(FAILOVER_MS_MAX, 'another master', () =>
         this.#reads.some((each) => each.server !== server && each.at > hurtAt),
       );
       const acked = this.#acks.length;
-      await eventually(
-        'writes through the others',
+      await promisedWithin(
         FAILOVER_MS_MAX,
+        'writes through the others',
         () => this.#acks.length > acked + ACKS_MIN && Date.now() > leaseOverAt,
       );
     } finally {
@@ -78,7 +77,6 @@ export class FreshReads implements AsyncDisposable {
         const [answers, now] = [this.#reads.length, Date.now()];
         await eventually(
           'the others go on reading',
-          10_000,
           () => this.#reads.length > answers + READS_MIN && Date.now() > now + TURN_MS,
         );
       }

@@ -36,7 +36,7 @@ export class Transactions implements AsyncDisposable {
 
   async allCommit(): Promise<void> {
     const before = [...this.#commits];
-    await eventually('a commit of each client', 60_000, () => this.#commits.every((count, i) => count !== before[i]));
+    await eventually('a commit of each client', () => this.#commits.every((count, i) => count !== before[i]));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

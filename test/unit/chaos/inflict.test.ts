@@ -46,7 +46,7 @@ describe('a fault that is late', () => {
     let fastAt = 0;
     const slow = async (_: number, delayMs: number): Promise<void> => {
       if (delayMs === 0) fastAt = performance.now();
-      else slowAt = await eventually('it is late', 5_000, () => performance.now() > began + 200 && performance.now());
+      else slowAt = await eventually('it is late', () => performance.now() > began + 200 && performance.now());
     };
     await inflicted([['slow-links', 0, 100]], { slow });
     expect(fastAt - slowAt).toBeGreaterThan(95);

@@ -45,9 +45,9 @@ describe('a partition of containers', () => {
     nodes[1]!.kill('SIGKILL');
     await once(nodes[1]!, 'exit');
     const before = looks;
-    await eventually('it is missed', 5_000, () => looks > before + 1);
+    await eventually('it is missed', () => looks > before + 1);
     nodes[1] = container();
-    await eventually('the new one has its rules', 5_000, () => rulesOf(2)?.length === 1);
+    await eventually('the new one has its rules', () => rulesOf(2)?.length === 1);
     expect([rulesOf(1), rulesOf(2)]).toEqual([['10.0.0.2'], ['10.0.0.1']]);
 
     await network.cut([]);

@@ -244,7 +244,7 @@ describe('a fault', () => {
       if (now.length === 2) throw new Error('docker is away');
     };
     const begun = await new Injector(targetWith({ cut })).begin(planned('partition-flapping'));
-    await eventually('it flaps', 5_000, () => now.length === 2);
+    await eventually('it flaps', () => now.length === 2);
     await expect(begun.end()).rejects.toThrow('docker is away');
     expect(now.at(-1)).toEqual([]);
     expect(now).toHaveLength(3);

@@ -36,7 +36,7 @@ class TwoNodes extends RunningTarget {
   /** Of mysqld and agent of both nodes, whether it stands still. */
   async still(expected: readonly boolean[]): Promise<void> {
     const pids = this.#nodes.flatMap(({ mysqld, agent }) => [mysqld, agent]);
-    await eventually(`stopped: ${expected.join()}`, 5_000, () => {
+    await eventually(`stopped: ${expected.join()}`, () => {
       const now = pids.map((pid) => readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[2] === 'T');
       if (now.join() === expected.join()) return true;
       throw new Error(now.join());

@@ -51,7 +51,7 @@ class Bench {
 
   async looked(reads: number): Promise<void> {
     this.watch.poll();
-    await eventually('it has looked', 1000, () => this.reads === reads);
+    await eventually('it has looked', () => this.reads === reads);
     await new Promise((resolve) => setImmediate(resolve));
   }
 }

@@ -35,7 +35,7 @@ function startNode(self: number) {
       readUntilWall: clock.wall() + LEASE_MS,
     });
   const journal = () => readJournal(dataDir, 0, 100);
-  const recorded = (count: number) => eventually('entries', 10_000, async () => (await journal()).length === count);
+  const recorded = (count: number) => eventually('entries', async () => (await journal()).length === count);
   const stall = (kind: StallKind | null, forMs = 600): void => {
     const at = clock.wall();
     recorder.heard({ kind: 'stall', epoch: 4, at, stall: kind && { kind, since: at - forMs, detail: '' } });
@@ -103,7 +103,7 @@ it('keeps two short periods apart, and notes a majority that is lost during one'
   await clock.pass(1000);
   await node.recorded(3);
   status = merge(DOWN, up(2), DOWN);
-  await eventually('the second cause', 10_000, async () => {
+  await eventually('the second cause', async () => {
     await clock.pass(5000);
     return (await node.journal()).length === 4;
   });

@@ -64,7 +64,7 @@ async function startMonitor(edit: (toml: string) => string) {
         .on('error', reject)
         .end();
     });
-  await eventually('the monitor to listen', 50_000, () => ask(toml.includes('tls = true') ? 'https' : 'http', '/live'));
+  await eventually('the monitor to listen', () => ask(toml.includes('tls = true') ? 'https' : 'http', '/live'));
   /** What doctor finds if the configuration names this `listen` address. The monitor itself stays on loopback. */
   const doctor = (listen: string) => {
     writeFileSync(`${file}.doctor`, `listen = "${listen}"\n${toml}`);

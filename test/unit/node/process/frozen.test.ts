@@ -19,11 +19,11 @@ test('a process counts as frozen only when it has not run between two looks', as
   const onFrozen = vi.fn();
   whenFrozen(child.pid!, { ...systemClock, after }, onFrozen);
   const before = workOf(child.pid!).processorMs;
-  await eventually('it has run', 30_000, () => workOf(child.pid!).processorMs > before);
+  await eventually('it has run', () => workOf(child.pid!).processorMs > before);
   look();
   expect(onFrozen).not.toHaveBeenCalled();
   child.kill('SIGSTOP');
-  await eventually('it is found frozen', 30_000, () => {
+  await eventually('it is found frozen', () => {
     look();
     return onFrozen.mock.calls.length === 1;
   });
