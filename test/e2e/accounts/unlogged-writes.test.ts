@@ -73,7 +73,7 @@ test('the operator can insist, and can still spread those writes afterwards', as
 });
 
 test('a load is ended with its privilege, a failover still happens, and only the operator gives the writes up', async () => {
-  const { id, rw } = await cluster.master();
+  const { id, rw } = await cluster.healthyMaster();
   const loader = await cluster.connect(rw);
   const ended = new Promise((resolve) => loader.on('error', resolve));
   await loader.query(load('lost'));

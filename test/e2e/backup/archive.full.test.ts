@@ -142,7 +142,7 @@ describe.runIf(FULL)('a cluster with [backup]', () => {
 
       relay.stall(false);
       await archiveCatchesUp();
-      await cluster.killNode((await cluster.master()).id);
+      await cluster.killNode((await cluster.healthyMaster()).id);
       await eventually('another master', async () => (await status()).epoch > 1);
       await writers.firstAckAfter(Date.now(), 60_000);
     } finally {

@@ -40,7 +40,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
   test('data that MySQL replicates correctly raises no alarm, even after a switchover and a restart', async () => {
     await sql(`${VERIFIED_TABLES}; ${HARMLESS_OBJECTS}`);
     await cluster.converged();
-    const before = (await cluster.master()).id;
+    const before = (await cluster.healthyMaster()).id;
     expect(await cluster.nextPass()).toMatchObject({ differences: [], lastPass: { skipped: [] } });
     await cluster.cli(['switchover', '--timeout', '60']);
     await cluster.killMysqld(before);

@@ -69,7 +69,7 @@ async function expectOnceOrNamed(
 
 /** Holds a switchover in its drain for three seconds. It is undone if the successor cannot apply the last commit. */
 async function slowSwitchover(schema: string, isUndone: boolean): Promise<number> {
-  const master = await cluster.master();
+  const master = await cluster.healthyMaster();
   const [successor] = await cluster.replicas();
   using sessions = new DisposableStack();
   const client = sessions.adopt(await cluster.connect(master.rw), (each) => each.destroy());

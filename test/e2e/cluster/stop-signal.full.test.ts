@@ -17,7 +17,7 @@ describe.runIf(FULL)('SIGTERM to the supervisor of the master', () => {
 
   /** The cluster's manager starts the node again. */
   async function stopMaster(): Promise<number> {
-    const { id, pids } = await cluster.master();
+    const { id, pids } = await cluster.healthyMaster();
     kill(pids.supervisor, 'SIGTERM');
     await eventually('a new supervisor', async () => {
       const { supervisor } = (await cluster.node(id)).pids;

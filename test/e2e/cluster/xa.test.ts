@@ -156,7 +156,7 @@ describe('XA transactions that are prepared when the master changes', () => {
 
   test.runIf(FULL)('the successor keeps its restarted mysqld when the master is silent for a moment', async () => {
     const { xid, id } = await prepare();
-    const { rw, pids } = await cluster.master();
+    const { rw, pids } = await cluster.healthyMaster();
     const before = (await cluster.replicas())[0]!;
     // This transaction keeps the switchover in its drain.
     const client = (await cluster.connect(rw)).on('error', () => {});

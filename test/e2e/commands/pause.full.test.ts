@@ -37,7 +37,7 @@ describe.runIf(FULL)('a paused cluster', () => {
 
   test('Frozen mysqlds are not killed, and the master continues when its mysqld does.', async () => {
     const before = await cluster.healthy();
-    const frozen = [await cluster.master(), ...(await cluster.replicas()).slice(0, 1)].map(({ pids }) => pids.mysqld);
+    const frozen = [await cluster.healthyMaster(), ...(await cluster.replicas()).slice(0, 1)].map(({ pids }) => pids.mysqld);
     for (const pid of frozen) kill(pid, 'SIGSTOP');
     await pause(WOULD_HAVE_ACTED_MS);
     expect(await cluster.cli(['status']).catch(({ stdout }) => stdout)).toContain('or run `phxsql resume');
@@ -57,7 +57,7 @@ describe.runIf(FULL)('a paused cluster', () => {
   });
 
   test('The pause can be lifted while there is no master.', async () => {
-    const { id, pids } = await cluster.master();
+    const { id, pids } = await cluster.healthyMaster();
     const processes = [pids.supervisor, pids.binlogsvr, pids.agent];
     for (const pid of processes) kill(pid, 'SIGSTOP');
     await pause(WOULD_HAVE_ACTED_MS / 2);

@@ -83,7 +83,7 @@ describe.runIf(FULL).each([
 
   test('a master that rotates before its agent notices the deletion continues with a higher number', async () => {
     await write();
-    const { id, pids } = await cluster.master();
+    const { id, pids } = await cluster.healthyMaster();
     const before = newestOf(id);
     kill(pids.agent, 'SIGSTOP');
     try {
@@ -98,7 +98,7 @@ describe.runIf(FULL).each([
   });
 
   test('a master that has lost its guard too ends at that rotation, and is restarted', async () => {
-    const { id, pids } = await cluster.master();
+    const { id, pids } = await cluster.healthyMaster();
     kill(pids.agent, 'SIGSTOP');
     try {
       remove(filesOf(id, BOTH));

@@ -147,7 +147,7 @@ describe.runIf(FULL)('a master that runs but does not work', () => {
   });
 
   test('a mysqld whose statement ignores KILL is killed when the node stops being master', async () => {
-    await cluster.sql((await cluster.master()).rw, 'CREATE TABLE IF NOT EXISTS grey.slow (v INT)');
+    await cluster.sql((await cluster.healthyMaster()).rw, 'CREATE TABLE IF NOT EXISTS grey.slow (v INT)');
     const { before, master } = await grey.victim();
     // This uses the agent's account, whose sessions are never killed.
     const holder = await cluster.admin(master.id);

@@ -42,6 +42,7 @@ async function expectAllRows(): Promise<void> {
 
 /** Returns a replica with several relay logs that its applier has yet to open, and the session that holds it up. */
 async function laggingReplica() {
+  await cluster.healthy();
   const [replica] = await cluster.replicas();
   const blocker = await cluster.admin(replica!.id);
   await blocker.on('error', () => {}).query('LOCK TABLES d.t READ');

@@ -45,7 +45,7 @@ describe.runIf(FULL)('a standby keeps following through changes of its master', 
     await source.server.query("XA START 'x'", "INSERT INTO shop.notes VALUES ('xa')", "XA END 'x'", "XA PREPARE 'x'");
     await caughtUp();
     const { epoch } = await standby.status();
-    const { id, pids } = await standby.master();
+    const { id, pids } = await standby.healthyMaster();
     const admin = (await standby.admin(id)).on('error', () => {});
     kill(pids.binlogsvr, 'SIGSTOP');
     try {
