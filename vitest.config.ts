@@ -2,7 +2,7 @@ import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { keepCompiledCode } from './cli/compile-cache.ts';
-import { SlowestFiles } from './test/support/slowest-files.ts';
+import { SlowestFiles } from './test/support/run/slowest-files.ts';
 import { WAIT_MS_MAX } from './test/support/wait.ts';
 
 /*
@@ -109,8 +109,8 @@ const unit = {
 };
 
 const e2e = {
-  globalSetup: 'test/support/build.ts',
-  setupFiles: ['test/support/on-failure.ts'],
+  globalSetup: 'test/support/run/build.ts',
+  setupFiles: ['test/support/evidence/on-failure.ts'],
   testTimeout: full || large ? 3_600_000 : 300_000,
   hookTimeout: 300_000,
   expect: { poll: { timeout: WAIT_MS_MAX } },
@@ -135,7 +135,7 @@ export default defineConfig({
           include: include(SIDE_BY_SIDE, ONLY_IN_FULL),
           ...(large
             ? { fileParallelism: false }
-            : { maxWorkers: 2, setupFiles: ['test/support/port-range.ts', ...e2e.setupFiles] }),
+            : { maxWorkers: 2, setupFiles: ['test/support/run/port-range.ts', ...e2e.setupFiles] }),
         },
       },
       {

@@ -7,7 +7,7 @@ import { passwordFileOf, planCluster, secretFileOf, writeCluster } from '../../c
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { caDirOf } from '../../node/pki/paths.ts';
-import { TEST_ROOT_PASSWORD } from './node-logs.ts';
+import { TEST_ROOT_PASSWORD } from './evidence/node-logs.ts';
 
 /**
  * A template holds passwords that derive from the cluster's secret, so the secret cannot be random. It follows from the

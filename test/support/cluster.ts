@@ -21,7 +21,7 @@ import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.ts';
 import { createWithCachedTemplate } from './cached-template.ts';
-import { nodeLogs, TEST_ROOT_PASSWORD } from './node-logs.ts';
+import { nodeLogs, TEST_ROOT_PASSWORD } from './evidence/node-logs.ts';
 import { eventually, WAIT_MS_MAX } from './wait.ts';
 
 const run = promisify(execFile);

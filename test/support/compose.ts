@@ -11,7 +11,7 @@ import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { dockerCompose } from '../../deploy/docker-compose.ts';
 import type { Place } from '../chaos/docker/network.ts';
-import { nodeLogs } from './node-logs.ts';
+import { nodeLogs } from './evidence/node-logs.ts';
 import { eventually } from './wait.ts';
 
 const run = promisify(execFile);

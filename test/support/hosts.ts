@@ -18,7 +18,7 @@ import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';
-import { nodeLogs } from './node-logs.ts';
+import { nodeLogs } from './evidence/node-logs.ts';
 import { eventually } from './wait.ts';
 
 /** Each host has its own copy of these directories. It shares the rest of this machine's file system. */

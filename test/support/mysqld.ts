@@ -25,7 +25,7 @@ import { mysqldCommand, mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import { renderMyCnf, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 import { findMysqld } from '../../node/install/mysql-provision.ts';
-import { nodeLogs } from './node-logs.ts';
+import { nodeLogs } from './evidence/node-logs.ts';
 import { eventually } from './wait.ts';
 
 export const TEST_AGENT_PASSWORD = 'test agent password';

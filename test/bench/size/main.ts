@@ -2,9 +2,9 @@
 
 import { parseArgs } from 'node:util';
 import { reasonOf } from '../../../base/errors.ts';
-import { setup } from '../../support/build.ts';
 import { referenceCluster } from '../../support/reference/copies.ts';
 import { SIZES, type Size } from '../../support/reference/shape.ts';
+import { setup } from '../../support/run/build.ts';
 import { known } from '../flags.ts';
 import { whenInterrupted } from '../interrupt.ts';
 import { commitNow } from '../machine.ts';

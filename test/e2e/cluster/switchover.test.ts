@@ -6,7 +6,7 @@ import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.
 import { requestSwitchover, type SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { TEST_ROOT_PASSWORD } from '../../support/node-logs.ts';
+import { TEST_ROOT_PASSWORD } from '../../support/evidence/node-logs.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { Transactions } from '../../support/workloads/transactions.ts';

@@ -8,8 +8,8 @@ import { createConnection } from 'mysql2/promise';
 import { afterAll, expect, test } from 'vitest';
 import { WITH_MACHINE_CODE } from '../../../deploy/machine-code.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
+import { nodeLogs } from '../../support/evidence/node-logs.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
-import { nodeLogs } from '../../support/node-logs.ts';
 import { FULL } from '../../support/tier.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));

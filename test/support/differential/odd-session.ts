@@ -2,7 +2,7 @@
 
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { Prng } from '../../../base/prng.ts';
-import { TEST_ROOT_PASSWORD } from '../node-logs.ts';
+import { TEST_ROOT_PASSWORD } from '../evidence/node-logs.ts';
 
 /** What the session declares, and what it really sends. The `mysql` client declares latin1 if it has no locale. */
 export const CHARSETS: readonly (readonly [declared: string, sent?: string])[] = [

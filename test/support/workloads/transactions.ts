@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectionOptions, createConnection } from 'mysql2/promise';
 import type { HostPort, TestCluster } from '../cluster.ts';
-import { TEST_ROOT_PASSWORD } from '../node-logs.ts';
+import { TEST_ROOT_PASSWORD } from '../evidence/node-logs.ts';
 import { eventually } from '../wait.ts';
 
 const TRANSPORTS: readonly ConnectionOptions[] = [{}, { ssl: { rejectUnauthorized: false } }, { compress: true }];

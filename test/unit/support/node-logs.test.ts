@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
-import { NodeLogs } from '../../support/node-logs.ts';
+import { NodeLogs } from '../../support/evidence/node-logs.ts';
 
 it('keeps the logs and events of a cluster that is already removed, without its secrets or its data', () => {
   const dir = mkdtempSync(join(tmpdir(), 'phx-node-logs-'));

@@ -5,7 +5,7 @@ import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** The build does not go to dist/, because test/e2e/package rebuilds that. */
 const FOLDER = '.test-build';
 const SOURCES =

@@ -3,8 +3,8 @@
 import { type Dirent, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, relative } from 'node:path';
-import { filledLines } from '../../base/text/secret-text.ts';
-import { decodeEntry } from '../../node/journal/entry.ts';
+import { filledLines } from '../../../base/text/secret-text.ts';
+import { decodeEntry } from '../../../node/journal/entry.ts';
 
 export const TEST_ROOT_PASSWORD = 'test root password';
 
