@@ -8,7 +8,9 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The commit of the newest release. */
-export const RELEASE = '05b80ba9';
+export const RELEASE = '3c072071';
+/** Version 0.3.0, whose master does not revoke the privileges that bypass the log. */
+export const FOURTH_RELEASE = '05b80ba9';
 /** Version 0.2.0, whose master does not drain. */
 export const THIRD_RELEASE = '7858929a';
 /** Version 0.1.0, which knows log version 2 and sends Paxos messages over gRPC. */

@@ -31,7 +31,8 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     async prepare(released, current) {
       [older, cluster] = [released, current];
       await older.cli(['config', 'set', 'max_connections=500']);
-      await older.sql((await older.master()).rw, 'CREATE USER dba; GRANT SYSTEM_VARIABLES_ADMIN ON *.* TO dba');
+      await older.cli(['config', 'set', 'server.privileged_accounts=["dba@%"]']);
+      await older.sql((await older.master()).rw, 'CREATE USER dba, app; GRANT SYSTEM_VARIABLES_ADMIN ON *.* TO dba');
       // These put values of log version 3 into the log.
       await older.cli(['pause']);
       await older.cli(['resume']);
@@ -58,12 +59,12 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     expect(warnings.join()).not.toContain('restart is needed');
   });
 
-  test('lets an account keep the privilege that it had, and revokes a new one', async () => {
+  test('lets a privileged account keep its privilege, and revokes it from another', async () => {
     const { rw } = await cluster.master();
-    const grants = async () => JSON.stringify(await cluster.sql(rw, 'SHOW GRANTS FOR dba'));
-    await cluster.sql(rw, 'GRANT BINLOG_ADMIN ON *.* TO dba');
-    await promisedWithin(30_000, 'the REVOKE', async () => !(await grants()).includes('BINLOG_ADMIN'));
-    expect(await grants()).toContain('SYSTEM_VARIABLES_ADMIN');
+    const grants = async (user: string) => JSON.stringify(await cluster.sql(rw, `SHOW GRANTS FOR ${user}`));
+    await cluster.sql(rw, 'GRANT SYSTEM_VARIABLES_ADMIN ON *.* TO app');
+    await promisedWithin(30_000, 'the REVOKE', async () => !(await grants('app')).includes('SYSTEM_VARIABLES_ADMIN'));
+    expect(await grants('dba')).toContain('SYSTEM_VARIABLES_ADMIN');
     expect((await cluster.status()).nodes.filter(({ unlogged }) => unlogged)).toEqual([]);
   });
 
