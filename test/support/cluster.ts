@@ -22,6 +22,7 @@ import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.ts';
 import { createWithCachedTemplate } from './cached-template.ts';
 import { nodeLogs, TEST_ROOT_PASSWORD } from './evidence/node-logs.ts';
+import { snapshots } from './evidence/snapshots.ts';
 import { eventually, WAIT_MS_MAX } from './wait.ts';
 
 const run = promisify(execFile);
@@ -30,11 +31,15 @@ export const BIN = fileURLToPath(new URL('../../bin/phxsql.js', import.meta.url)
 export const program = (): string => process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
 
 const STATUS_MS = 5000;
+const LONG_LEASE = '[lease]\nlease_ms = 8000\ntakeover_ms = 9000';
 
 export type HostPort = Readonly<{ host: string; port: number }>;
 
 /** Keeps all ports out of the kernel's ephemeral range (32768-60999). */
-let portOffset = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);
+const FIRST_OFFSET = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);
+/** A range of run/port-range.ts has room for this many clusters. */
+const OFFSETS_MAX = 15;
+let offsetsTaken = 0;
 
 /**
  * A cluster that is started the way a user starts it, with its own directory and ports. Its background check pauses for
@@ -55,6 +60,7 @@ export class TestCluster implements AsyncDisposable {
     this.dir = dir;
     this.offset = offset;
     nodeLogs.watch(dir);
+    snapshots.watch(dir, { login: () => this.#agentLogin(), status: () => this.#evidence() });
     this.#env = { ...process.env, PHXSQL_ROOT_PASSWORD: TEST_ROOT_PASSWORD, PHXSQL_CHECK_PAUSE_MS: '2000' };
   }
 
@@ -66,6 +72,8 @@ export class TestCluster implements AsyncDisposable {
     options: Readonly<{
       nodes?: 3 | 5;
       config?: string;
+      /** Gives the master a long lease, so that a busy machine causes no failover in a test that expects none. */
+      longLease?: boolean;
       /** Leaves `pause_ms` of the background check to the configuration. */
       defaultCheck?: boolean;
       /** Lets `cluster start` create the whole directory, as it also does with `program` or `startEnv`. */
@@ -89,7 +97,8 @@ export class TestCluster implements AsyncDisposable {
     try {
       const nodes = ['--nodes', String(options.nodes ?? 3)];
       const ports = ['--port-offset', String(cluster.offset)];
-      const settings = options.config === undefined ? [] : ['--settings', cluster.#settingsFile(options.config)];
+      const config = [options.config ?? '', options.longLease ? LONG_LEASE : ''].join('\n').trim();
+      const settings = config === '' ? [] : ['--settings', cluster.#settingsFile(`${config}\n`)];
       await cluster.cli(['cluster', 'start', ...nodes, ...ports, ...settings, '--detach']);
       if (options.env !== undefined) {
         await cluster.cli(['cluster', 'stop']);
@@ -98,6 +107,7 @@ export class TestCluster implements AsyncDisposable {
       }
       await cluster.healthy();
     } catch (error) {
+      await snapshots.release(cluster.dir);
       await cluster.cli(['cluster', 'stop']).catch(() => {});
       throw new Error(`cluster did not start (logs kept in ${cluster.dir}): ${String(error)}`);
     }
@@ -116,17 +126,9 @@ export class TestCluster implements AsyncDisposable {
 
   /** Returns a port offset that no other test uses. */
   static nextOffset(): number {
-    portOffset += 100;
-    return portOffset;
-  }
-
-  /**
-   * Each test file that starts clusters side by side with others (vitest.config.ts) needs a range of its own. A file that
-   * does not call this has range 0. VITEST_POOL_ID cannot tell the files apart, because two workers can get the same
-   * one at the start of a group.
-   */
-  static usePortRange(range: 1 | 2): void {
-    portOffset += range * 1000;
+    offsetsTaken += 1;
+    if (offsetsTaken > OFFSETS_MAX) throw new Error(`A file has ports for ${OFFSETS_MAX} clusters. Split this one.`);
+    return FIRST_OFFSET + 100 * offsetsTaken;
   }
 
   /** Wraps a cluster that was created some other way. */
@@ -253,13 +255,18 @@ export class TestCluster implements AsyncDisposable {
 
   /** Connects to a node's mysqld over its local socket, with the agent's privileged account. */
   async admin(id: number): Promise<Connection> {
+    return createConnection({ socketPath: await this.socketOf(id), ...this.#agentLogin(), multipleStatements: true });
+  }
+
+  #agentLogin(): Readonly<{ user: string; password: string }> {
     const secret = readFileSync(join(this.dir, 'cluster.secret'), 'utf8').trim();
-    return createConnection({
-      socketPath: await this.socketOf(id),
-      user: INTERNAL_ACCOUNTS.agent,
-      password: internalPassword(secret, 'agent'),
-      multipleStatements: true,
-    });
+    return { user: INTERNAL_ACCOUNTS.agent, password: internalPassword(secret, 'agent') };
+  }
+
+  async #evidence(): Promise<Readonly<{ summary: string; whole: ClusterStatus }>> {
+    const whole = await this.status();
+    const facts = [whole.writesStopped ?? [], whole.nodes.map(describeNode), whole.warnings].flat();
+    return { summary: facts.join('; '), whole };
   }
 
   async adminQuery<T = Record<string, unknown>>(id: number, statement: string): Promise<T[]> {
@@ -482,6 +489,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   async #destroy(): Promise<void> {
+    await snapshots.release(this.dir);
     await this.#collector?.asks.close();
     this.#collector = null;
     try {

@@ -12,6 +12,7 @@ import { promisify } from 'node:util';
 import { dockerCompose } from '../../deploy/docker-compose.ts';
 import type { Place } from '../chaos/docker/network.ts';
 import { nodeLogs } from './evidence/node-logs.ts';
+import { snapshots } from './evidence/snapshots.ts';
 import { eventually } from './wait.ts';
 
 const run = promisify(execFile);
@@ -79,6 +80,9 @@ export class ComposeCluster implements AsyncDisposable {
     this.#command = command;
     this.#dir = dir;
     nodeLogs.watch(dir);
+    snapshots.watch(dir, {
+      status: () => this.status().then((whole) => ({ whole, summary: `The master is ${whole.master}.` })),
+    });
     const override = join(dir, 'ports.yaml');
     writeFileSync(override, portsOverride(this.nodes));
     const own = ['deploy/compose.yaml', ...(nodes === 5 ? ['deploy/compose.five.yaml'] : [])].map((file) =>
@@ -123,6 +127,7 @@ export class ComposeCluster implements AsyncDisposable {
   /** Removes the cluster's containers, network and volumes. */
   async down(): Promise<void> {
     if (this.#gone) return;
+    await snapshots.release(this.#dir);
     writeFileSync(join(this.#dir, 'output.log'), await this.compose(['logs', '--no-color']).catch(String));
     nodeLogs.release(this.#dir);
     await this.compose(['down', '--volumes', '--timeout', '1', '--remove-orphans']);

@@ -26,6 +26,7 @@ import { renderMyCnf, type UserSettings } from '../../mysqld/settings/my-cnf.ts'
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 import { findMysqld } from '../../node/install/mysql-provision.ts';
 import { nodeLogs } from './evidence/node-logs.ts';
+import { snapshots } from './evidence/snapshots.ts';
 import { eventually } from './wait.ts';
 
 export const TEST_AGENT_PASSWORD = 'test agent password';
@@ -116,6 +117,7 @@ export class TestMysqld implements AsyncDisposable {
   constructor(dir: string, port: number, options: TestMysqldOptions) {
     this.dir = dir;
     nodeLogs.watch(dir);
+    snapshots.watch(dir, { login: () => ({ user: INTERNAL_ACCOUNTS.agent, password: TEST_AGENT_PASSWORD }) });
     this.datadir = join(dir, 'data');
     this.socket = join(dir, 's.sock');
     this.port = port;
@@ -215,6 +217,7 @@ export class TestMysqld implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await snapshots.release(this.dir);
     await this.#end('SIGKILL');
     nodeLogs.release(this.dir);
     rmSync(this.dir, { recursive: true, force: true });

@@ -19,6 +19,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type NodePaths, nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { nodeLogs } from '../../support/evidence/node-logs.ts';
+import { snapshots } from '../../support/evidence/snapshots.ts';
 import { QUIET_HOST } from '../../support/fakes/agent-defaults.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
 import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
@@ -28,6 +29,7 @@ import { LocalHost } from './local-host.ts';
 import type { MortalLife } from './mortal-life.ts';
 
 export const SECRET = 'a secret of tests';
+const AGENT_LOGIN = { user: INTERNAL_ACCOUNTS.agent, password: internalPassword(SECRET, 'agent') };
 export const ROOT_PASSWORD = "it's a \\ password";
 
 /** The disk that loses its power cannot see native AIO. */
@@ -58,6 +60,7 @@ export class TestNode implements AsyncDisposable {
     this.address = address;
     this.#dump = server;
     nodeLogs.watch(this.dir);
+    snapshots.watch(this.dir, { login: () => AGENT_LOGIN });
     writeFileSync(join(this.dir, 'root.password'), `${ROOT_PASSWORD}\n`);
   }
 
@@ -187,12 +190,7 @@ export class TestNode implements AsyncDisposable {
    * login in progress, whose account is not known yet. That login is repeated.
    */
   async admin(): Promise<Connection> {
-    const login = {
-      socketPath: this.paths.socket,
-      user: INTERNAL_ACCOUNTS.agent,
-      password: internalPassword(SECRET, 'agent'),
-      multipleStatements: true,
-    };
+    const login = { socketPath: this.paths.socket, ...AGENT_LOGIN, multipleStatements: true };
     const again = (error: { code?: string }): Promise<Connection> =>
       CUT_OFF.includes(error.code ?? '') ? createConnection(login) : Promise.reject(error);
     return this.#keep(await createConnection(login).catch(again));
@@ -263,6 +261,7 @@ export class TestNode implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await snapshots.release(this.dir);
     for (const connection of this.#connections) connection.destroy();
     await this.#agent?.abandon();
     await this.store[Symbol.asyncDispose]();

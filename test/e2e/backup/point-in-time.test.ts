@@ -15,7 +15,7 @@ const EVENTS = 'SELECT EVENT_NAME AS name, STATUS AS status FROM information_sch
 test('a restore has every row and event as they were before the accident', async () => {
   using work = mkdtempDisposableSync(join(tmpdir(), 'phx-point-in-time-'));
   const target = join(work.path, 'target');
-  await using cluster = await TestCluster.start();
+  await using cluster = await TestCluster.start({ longLease: true });
   const { rw } = await cluster.master();
   const writers = await Writers.start(cluster, 3, [rw], 'shop.orders', 5);
 

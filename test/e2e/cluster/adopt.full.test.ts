@@ -19,7 +19,6 @@ describe('an existing server becomes node 1 of a cluster', () => {
   let cluster: TestCluster | null = null;
 
   beforeAll(async () => {
-    TestCluster.usePortRange(2);
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-adopt-'));
     server = await PlainServer.make(home);
   });

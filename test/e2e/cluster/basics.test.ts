@@ -27,6 +27,11 @@ describe('a running cluster', () => {
     for (const pid of [pids.binlogsvr, pids.agent]) expect(policyOf(pid)).toBe(policyOf(process.pid));
   });
 
+  test('the helper for refusals does not take a success for one', async () => {
+    await expect(cluster.refused('master')).rejects.toThrow('exited with 0');
+    expect(await cluster.refused('switchover', '9')).toContain('node 9');
+  });
+
   test('status --json has the field names that scripts rely on', async () => {
     await cluster.converged();
     const status = await cluster.statusByCommand();

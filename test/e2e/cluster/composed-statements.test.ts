@@ -9,7 +9,10 @@ import { count } from '../../support/tier.ts';
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ config: '[mysqld]\nsql_generate_invisible_primary_key = true\n' });
+  cluster = await TestCluster.start({
+    config: '[mysqld]\nsql_generate_invisible_primary_key = true\n',
+    longLease: true,
+  });
 });
 afterAll(() => cluster?.destroy());
 

@@ -75,7 +75,7 @@ function statement(random: Prng): string {
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start();
+  cluster = await TestCluster.start({ longLease: true });
 });
 afterAll(() => cluster?.destroy());
 

@@ -8,7 +8,7 @@ import { count, hasProgram } from '../../support/tier.ts';
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start();
+  cluster = await TestCluster.start({ longLease: true });
 });
 afterAll(() => cluster?.destroy());
 

@@ -65,7 +65,7 @@ describe.each([
       const config = logsCascades
         ? '[mysqld]\ninnodb_native_foreign_keys = false\n[replication]\nlog_replica_updates = true\n'
         : '';
-      await using cluster = await TestCluster.start({ config });
+      await using cluster = await TestCluster.start({ config, longLease: true });
       const master = await cluster.master();
       const source = `phxsql://127.0.0.1:${master.rw.port}`;
       await using standby = await initStandby(join(home.path, 'standby'), source, join(cluster.dir, 'cluster.secret'));

@@ -34,7 +34,7 @@ const TEST_MS_MAX = 3_600_000;
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start();
+  cluster = await TestCluster.start({ longLease: true });
   // MySQL can leave rows out of the master's own FULLTEXT index, and the background check reports that.
   cluster.expectDifferences(/./, 'fulltext');
 });

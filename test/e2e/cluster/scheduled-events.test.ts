@@ -119,7 +119,7 @@ test.runIf(FULL)('a switchover may come while the last one is still enabling the
 
 test('after a crash, they run or are named', async () => {
   const dueTimes = await createEvents('crashed');
-  const { master, epoch } = await cluster.status();
+  const { master, epoch } = await cluster.healthy();
   await until(Math.min(...dueTimes.values()) + 1);
   await cluster.killNode(master as number);
   const since = await eventually('the next scheduler', async () => {

@@ -31,7 +31,6 @@ describe('the statement-aware port of a cluster', () => {
   const idOf = new Map<number, number>();
 
   beforeAll(async () => {
-    TestCluster.usePortRange(1);
     // Sessions that block an applier are not killed, because a test below stalls a replica by locking a row.
     cluster = await TestCluster.start({ config: '[flow]\nkill_blockers_after_ms = 0\n' });
     const { nodes } = await cluster.healthy();

@@ -12,7 +12,7 @@ let cluster: TestCluster;
 let master: NodeState;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start();
+  cluster = await TestCluster.start({ longLease: true });
   master = await cluster.master();
   await cluster.sql(master.rw, "CREATE DATABASE d; CREATE USER app IDENTIFIED BY 'pw'; GRANT ALL ON d.* TO app");
   await cluster.converged();

@@ -122,7 +122,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
   test('the promoted cluster is an ordinary one, which runs the events and does not follow after a failover', async () => {
     await eventually('the event runs here', async () => (await onMaster('SELECT * FROM shop.ticks')).length === 2);
     expect(await standby.refused('promote')).toContain('the cluster is not a standby');
-    const before = await standby.status();
+    const before = await standby.healthy();
     await standby.killMysqld(before.master as number);
     await eventually('a new epoch', async () => (await standby.status()).epoch > before.epoch);
     await standby.sql((await standby.master()).rw, 'INSERT INTO shop.later VALUES (2)');

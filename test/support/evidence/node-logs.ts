@@ -1,4 +1,4 @@
-// Copies the logs of the servers that a test file starts, so that they outlive the servers' directories.
+// Keeps the logs of the servers that a test file starts, and other evidence, in a folder that outlives the servers.
 
 import { type Dirent, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,8 @@ export class NodeLogs {
   #enabled = false;
   #folder: string | null = null;
   readonly #watched = new Set<string>();
-  /** The last events of the directories that were copied since the current test began. */
+  readonly #secrets = new Set([TEST_ROOT_PASSWORD]);
+  /** What a failure prints: the notes since the current test began, and the last events of the copied directories. */
   readonly #recent = new Map<string, string>();
 
   /** Nothing is copied without this call, because benchmarks and chaos runs start servers with the same classes. */
@@ -41,6 +42,16 @@ export class NodeLogs {
     if (this.#watched.delete(dir)) this.#copy(dir);
   }
 
+  /** Adds a file to the evidence. */
+  keep(name: string, text: string): void {
+    for (const dir of this.#watched) this.#learnSecrets(filesBelow(dir));
+    this.#write(name, text);
+  }
+
+  note(key: string, text: string): void {
+    this.#recent.set(key, text);
+  }
+
   beginTest(): void {
     this.#recent.clear();
   }
@@ -49,7 +60,7 @@ export class NodeLogs {
   report(): string {
     for (const dir of this.#watched) this.#copy(dir);
     if (this.#folder === null) return '';
-    return [...this.#recent.values(), `The logs are kept in ${this.#folder}`].join('\n');
+    return this.#hide([...this.#recent.values(), `The evidence is kept in ${this.#folder}`].join('\n'));
   }
 
   discard(): void {
@@ -59,18 +70,31 @@ export class NodeLogs {
 
   #copy(dir: string): void {
     const files = filesBelow(dir);
-    const secrets = files.filter((file) => SECRET.test(file)).flatMap((file) => filledLines(textOf(file)));
-    const hidden = [TEST_ROOT_PASSWORD, ...secrets.map(({ text }) => text)];
+    this.#learnSecrets(files);
     const logs = new Map<string, string>();
     for (const file of files.filter((each) => LOG.test(each))) {
-      const text = hidden.reduce((rest, secret) => rest.replaceAll(secret, '[secret]'), textOf(file));
-      this.#folder ??= mkdtempSync(join(tmpdir(), 'phx-test-logs-'));
-      const copy = join(this.#folder, relative(tmpdir(), dir).replaceAll('/', '-'), relative(dir, file));
-      mkdirSync(dirname(copy), { recursive: true });
-      writeFileSync(copy, text, { mode: 0o600 });
+      const text = textOf(file);
+      this.#write(join(relative(tmpdir(), dir).replaceAll('/', '-'), relative(dir, file)), text);
       logs.set(relative(dir, file), text);
     }
     if (logs.size > 0) this.#recent.set(dir, [`The last events in ${basename(dir)}:`, ...lastEvents(logs)].join('\n'));
+  }
+
+  #learnSecrets(files: readonly string[]): void {
+    const lines = files.filter((file) => SECRET.test(file)).flatMap((file) => filledLines(textOf(file)));
+    for (const { text } of lines) this.#secrets.add(text);
+  }
+
+  #hide(text: string): string {
+    return [...this.#secrets].reduce((rest, secret) => rest.replaceAll(secret, '[secret]'), text);
+  }
+
+  /** .ci/run names another place than TMPDIR, which is a tmpfs that ends with the run. */
+  #write(name: string, text: string): void {
+    this.#folder ??= mkdtempSync(join(process.env['PHXSQL_TEST_EVIDENCE'] ?? tmpdir(), 'phx-evidence-'));
+    const file = join(this.#folder, name);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, this.#hide(text), { mode: 0o600 });
   }
 }
 

@@ -23,11 +23,11 @@ export class SmallCluster {
 
   /** The table d.t has 50 MB. */
   static async start(mebibytes: number, config = ''): Promise<SmallCluster> {
-    const cluster = await TestCluster.start({ config: `[server]\nmemory = "1G"\n${config}` });
+    const cluster = await TestCluster.start({ config: `[server]\nmemory = "1G"\n${config}`, longLease: true });
     await cluster.cli(['cluster', 'stop']);
     const disks = [1, 2, 3].map((id) => SmallDisk.under(cluster.nodeDir(id), mebibytes));
     const small = new SmallCluster(cluster, disks);
-    // A cluster that was left running would keep its ports from all later test files.
+    // A failed start must not leave the small disks mounted.
     await using onFailure = new AsyncDisposableStack();
     onFailure.defer(() => small.destroy());
     await cluster.resume();

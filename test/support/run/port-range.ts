@@ -4,8 +4,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { afterAll } from 'vitest';
 
-/** TestCluster adds 100 for each cluster of a file, and 1000 or 2000 in a file that calls usePortRange. */
-const FIRST_OFFSETS = [7000, 7500];
+/**
+ * TestCluster adds 100 for each cluster of a file. The ranges lie further apart than that needs, because the HTTP ports
+ * of one offset are the RPC ports of an offset that is 1,100 higher.
+ */
+const FIRST_OFFSETS = [7000, 9600];
 
 /** A socket in the abstract namespace serves as the lock, because the kernel frees it however the process ends. */
 async function claimOffset(): Promise<number> {
