@@ -70,14 +70,15 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
   };
   const mastership = new Mastership(context, slowdown);
   const events: EventScheduler = new EventScheduler(context, () => mastership.eventsAreStopped || state.stopping);
+  const follower = new SourceFollower(context);
   return {
     context,
     state,
     mastership,
     candidacy: new Candidacy(context),
     data: new DataKeeper(context),
-    tasks: new TaskRunner(context),
-    follower: new SourceFollower(context),
+    tasks: new TaskRunner(context, () => follower.report),
+    follower,
     slowdown,
     suspend: new SuspendDetector(clock),
   };

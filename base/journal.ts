@@ -9,7 +9,7 @@ export const EVENT_KINDS = [
   'recovery', // mysqld was taken down, or its binlog was truncated
   'reprovision', // a node cloned another node's data
   'mysqld', // mysqld exited
-  'applier', // a replica's applier stopped at an error, or got past it
+  'applier', // a replica's applier stopped at an error or waited for long, or got past that
   'session', // the agent ended client sessions
   'store', // the log store lost data, was repaired, or purged what a node still needed
   'member', // the replicated log changed the members

@@ -17,6 +17,7 @@ import { SetupWarnings } from './setup-warnings.ts';
 import { TableSurvey } from './table-survey.ts';
 import type { Duty } from './task.ts';
 import { UnloggedWatch } from './unlogged.ts';
+import { type FollowingNow, WaitWatch } from './waits/wait-watch.ts';
 
 type Findings = Required<Pick<AgentReport, 'room' | 'activity' | 'ddl' | 'dataBytes' | 'unreadable' | 'checksObjects'>>;
 
@@ -24,6 +25,7 @@ type Findings = Required<Pick<AgentReport, 'room' | 'activity' | 'ddl' | 'dataBy
 export class Housekeeping {
   readonly #context: TaskContext;
   readonly applier: ApplierWatch;
+  readonly waits: WaitWatch;
   readonly unlogged: UnloggedWatch;
   readonly #tables: TableSurvey;
   readonly #masterDdl: MasterDdlWatch;
@@ -32,9 +34,10 @@ export class Housekeeping {
   readonly #room: RoomWatch;
   readonly #duties: readonly Duty[];
 
-  constructor(context: TaskContext) {
+  constructor(context: TaskContext, following: FollowingNow = () => null) {
     this.#context = context;
     this.applier = new ApplierWatch(context);
+    this.waits = new WaitWatch(context, following);
     this.unlogged = new UnloggedWatch(context);
     this.#tables = new TableSurvey(context);
     this.#masterDdl = new MasterDdlWatch(context);
@@ -43,6 +46,8 @@ export class Housekeeping {
     this.#room = new RoomWatch(context);
     this.#duties = [
       { name: 'disk_space', task: this.#room, hasOwnConnection: true },
+      // It comes first, because the next task is always due while its queries are slow.
+      { name: 'applier_waits', task: this.waits },
       { name: 'applier', task: this.applier },
       { name: 'events', task: new EventKeeper(context) },
       { name: 'privileges', task: new PrivilegeGuard(context, this.unlogged), slowestMs: 2_000 },
@@ -67,7 +72,7 @@ export class Housekeeping {
     if (!isServing(this.#context)) return [];
     // A successor is probed so often that all due tasks would run while the clients wait for it.
     const takesOver = this.#context.views.view?.membership?.takesOver;
-    return takesOver ? this.#duties.filter(({ task }) => task === this.applier) : this.#duties;
+    return takesOver ? this.#duties.filter(({ task }) => task === this.applier || task === this.waits) : this.#duties;
   }
 
   get warnings(): readonly string[] {

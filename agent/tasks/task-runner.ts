@@ -12,6 +12,7 @@ import { Pace } from './pace.ts';
 import { SafetyChecks } from './safety-checks.ts';
 import { StandbyUpkeep } from './standby-upkeep.ts';
 import type { Duty, Work } from './task.ts';
+import type { FollowingNow } from './waits/wait-watch.ts';
 
 /**
  * The tasks take turns on one connection, which neither a probe nor a role change uses. A task that reads the whole
@@ -34,11 +35,11 @@ export class TaskRunner {
   /** Why a safety check last failed; null once one has succeeded. */
   #unguarded: string | null = null;
 
-  constructor(context: TaskContext) {
+  constructor(context: TaskContext, following?: FollowingNow) {
     this.#context = context;
     this.#costs = context.options.taskCosts ?? new TaskCosts();
     this.#deletions = new DeletionWatch(context);
-    this.housekeeping = new Housekeeping(context);
+    this.housekeeping = new Housekeeping(context, following);
     this.batchedApply = new BatchedApply(context);
     const standby = new StandbyUpkeep(context);
     this.#batches = { name: 'batched_apply', task: this.batchedApply };
@@ -59,6 +60,7 @@ export class TaskRunner {
     if (situation !== this.#pacedFor) this.#paces.clear();
     this.#pacedFor = situation;
     this.#deletions.update();
+    this.housekeeping.waits.update();
     if (this.#isBusy) return;
     const batchWork = this.batchedApply.due();
     if (batchWork === null) this.#startNext();

@@ -38,7 +38,7 @@ export type LockWait = Readonly<{ waiter: number; holder: number }>;
 const ER_LOCK_DEADLOCK = 1213;
 /** A victim sleeps for one second more at each retry, up to this limit. */
 const SLEEP_SECONDS_MAX = 5;
-const WAITS_FOR_ITS_TURN = /^Waiting for preceding transaction to commit/;
+export const WAITS_FOR_ITS_TURN = /^Waiting for preceding transaction to commit/;
 const WAITS_FOR_AN_EVENT = /^Waiting for an event from Coordinator/;
 
 const THREADS_SQL = `SELECT THREAD_ID AS thread, PROCESSLIST_ID AS id, PROCESSLIST_STATE AS state

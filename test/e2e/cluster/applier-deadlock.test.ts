@@ -1,6 +1,6 @@
-// Replicas and restores get past workers that wait for each other, and leave all other waits alone.
+// Replicas and restores get past workers that wait for each other, and only report all other waits.
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ONE_WORKER_TEXT } from '../../../base/text/applier-text.ts';
 import { readWorkers } from '../../../mysqld/applier/worker-waits.ts';
 import { TestCluster } from '../../support/cluster.ts';
@@ -22,7 +22,7 @@ let master: number;
 beforeAll(async () => {
   // No timeout ends a wait here, so a replica that converges has been helped.
   const config = '[mysqld]\ninnodb_lock_wait_timeout = 100000\n[flow]\nkill_blockers_after_ms = 0\n';
-  cluster = await TestCluster.start({ config });
+  cluster = await TestCluster.start({ config, longLease: true });
   // MySQL can leave rows out of the master's own FULLTEXT index, and the background check reports that.
   cluster.expectDifferences(/full_text/, 'fulltext');
   master = (await cluster.master()).id;
@@ -31,6 +31,30 @@ afterAll(() => cluster?.destroy());
 
 const run = (sql: string) => cluster.adminQuery(master, sql);
 const workersOf = (id: number) => withNode(cluster, id, readWorkers);
+
+test('the status and the journal name a flush that waits for a long SELECT', async () => {
+  await run('CREATE DATABASE flushed; CREATE TABLE flushed.t (id INT PRIMARY KEY); INSERT INTO flushed.t VALUES (1)');
+  await cluster.converged();
+  const { id } = (await cluster.replicas())[0]!;
+  const reader = await cluster.admin(id);
+  onTestFinished(() => reader.destroy());
+  const reading = reader.query("SELECT SLEEP(600), 'a secret' FROM flushed.t").catch(() => {});
+  const sleeps = `SELECT 1 FROM performance_schema.threads
+    WHERE PROCESSLIST_ID = ${reader.threadId} AND PROCESSLIST_STATE = 'User sleep'`;
+  await eventually('the SELECT runs', async () => (await cluster.adminQuery(id, sleeps)).length > 0);
+  await run('FLUSH TABLES');
+  const blocker = `session ${reader.threadId} .* keeps flushed.t open`;
+  const named = new RegExp(`no progress for .* transaction \\S+:\\d+ in state "Waiting for table flush"; ${blocker}`);
+  const warning = async () => (await cluster.status()).warnings.find((text) => text.includes('no progress'));
+  expect(await eventually('the status names the wait', warning)).toMatch(named);
+  await cluster.adminQuery(id, `KILL QUERY ${reader.threadId}`);
+  await reading;
+  await eventually('the warning is gone', async () => (await warning()) === undefined);
+  const events = await cluster.cli(['events', '--kind', 'applier']);
+  expect(events).toMatch(named);
+  expect(events.match(/no progress|wait has ended/g)).toEqual(['no progress', 'wait has ended']);
+  expect(events).not.toContain('a secret');
+});
 
 test("a reader's lock and a long transaction do not restart the applier", async () => {
   await run(`CREATE DATABASE waits; CREATE TABLE waits.t (${GAP_CONFLICTS.changed_ids.columns});
