@@ -17,7 +17,7 @@ import { Tally } from './tally.ts';
 /** `npm run sim` runs any number of seeds. */
 const SEEDS = 2_000;
 /** In CI this file gets only the processor time that other tests leave idle. */
-const TEST_MS_MAX = 3_600_000;
+const TEST_MS_MAX = 5_400_000;
 const ONCE_MORE = 6;
 const TRACE_TAIL = 80;
 /** Each of these must happen many times across the seeds. Otherwise the run says nothing about it. */

@@ -9,7 +9,7 @@ import { eventually } from '../../support/wait.ts';
 
 const SECRET_ROW = 'a value that only its owner may see';
 
-describe.runIf(FULL)('the background check: alarms, elections and repairs', { timeout: 600_000 }, () => {
+describe.runIf(FULL)('the background check: alarms, elections and repairs', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({

@@ -13,7 +13,7 @@ import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 const numbers = (rows: number): string =>
   `WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${rows})`;
 
-describe.runIf(FULL)('the background check: what it finds and what it lets pass', { timeout: 600_000 }, () => {
+describe.runIf(FULL)('the background check: what it finds and what it lets pass', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     const config = '[check]\nmax_cpu_percent = 50\n[mysqld]\ncte_max_recursion_depth = 1000000\n';

@@ -17,7 +17,7 @@ import { eventually } from '../../support/wait.ts';
 
 const NODES = [1, 2, 3];
 
-describe.runIf(FULL)('a node that cannot read a table', { timeout: 600_000 }, () => {
+describe.runIf(FULL)('a node that cannot read a table', () => {
   let cluster: TestCluster;
   let [first, second] = [0, 0];
   const write = async (sql: string): Promise<unknown> => cluster.sql((await cluster.master()).rw, sql);

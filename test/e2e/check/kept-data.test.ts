@@ -4,7 +4,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { eventually } from '../../support/wait.ts';
 
-describe('right data is never replaced with wrong data', { timeout: 600_000 }, () => {
+describe('right data is never replaced with wrong data', () => {
   let cluster: TestCluster;
   let [first, wrong, right] = [0, 0, 0];
   beforeAll(async () => {

@@ -7,7 +7,7 @@ import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { initStandby, StockSource, untilItHas } from '../standby/site.ts';
 
-describe.runIf(FULL)('the background check in a standby that grows from one node', { timeout: 600_000 }, () => {
+describe.runIf(FULL)('the background check in a standby that grows from one node', () => {
   const home = mkdtempSync(join(tmpdir(), 'phx-e2e-check-'));
   let source: StockSource;
   let standby: TestCluster;

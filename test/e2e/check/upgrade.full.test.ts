@@ -13,7 +13,7 @@ import { HARMLESS_OBJECTS } from '../../support/workloads/harmless-objects.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 import { RunningNode } from '../cluster/upgrade-nodes.ts';
 
-describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_000 }, () => {
+describe.runIf(FULL)('the background check during an upgrade', () => {
   const nodes = new Map<number, RunningNode>();
   let home = '';
   let cluster: TestCluster;

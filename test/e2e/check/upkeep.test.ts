@@ -16,7 +16,6 @@ import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
-const LONG = { timeout: 400_000 };
 let cluster: TestCluster;
 
 beforeAll(async () => {
@@ -26,7 +25,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.destroy());
 
-test('At SIGTERM the master switches over before it stops, and no acknowledged row is lost.', LONG, async () => {
+test('At SIGTERM the master switches over before it stops, and no acknowledged row is lost.', async () => {
   const { nodes, epoch } = await cluster.converged();
   const { id, pids } = await cluster.master();
   const writers = await Writers.start(
@@ -51,7 +50,7 @@ test('At SIGTERM the master switches over before it stops, and no acknowledged r
   expect(after.damage).toBeUndefined();
 });
 
-test('A master with a damaged page crashes once, stays during a pause, and is re-cloned after it.', LONG, async () => {
+test('A master with a damaged page crashes once, stays during a pause, and is re-cloned after it.', async () => {
   const { id } = await cluster.master();
   expect(await cluster.cli(['pause'])).toContain('Automatic failover is paused');
   await cluster.cli(['cluster', 'stop']);
@@ -79,7 +78,7 @@ test('A master with a damaged page crashes once, stays during a pause, and is re
   expect([1, 2, 3].map((node) => crashesOf(cluster, node))).toEqual([1, 2, 3].map((node) => Number(node === id)));
 });
 
-test('A repair gives a replica that differs the data of the chosen node, and keeps its own.', LONG, async () => {
+test('A repair gives a replica that differs the data of the chosen node, and keeps its own.', async () => {
   const { id: from } = await cluster.master();
   const wrong = [1, 2, 3].find((node) => node !== from && asidesOf(cluster, node) === 0) as number;
   await writeUnlogged(cluster, wrong, 'DELETE FROM s.b WHERE id = 7');

@@ -16,7 +16,7 @@ import { eventually } from '../../support/wait.ts';
 const COPY_JOB = 'if [ -e ../copy-job ] && [ -e shop/t.ibd ]; then cp shop/t.ibd shop/t.old.ibd; fi; exec "$@"';
 const CAUSE = /Multiple files found for the same tablespace ID: .*shop\/t\.old\.ibd/;
 
-describe.runIf(FULL)('a node whose mysqld does not start', { timeout: 240_000 }, () => {
+describe.runIf(FULL)('a node whose mysqld does not start', () => {
   let cluster: TestCluster;
   let id: number;
   let dir: string;

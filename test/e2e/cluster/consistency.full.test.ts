@@ -18,7 +18,7 @@ import { judgeFile } from '../../unit/chaos/judge-file.ts';
 
 const OPERATIONS = 3000;
 
-describe.runIf(FULL)('[split] consistency in a cluster with two workers on each node', { timeout: 240_000 }, () => {
+describe.runIf(FULL)('[split] consistency in a cluster with two workers on each node', () => {
   async function start(consistency: string): Promise<MachineTarget> {
     const target = await MachineTarget.start(3, `[split]\nconsistency = "${consistency}"\n[proxy]\nworkers = 2\n`);
     onTestFinished(() => target[Symbol.asyncDispose](), 60_000);

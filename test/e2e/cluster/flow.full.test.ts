@@ -10,7 +10,7 @@ import { Writers } from '../../support/workloads/writers.ts';
 
 const ROWS = 500_000;
 
-describe.runIf(FULL)('the time until another node is master is bounded', { timeout: 900_000 }, () => {
+describe.runIf(FULL)('the time until another node is master is bounded', () => {
   let cluster: TestCluster;
 
   beforeAll(async () => {

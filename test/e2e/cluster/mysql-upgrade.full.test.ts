@@ -44,7 +44,7 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
       30,
     );
     await eventually('the first backup', async () => (await status()).backup?.lastBackupAt);
-  }, 900_000);
+  });
   afterAll(async () => {
     vi.unstubAllEnvs();
     await writers?.stop();

@@ -16,7 +16,7 @@ const NOBODY_AGREED = 1000;
  * While a replica is unusable, clients of the read-only ports are served by another one. They never see data that is
  * not in the log.
  */
-describe.runIf(FULL)('the read-only ports without one of the replicas', { timeout: 300_000 }, () => {
+describe.runIf(FULL)('the read-only ports without one of the replicas', () => {
   let cluster: TestCluster;
   let readers: Readers;
   beforeAll(async () => {

@@ -13,7 +13,7 @@ import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
 /** None of our processes may grow beyond this, whatever a transaction's size. */
 const MEMORY_MAX = 600 * MiB;
 
-describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
+describe.runIf(FULL)('big and odd transactions', () => {
   let cluster: TestCluster;
 
   beforeAll(async () => {

@@ -218,7 +218,7 @@ if (FULL && noMysql !== '') console.log(`upgrades of MySQL are not tested: ${noM
  *
  *   8.4.0 8.4.0 8.4.0 ─► 8.4.2 8.4.0 8.4.0 ─► 9.7 8.4.0 8.4.0 ─► 9.7 9.7 9.7 ─► finalized ─► 9.7 9.7 8.4.2, which cannot come back
  */
-describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysql}`, { timeout: 600_000 }, () => {
+describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysql}`, () => {
   const home = mkdtempSync(join(tmpdir(), 'phx-e2e-series-'));
   const nodes = new Map<number, RunningNode>();
   const ours = testMysqlInstall();
@@ -237,7 +237,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     const { nodes: up } = await cluster.converged();
     const doors = up.map(({ rw }) => rw);
     writers = await Writers.start(cluster, 4, doors, 'series.acked', 20);
-  }, 600_000);
+  });
   afterAll(async () => {
     await writers?.stop();
     await Promise.all([...nodes.values()].map((node) => node.stop()));

@@ -94,7 +94,7 @@ describe.runIf(FULL)('consumers', () => {
     for (const client of clients) client.resume();
     await received;
     await eventually('the hold has followed', async () => (await status()).holds[0]!.behindBytes < MIB);
-  }, 180_000);
+  });
 
   test('the log is held through a failover with a warning, and is given up at the cap', async () => {
     // The new hold does not go back to where the earlier dumps started.
@@ -122,7 +122,7 @@ describe.runIf(FULL)('consumers', () => {
     );
     expect(await text(nodes[0]!.http, '/metrics')).toMatch(/^phxsql_log_hold_cut_off\{hold="cdc:tool"\} 1$/m);
     expect(parseErr(await (await follow(nodes[0]!.dump, gtid, 100)).next()).errno).toBe(1236);
-  }, 300_000);
+  });
 
   test('removing an account ends its dumps and its hold, and phxsql_repl still reads', async () => {
     const { nodes, gtid } = await cluster.converged();

@@ -16,7 +16,7 @@ import { eventually } from '../../support/wait.ts';
 const INTERNAL = /\bepoch\b|\binstance\b|\bballot\b|ECONN|Resolution note|\bslave\b/;
 const PASSWORD = 'a "quoted" \\ pass#word';
 
-describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
+describe.runIf(FULL)('diagnosing a cluster', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({ startEnv: { PHXSQL_ROOT_PASSWORD: PASSWORD } });

@@ -14,7 +14,7 @@ const ask = (node: NodeState, path: string): Promise<Response> =>
   fetch(`http://${node.http.host}:${node.http.port}${path}`, { signal: AbortSignal.timeout(5_000) });
 const codeOf = async (node: NodeState, path: string): Promise<number> => (await ask(node, path)).status;
 
-describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, () => {
+describe.runIf(FULL)('the HTTP endpoints of the nodes', () => {
   let cluster: TestCluster;
   const told = join(mkdtempSync(join(tmpdir(), 'phx-hooks-')), 'told');
   beforeAll(async () => {

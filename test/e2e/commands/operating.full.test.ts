@@ -72,7 +72,7 @@ const MIB = 1024 * 1024;
 const QUIET_S = 60;
 const DAY_S = 86_400;
 
-describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
+describe.runIf(FULL)('operating a cluster', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     // There is one worker on any machine, because two workers would each admit a connection.

@@ -37,7 +37,9 @@ describe.runIf(FULL)('a paused cluster', () => {
 
   test('Frozen mysqlds are not killed, and the master continues when its mysqld does.', async () => {
     const before = await cluster.healthy();
-    const frozen = [await cluster.healthyMaster(), ...(await cluster.replicas()).slice(0, 1)].map(({ pids }) => pids.mysqld);
+    const frozen = [await cluster.healthyMaster(), ...(await cluster.replicas()).slice(0, 1)].map(
+      ({ pids }) => pids.mysqld,
+    );
     for (const pid of frozen) kill(pid, 'SIGSTOP');
     await pause(WOULD_HAVE_ACTED_MS);
     expect(await cluster.cli(['status']).catch(({ stdout }) => stdout)).toContain('or run `phxsql resume');

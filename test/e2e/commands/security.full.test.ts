@@ -433,7 +433,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     expect(await verified((await cluster.healthy()).nodes[0]!.rw)).toBeGreaterThan(0);
   });
 
-  test('the secret is replaced, and with it every password and token', { timeout: 900_000 }, async () => {
+  test('the secret is replaced, and with it every password and token', async () => {
     const before = await cluster.healthy();
     const old = secret;
     await cluster.cli(['secret', 'rotate'], 600_000);

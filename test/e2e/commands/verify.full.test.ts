@@ -19,7 +19,7 @@ type Found = Readonly<{
 }>;
 type Outcome = Readonly<{ code: number; found: Found; said: string }>;
 
-describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
+describe.runIf(FULL)('phxsql verify', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start();

@@ -255,7 +255,7 @@ describe.skipIf(missing !== null)(
 );
 
 describe.skipIf(missing !== null)('the five nodes of deploy/compose.five.yaml', () => {
-  test('come up, and have a master again after two of them are lost', { timeout: 900_000 }, async () => {
+  test('come up, and have a master again after two of them are lost', async () => {
     await buildImage();
     await using cluster = await ComposeCluster.create({ nodes: 5 });
     await cluster.up();

@@ -5,7 +5,7 @@ import { BIN, kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-describe.runIf(FULL)('force-quorum after a majority is lost for ever', { timeout: 900_000 }, () => {
+describe.runIf(FULL)('force-quorum after a majority is lost for ever', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start();

@@ -5,7 +5,7 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
-describe.runIf(FULL)('a cluster whose replicas are all busy with a DDL', { timeout: 180_000 }, () => {
+describe.runIf(FULL)('a cluster whose replicas are all busy with a DDL', () => {
   let cluster: TestCluster;
 
   beforeAll(async () => {

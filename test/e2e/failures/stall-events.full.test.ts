@@ -19,7 +19,7 @@ const CONFIG = '[lease]\nlease_ms = 8000\ntakeover_ms = 9000\n[http]\nenabled = 
 const MASTER = 1;
 const noStall = FULL ? StallingDisk.obstacle : 'only in the full tier';
 
-describe.runIf(FULL)('events for stalled commits', { timeout: 120_000 }, () => {
+describe.runIf(FULL)('events for stalled commits', () => {
   let cluster: TestCluster;
   const disks = new Map<string, StallingDisk>();
   let master: NodeState;

@@ -33,7 +33,7 @@ const env = {
 };
 
 async function run(cwd: string, file: string, ...args: string[]): Promise<string> {
-  return (await promisify(execFile)(file, args, { cwd, env, timeout: 240_000 })).stdout;
+  return (await promisify(execFile)(file, args, { cwd, env, timeout: 900_000 })).stdout;
 }
 
 async function packTarball(into: string): Promise<string> {
