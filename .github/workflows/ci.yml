@@ -19,3 +19,10 @@ jobs:
           fetch-depth: 0 # The upgrade tests unpack earlier releases from the history.
           persist-credentials: false
       - uses: ./.github/actions/ci-run
+      - if: failure()
+        run: sudo chown -R "$USER" build/ci # The tests ran as root.
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: evidence
+          path: build/ci/last/

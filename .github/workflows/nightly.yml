@@ -26,3 +26,10 @@ jobs:
         with:
           stages: share ${{ matrix.share }}
           mysql: ${{ matrix.mysql }}
+      - if: failure()
+        run: sudo chown -R "$USER" build/ci # The tests ran as root.
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: evidence-${{ matrix.mysql }}-${{ matrix.share }}
+          path: build/ci/last/

@@ -4,8 +4,8 @@ import { findProgram } from '../../node/process/launcher.ts';
 
 const TIER = process.env['PHXSQL_TIER'];
 
-/** True in the full tier, which runs every file and every case. */
-export const FULL = TIER === 'full';
+/** True in the full tier, which runs every case of its files. */
+export const FULL = TIER === 'full' || TIER === 'rest';
 /** True under `npm run test:ci`. */
 export const CI = TIER === 'ci';
 
