@@ -51,7 +51,7 @@ export function threadsIn(rows: readonly Row[]): readonly ReplicationThread[] {
 }
 
 const ROWS_MAX = 256;
-const SESSION = 's.PROCESSLIST_ID AS id, s.PROCESSLIST_USER AS user, s.PROCESSLIST_HOST AS host';
+const SESSION = 's.PROCESSLIST_ID AS id, s.PROCESSLIST_USER AS user, s.PROCESSLIST_HOST AS host, s.NAME AS name';
 /** Each lookup in `threads` visits all sessions, so MySQL is made to copy the table once. */
 const SESSIONS = `(SELECT THREAD_ID, NAME, PROCESSLIST_ID, PROCESSLIST_USER, PROCESSLIST_HOST, PROCESSLIST_TIME,
   PROCESSLIST_COMMAND FROM performance_schema.threads)`;
@@ -91,19 +91,34 @@ function lockOf({ type, object }: Row): string {
   return object ? `a metadata lock on ${String(object)}` : `a metadata lock (${String(type)})`;
 }
 
-/** Says who blocks `waiter`, which has stood still for `ms`. Returns '' if performance_schema cannot tell. */
-export async function readBlocker(query: Query, waiter: ReplicationThread, ms: number): Promise<string> {
+export type Blocker = Readonly<{
+  text: string;
+  /** Its id in SHOW PROCESSLIST if it is a client's session, which an operator may end. */
+  client: number | null;
+}>;
+
+function blockerOf(session: Row, text: string): Blocker {
+  const isClient = Boolean(session['user']) && !/\/(replica|slave)_/.test(String(session['name']));
+  return { text, client: isClient ? Number(session['id']) : null };
+}
+
+/** Says who blocks `waiter`, which has stood still for `ms`. Returns null if performance_schema cannot tell. */
+export async function readBlocker(query: Query, waiter: ReplicationThread, ms: number): Promise<Blocker | null> {
   const locks = await query(metadataLocksSql(waiter.thread));
   const lock = locks.find(({ type, wanted, held }) => excludes(String(type), String(wanted), String(held)));
   if (lock !== undefined) {
-    return `${sessionOf(lock)} ${lock['status'] === 'GRANTED' ? 'holds' : 'is ahead in the queue for'} ${lockOf(lock)}`;
+    const verb = lock['status'] === 'GRANTED' ? 'holds' : 'is ahead in the queue for';
+    return blockerOf(lock, `${sessionOf(lock)} ${verb} ${lockOf(lock)}`);
   }
   const rowLock = (await readLockWaits(query)).find((each) => each.waiter === waiter.thread);
   if (rowLock !== undefined) {
     const [holder] = await query(sessionSql(rowLock.holder));
-    return `${holder === undefined ? 'a transaction without a session' : sessionOf(holder)} holds a row lock`;
+    const who = holder === undefined ? 'a transaction without a session' : sessionOf(holder);
+    return blockerOf(holder ?? {}, `${who} holds a row lock`);
   }
-  if (!/table flush/i.test(waiter.state)) return '';
+  if (!/table flush/i.test(waiter.state)) return null;
   const [reader] = await query(openTablesSql(Math.floor(ms / 1000)));
-  return reader === undefined ? '' : `${sessionOf(reader)} keeps ${String(reader['object'])} open`;
+  if (reader === undefined) return null;
+  const opened = `${sessionOf(reader)} keeps ${String(reader['object'])} open`;
+  return blockerOf(reader, `${opened}, and blocks it if the flush includes that table`);
 }

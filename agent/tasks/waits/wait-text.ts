@@ -2,7 +2,7 @@
 
 import { countOf, durationText } from '../../../base/text/wording.ts';
 import { WAITS_FOR_ITS_TURN } from '../../../mysqld/applier/worker-waits.ts';
-import type { ReplicationThread } from './wait-sql.ts';
+import type { Blocker, ReplicationThread } from './wait-sql.ts';
 
 /**
  * Returns the worker whose transaction has to commit next. The order comes from the masters' clocks and can be wrong,
@@ -20,11 +20,11 @@ export const waiterOf = (threads: readonly ReplicationThread[]): ReplicationThre
 export type Finding = Readonly<{
   /** It is null if mysqld did not answer the query. */
   threads: readonly ReplicationThread[] | null;
-  /** Who blocks the waiter, or '' if that is unknown. */
-  blocker: string;
+  /** Who blocks the waiter, or null if that is unknown. */
+  blocker: Blocker | null;
 }>;
 
-export function describeWait(ms: number, { threads, blocker }: Finding): string {
+export function describeWait(node: number, ms: number, { threads, blocker }: Finding): string {
   const time = durationText(ms);
   if (threads === null) return `the applier has committed nothing for ${time}, and mysqld does not show its threads`;
   const waiter = waiterOf(threads);
@@ -36,15 +36,21 @@ export function describeWait(ms: number, { threads, blocker }: Finding): string 
   const receiver = others.find(({ kind }) => kind === 'receiver');
   const parts = [
     waiter === undefined ? 'it is not running' : describeWaiter(waiter),
-    blocker,
+    blocker?.text ?? '',
     ...others.filter(({ kind }) => kind === 'coordinator').map(({ state }) => `the coordinator is ${inState(state)}`),
     ...[...workers].map(([state, { length }]) => `${countOf(length, 'worker is', 'workers are')} ${inState(state)}`),
     `the receiver is ${receiver === undefined ? 'not running' : inState(receiver.state)}`,
   ];
   // The state of the other threads says nothing more about a wait whose cause is known.
-  const said = blocker === '' ? parts : [...parts.slice(0, 2), queuedBehind(others)];
+  const said = blocker === null ? parts : [...parts.slice(0, 2), queuedBehind(others), remedyOf(node, blocker)];
   return `the applier has made no progress for ${time}: ${said.filter((part) => part !== '').join('; ')}`;
 }
+
+/** A proxy port could lead to another server, where the same id is another session. */
+const remedyOf = (node: number, { client }: Blocker): string =>
+  client === null
+    ? ''
+    : `let session ${client} finish, or end it with \`phxsql sql --node ${node} --direct -e "CALL mysql.phxsql_kill(${client})"\``;
 
 const inState = (state: string): string => (state === '' ? 'without a state' : `in state "${state}"`);
 

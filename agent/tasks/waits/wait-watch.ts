@@ -92,7 +92,7 @@ export class WaitWatch implements Task {
   }
 
   async #poll(pause: Pause): Promise<void> {
-    const { admin, clock } = this.#context;
+    const { admin, clock, options } = this.#context;
     const query: Query = async (sql) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
     const threads = await query(THREADS_SQL).then(threadsIn, () => null);
     if (threads !== null && hasMoved(pause, firstWorker(threads) ?? null)) return this.#moved(pause);
@@ -100,11 +100,12 @@ export class WaitWatch implements Task {
     if (ms < WAIT_MS_MIN) return;
     const waiter = waiterOf(threads ?? []);
     // The wait is reported even if these two queries fail.
-    const blocker = waiter === undefined ? '' : await readBlocker(query, waiter, ms).catch(() => '');
-    const ddl = waiter?.gtid && blocker === '' ? await query(RUNNING_DDL_SQL).then(runningDdlIn, () => null) : null;
+    const blocker = waiter === undefined ? null : await readBlocker(query, waiter, ms).catch(() => null);
+    const ddl = waiter?.gtid && blocker === null ? await query(RUNNING_DDL_SQL).then(runningDdlIn, () => null) : null;
     // The status describes a DDL statement with its stage. It is a wait only if somebody blocks it.
     if (ddl !== null && ddl.gtid === waiter?.gtid) return this.#moved(pause);
-    if (pause === this.#pause) this.#report(pause, waiter?.gtid ?? '', describeWait(ms, { threads, blocker }));
+    if (pause === this.#pause)
+      this.#report(pause, waiter?.gtid ?? '', describeWait(options.self.id, ms, { threads, blocker }));
   }
 
   #moved(pause: Pause): void {

@@ -35,8 +35,9 @@ const workersOf = (id: number) => withNode(cluster, id, readWorkers);
 test('the status and the journal name a flush that waits for a long SELECT', async () => {
   await run('CREATE DATABASE flushed; CREATE TABLE flushed.t (id INT PRIMARY KEY); INSERT INTO flushed.t VALUES (1)');
   await cluster.converged();
-  const { id } = (await cluster.replicas())[0]!;
-  const reader = await cluster.admin(id);
+  await cluster.healthy();
+  const { id, mysql } = (await cluster.replicas())[0]!;
+  const reader = (await cluster.connect(mysql)).on('error', () => {});
   onTestFinished(() => reader.destroy());
   const reading = reader.query("SELECT SLEEP(600), 'a secret' FROM flushed.t").catch(() => {});
   const sleeps = `SELECT 1 FROM performance_schema.threads
@@ -46,8 +47,10 @@ test('the status and the journal name a flush that waits for a long SELECT', asy
   const blocker = `session ${reader.threadId} .* keeps flushed.t open`;
   const named = new RegExp(`no progress for .* transaction \\S+:\\d+ in state "Waiting for table flush"; ${blocker}`);
   const warning = async () => (await cluster.status()).warnings.find((text) => text.includes('no progress'));
-  expect(await eventually('the status names the wait', warning)).toMatch(named);
-  await cluster.adminQuery(id, `KILL QUERY ${reader.threadId}`);
+  const said = await eventually('the status names the wait', warning);
+  expect(said).toMatch(named);
+  const [, flags = '', statement = ''] = /`phxsql (.*) "(.*)"`/.exec(said) ?? [];
+  await cluster.cli([...flags.split(' '), statement]);
   await reading;
   await eventually('the warning is gone', async () => (await warning()) === undefined);
   const events = await cluster.cli(['events', '--kind', 'applier']);

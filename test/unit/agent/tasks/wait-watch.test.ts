@@ -50,7 +50,15 @@ beforeEach(() => {
   };
   const toLog = (text: string) => logged.push(text);
   const log = { ...silentLogger, event: (_: string, text: string) => journal.push(text), warn: toLog, info: toLog };
-  const context = { clock, role: () => role, views, watch, admin: { runInBackground }, log };
+  const context = {
+    clock,
+    role: () => role,
+    views,
+    watch,
+    admin: { runInBackground },
+    log,
+    options: { self: { id: 2 } },
+  };
   waits = new WaitWatch(context as unknown as TaskContext, () => following as Following | null);
 });
 
