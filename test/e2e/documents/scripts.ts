@@ -187,6 +187,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql verify --json --report-only
     phxsql events --kind check
     phxsql events --kind session
+    phxsql events --kind applier
     phxsql repair --from 1
     phxsql repair 1 --from 2
     phxsql upgrade finalize`),
