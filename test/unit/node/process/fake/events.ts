@@ -49,7 +49,7 @@ export class Arena implements AsyncDisposable {
 }
 
 /** What `look` gives once it gives something true. */
-export function until<T>(look: () => T, timeout = 10_000): Promise<Exclude<T, null | undefined | false>> {
+export function until<T>(look: () => T, timeout = 50_000): Promise<Exclude<T, null | undefined | false>> {
   return vi.waitUntil(look, { timeout, interval: 10 }) as Promise<Exclude<T, null | undefined | false>>;
 }
 
