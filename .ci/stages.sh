@@ -45,6 +45,16 @@ end_tree() {
   for child in $children; do end_tree "$child"; done
 }
 
+# The clusters of an interrupted test have left their parents, and would keep their ports from the next run. They are
+# known by the record's name in their environment. They are stopped first, so that none of them restarts another.
+end_leftovers() {
+  local signal pids
+  for signal in STOP STOP KILL; do
+    pids=$(env -u PHXSQL_TEST_RECORD grep -lzsxF "PHXSQL_TEST_RECORD=$RESULTS/files" /proc/[0-9]*/environ) || true
+    for pid in ${pids//[^0-9$'\n']/}; do kill -s "$signal" "$pid" 2>/dev/null || true; done
+  done
+}
+
 has_passed() { awk -v stage="$1" '$1 == stage && $4 == 0 { found = 1 } END { exit !found }' "$RESULTS/stages"; }
 
 print_times() {
