@@ -138,7 +138,7 @@ describe.runIf(FULL)('a cluster with [backup]', () => {
       for (const { rpc } of nodes) expect(GtidSet.parse(await cluster.purgedAt(rpc)).isSubsetOf(kept)).toBe(true);
       const warnings = /the archive is .* behind.*cannot archive the log/is;
       await eventually('warnings', async () => warnings.test((await status()).warnings.join('\n')), { everyMs: 250 });
-      expect(await cluster.refused('doctor')).toMatch(warnings);
+      expect(await cluster.output('doctor')).toMatch(warnings);
 
       relay.stall(false);
       await archiveCatchesUp();
