@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { StalledGtidSave } from '../../support/faults/stalled-gtid-save.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 const TRIES_MAX = 5;
 const LOST = 'lost the GTIDs of its last commits';
@@ -31,7 +31,7 @@ async function crashDuringRotation(
     kill(pids.binlogsvr, 'SIGSTOP');
     const commit = writer.query('INSERT INTO d.keyless VALUES (1)');
     try {
-      await eventually('the commit waits for its ack', async () => {
+      await promisedWithin(2_000, 'the commit waits for its ack', async () => {
         const [[row]] = (await watcher.query("SHOW STATUS LIKE 'Rpl_semi_sync_source_wait_sessions'")) as unknown as [
           { Value: string }[],
         ];

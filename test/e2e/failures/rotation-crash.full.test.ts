@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { BINLOG_FILE_BYTES_MAX } from '../../../mysql/binlog/binlog-file.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
-import { eventually } from '../../support/wait.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
 
 const MiB = 1024 * 1024;
 
@@ -31,7 +31,7 @@ test.runIf(FULL)(
     for (const { pids } of replicas) kill(pids.binlogsvr, 'SIGSTOP');
     try {
       session.query(insert(30_000)).catch(() => {});
-      await eventually('sync has read the transaction', async () => {
+      await promisedWithin(2_000, 'sync has read the transaction', async () => {
         const metrics = await (await fetch(`http://${master.http.host}:${master.http.port}/metrics`)).text();
         return /^phxsql_sync_commits_waiting\S* 1$/m.test(metrics);
       });

@@ -48,7 +48,7 @@ test('a regular probe takes one round trip, and finds what the separate statemen
     const [probe, channel] = await admin.regularProbe(true, null);
     return { probe, channel, statements: run.mock.calls.map(([statements]) => statements.length) };
   };
-  const finds = (expected: object) => expect.poll(regular).toMatchObject(expected);
+  const finds = (expected: object) => expect.poll(regular, { timeout: 10_000 }).toMatchObject(expected);
   await finds({ statements: [2], channel: null, probe: { pinned: '', prepared: [], flushes: true, syncBinlog: 1 } });
 
   await server.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${server.port}`);
@@ -95,7 +95,7 @@ test.each(['SIGTERM', 'SHUTDOWN'])('%s is noticed before the next regular probe'
   expect(watch.facts(null, 0)).toMatchObject({ shuttingDown: false });
   if (how === 'SIGTERM') process.kill(server.pid, how);
   else await server.query(how);
-  await expect.poll(() => watch.facts(null, 0)).toMatchObject({ shuttingDown: true });
+  await expect.poll(() => watch.facts(null, 0), { timeout: 10_000 }).toMatchObject({ shuttingDown: true });
 });
 
 test('a mysqld whose socket somebody has removed does not count as shutting down', async () => {

@@ -135,7 +135,9 @@ describe('on the statement-aware port', () => {
       );
       await root.query(`KILL QUERY ${id}`);
       await root.query(`KILL ${id}`);
-      await expect.poll(() => rows(root, `SELECT 1 FROM performance_schema.processlist WHERE ID = ${id}`)).toEqual([]);
+      await expect
+        .poll(() => rows(root, `SELECT 1 FROM performance_schema.processlist WHERE ID = ${id}`), { timeout: 1000 })
+        .toEqual([]);
     },
   );
 

@@ -94,7 +94,7 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     const [own] = await connection.query<RowDataPacket[]>('SELECT ROW_COUNT() AS n, LAST_INSERT_ID() AS id');
     expect(own[0]).toMatchObject({ n: 1 });
     await servers.replicate();
-    await expect.poll(() => who(connection)).toBe('slave');
+    await expect.poll(() => who(connection), { timeout: 1000 }).toBe('slave');
     for (const sql of [
       'SELECT FOUND_ROWS(), LAST_INSERT_ID()',
       'SET @n = FOUND_ROWS()',

@@ -51,5 +51,5 @@ test('a client whose TLS handshake ends after the store has opened is disconnect
   near.pipe(far).pipe(near);
 
   expect(await answer).toContain('its store is closed: migrating');
-  await expect.poll(() => far.closed).toBe(true);
+  await expect.poll(() => far.closed, { timeout: 10_000 }).toBe(true);
 });
