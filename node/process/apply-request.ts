@@ -1,6 +1,6 @@
 // `phxsql config apply` asks a running supervisor with a signal, and the supervisor answers in a file.
 
-import { readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { ENTRY, version } from '../entry.ts';
@@ -38,4 +38,18 @@ export function readApplyState(dataDir: string, supervisor: ProcessId): ApplySta
   } catch {
     return null;
   }
+}
+
+const restartFileOf = (dataDir: string): string => join(dataDir, 'run', 'restart-wanted');
+
+/** Makes the supervisor restart everything when it is next asked to apply the configuration. */
+export function requestFullRestart(dataDir: string): void {
+  writeFileSync(restartFileOf(dataDir), '');
+}
+
+/** Returns true once for each request. */
+export function takeRestartRequest(dataDir: string): boolean {
+  if (!existsSync(restartFileOf(dataDir))) return false;
+  rmSync(restartFileOf(dataDir));
+  return true;
 }

@@ -21,6 +21,7 @@ import {
   type ApplyOutcome,
   type RestartScope,
   readApplyState,
+  requestFullRestart,
 } from '../../../node/process/apply-request.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
 import type { Reply } from '../../../node/status/reply.ts';
@@ -45,7 +46,7 @@ import { report, say } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
 import { awaitPoolReload } from '../../warm/pool-reload.ts';
 import { isAtTerminal } from './long-statements.ts';
-import { keepsContainerAlive, requestFullRestart } from './restart-in-place.ts';
+import { keepsContainerAlive } from './restart-in-place.ts';
 import { makeWay, requireFreeWay } from './switchover.ts';
 
 // `phxsql node restart`: the rolling restart, which `phxsql config apply` also uses.

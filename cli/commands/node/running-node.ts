@@ -7,7 +7,12 @@ import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts'
 import { keepStartedFile } from '../../../node/config/started-file.ts';
 import { programArgs } from '../../../node/entry.ts';
 import { sampleOfViews } from '../../../node/monitor/cluster-sample.ts';
-import { APPLY_SIGNAL, type ApplyOutcome, writeApplyState } from '../../../node/process/apply-request.ts';
+import {
+  APPLY_SIGNAL,
+  type ApplyOutcome,
+  takeRestartRequest,
+  writeApplyState,
+} from '../../../node/process/apply-request.ts';
 import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/cpu/batch-scheduling.ts';
 import { Priorities } from '../../../node/process/cpu/cpu-priority.ts';
 import { watchPriorities } from '../../../node/process/cpu/priority-watch.ts';
@@ -28,7 +33,6 @@ import { rememberedTarget } from '../../../proxy/routing/remembered-target.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { endAllOf } from '../../local/manager.ts';
 import { checkSeries, checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
-import { takeRestartRequest } from './restart-in-place.ts';
 
 /**
  * The supervisor's process outlives every `config apply`. So that command needs nobody to start the node again, and in
