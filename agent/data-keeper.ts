@@ -1,6 +1,7 @@
 // Follows whether this node's data can apply the log, and holds the means to repair or replace it.
 
 import type { MonoMs } from '../base/brands.ts';
+import type { HistoryView } from '../proto/binlogsvr-types.ts';
 import { ApplierCrashes } from './applier/applier-crashes.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
 import { RelayLogWatch } from './applier/relay-log-watch.ts';
@@ -9,7 +10,7 @@ import { DamageWatch } from './health/damage-watch.ts';
 import { DamagedData } from './recovery/damaged-data.ts';
 import { DeclaredGtids } from './recovery/declared-gtids.ts';
 import type { Recloner } from './recovery/reclone.ts';
-import { becomeReplica } from './recovery/recovery.ts';
+import { becomeReplica, takeDown } from './recovery/recovery.ts';
 import { RepairOrders } from './repair-orders.ts';
 import type { AgentContext } from './shared/context.ts';
 import { NeedsRepairError } from './shared/errors.ts';
@@ -26,6 +27,8 @@ export class DataKeeper {
   readonly #context: AgentContext;
   readonly #declaredGtids: DeclaredGtids;
   #attachedAt: MonoMs;
+  /** The order to set the history aside that this agent has carried out, until the view no longer has it. */
+  #gaveUp: HistoryView['givesUp'] = '';
 
   constructor(context: AgentContext) {
     const { options, clock, log } = context;
@@ -45,8 +48,23 @@ export class DataKeeper {
     return this.#context.clock.now() - this.#attachedAt;
   }
 
+  get gaveUp(): HistoryView['givesUp'] {
+    const { view } = this.#context.views;
+    if (view !== null && view.history?.givesUp !== this.#gaveUp) this.#gaveUp = '';
+    return this.#gaveUp;
+  }
+
+  /** Stops mysqld, because an operator has chosen another history, and sets the data aside if that is meant. */
+  async giveUp(what: 'data' | 'store'): Promise<void> {
+    await takeDown(this.#context, 'an operator has chosen another history');
+    if (what === 'data') await this.recloner?.setHistoryAside(this.#context);
+    await this.#context.server.history.load();
+    this.#gaveUp = what;
+  }
+
   /** Reads what the last agent has noted. */
   async load(): Promise<void> {
+    await this.#context.server.history.load();
     await this.recloner?.load();
     await this.#context.server.skipped.load();
     await this.damageWatch.load();

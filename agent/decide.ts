@@ -91,6 +91,8 @@ export type Observation = Readonly<{
   repair: RepairOrder | null;
   /** It is time for an attempt to replace this replica's damaged data (recovery/damaged-data.ts). */
   replacesDamaged: boolean;
+  /** This agent has carried out the view's order to set the history aside. */
+  gaveUp?: boolean;
   /** It is undefined if this agent does not replace its node's data. */
   reclone: RecloneFacts | undefined;
   /**
@@ -146,6 +148,9 @@ export type Action =
   | Readonly<{ do: 'promote'; epoch: number; gtidSet: string }>
   /** Stop mysqld for good, because this node was removed from the cluster. */
   | Readonly<{ do: 'retire'; reason: string }>
+  /** Stop mysqld and leave its data alone, because the node is a copy or the data has another history. */
+  | Readonly<{ do: 'standStill'; reason: string }>
+  | Readonly<{ do: 'giveUpHistory'; what: 'data' | 'store' }>
   /** Close an epoch of this node, in which nobody will write. */
   | Readonly<{ do: 'release'; epoch: number; reason: string }>
   /** The adopted mysqld goes on as the master it still is. */
@@ -181,6 +186,8 @@ export const REMOVED = 'removed from the cluster';
 const SKIPPED = 'an operator has skipped a transaction';
 
 export function decide(o: Observation): Action {
+  const ofHistory = decideHistory(o);
+  if (ofHistory !== null) return ofHistory;
   if (o.view?.membership?.kind === 'removed' && !BUSY_ROLES.has(o.role)) {
     // Its mysqld no longer follows the log, so reads from it would be more and more stale.
     const ended = o.role === 'stopped' && o.mysqld.state === 'none';
@@ -209,6 +216,14 @@ export function decide(o: Observation): Action {
     default:
       return unreachable(o.role);
   }
+}
+
+/** Nothing else may touch data that is not known to belong to this log. */
+function decideHistory({ view, gaveUp, mysqld, role }: Observation): Action | null {
+  const { trouble = '', why = '', givesUp = '' } = view?.history ?? {};
+  if (givesUp !== '') return gaveUp ? wait('its history is being set aside') : { do: 'giveUpHistory', what: givesUp };
+  if (trouble !== 'copy' && trouble !== 'data') return null;
+  return mysqld.state === 'none' && role === 'recovering' ? wait(why) : { do: 'standStill', reason: why };
 }
 
 /** A removed node first leaves these roles in the normal way. */

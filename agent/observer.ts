@@ -83,6 +83,7 @@ export class Observer {
       replacesDamaged: data.damagedData.isDue,
       followerIsDue: follower.isDue,
       repair: data.orders?.newOrder(view) ?? null,
+      gaveUp: data.gaveUp !== '',
       reclone: data.recloner?.facts(now),
       trustedMs: mastership.trustedMs,
       attachedMs: data.attachedMs,

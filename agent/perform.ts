@@ -5,7 +5,7 @@ import { unreachable } from '../base/invariant.ts';
 import { type Action, NOT_RUNNING, type Observation } from './decide.ts';
 import type { AgentParts } from './parts.ts';
 import { areForeign } from './recovery/declared-gtids.ts';
-import { openForReads, recover, takeOffline } from './recovery/recovery.ts';
+import { openForReads, recover, takeDown, takeOffline } from './recovery/recovery.ts';
 import { closeReaders, demote } from './roles/demotion.ts';
 import { resumeEvents, stopEvents } from './roles/event-pause.ts';
 import { GivenUp, promote, resume } from './roles/promotion.ts';
@@ -51,6 +51,12 @@ export async function perform(
       await stopMysqld(context, 0);
       stepDown(parts);
       return context.become('stopped', action.reason);
+    case 'standStill':
+      stepDown(parts);
+      return await takeDown(context, action.reason);
+    case 'giveUpHistory':
+      stepDown(parts);
+      return await data.giveUp(action.what);
     case 'baseline':
       return logRefusal(
         log,

@@ -20,7 +20,7 @@ export class Reporter {
     const { context, state, mastership, candidacy, data, tasks, follower, slowdown } = this.#parts;
     const copyBase = data.recloner?.base ?? '';
     const { watch, clock } = context;
-    if (copyBase !== '') this.#reported.forget();
+    if (copyBase !== '' || data.gaveUp !== '') this.#reported.forget();
     const settings = context.options.settings?.();
     return composeReport(context, {
       reason: state.reason,
@@ -53,6 +53,8 @@ export class Reporter {
       applierError: data.applierStop.error,
       repairs: data.repair.request,
       skipped: context.server.skipped.gtids,
+      historyNote: context.server.history.text,
+      gaveUp: data.gaveUp,
       refusesWrites: mastership.refusesWrites,
       finishesPromotion: state.promotes && state.role === 'master',
       stopping: state.stopping,

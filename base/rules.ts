@@ -66,6 +66,7 @@ export const RULES = {
     "while the log is within its cap, it keeps whatever a member's MySQL does not hold durably",
   'purge-leaves-a-majority-of-copies':
     "even beyond its cap, the log keeps whatever a majority of the voters' MySQL servers do not yet hold durably",
+  'clone-is-no-copy-yet': 'the purge does not count a node that is being cloned as holding what its copy will have',
   'purge-keeps-unresolved-xa': 'the log is kept from the oldest prepared and unresolved XA transaction on',
   'purge-keeps-named-holds': 'while the log is within its cap, every node keeps whatever a named hold needs',
   // The lease.
@@ -144,6 +145,14 @@ export const RULES = {
   'extra-behind-barrier': 'a transaction in MySQL counts as missing from the log only after a read barrier',
   'suspect-is-elected-last': 'a node with suspect data leaves the election to the trusted nodes for 30 s',
   'suspect-must-be-named': 'a switchover goes to a node with suspect data only if an operator has named it',
+  'histories-do-not-mix': 'nodes compare their histories, and refuse each other if neither is a prefix of the other',
+  'other-history-is-kept': "the agent leaves data alone that has another history than its node's log",
+  'founding-needs-empty-data': 'a node whose data directory has been in a cluster helps to found no other',
+  'copy-stands-still': 'a node whose original still runs talks to no peer, and routes no client',
+  'only-a-member-is-believed': 'a node gives up its store only on the word of a member with the same history',
+  'errant-data-is-kept':
+    'no setting erases data with which a node has started, if it has transactions that the log lacks',
+  'returned-data-is-kept': 'a re-clone never takes a data directory that was moved back for its own unfinished copy',
   'unlogged-data-is-kept': 'only an operator replaces data that may hold unlogged writes, and it is always set aside',
   'unlogged-master-stays': 'a master that may hold unlogged writes switches over only if an operator insists',
   'donor-is-trusted': 'a re-clone copies a node with suspect data only if no trusted member could ever be its donor',

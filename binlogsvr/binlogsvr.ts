@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Server } from '@grpc/grpc-js';
 import { STORE_START_BYTES } from '../base/disk-budget.ts';
-import { PhxError } from '../base/errors.ts';
+import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
@@ -18,10 +18,11 @@ import type { Clients } from './drain/drainer.ts';
 import type { PurgePolicy } from './log/purge-policy.ts';
 import { NodeServices } from './node-services.ts';
 import { Peers } from './peers/peers.ts';
-import type { ReplicatedLog } from './replicated-log.ts';
-import type { StoreName } from './state/store-name.ts';
+import type { ReplicatedLog, ReplicatedLogOptions } from './replicated-log.ts';
+import { hasStore, type StoreName } from './state/store-name.ts';
 import type { PeerAddress } from './state/values.ts';
 import { releaseBallast } from './store/ballast.ts';
+import { deleteOlderForgotten, isGivenUp } from './store/directory.ts';
 import { SegmentLogStore } from './store/log-store.ts';
 import type { OpenReport } from './store/store-port.ts';
 
@@ -69,6 +70,8 @@ export type BinlogsvrOptions = Readonly<{
   repairsItself?: () => boolean;
   /** Voters that are permanently lost (force-quorum.ts). By default there are none. */
   lost?: readonly StoreName[];
+  /** What the data directory says, and how to look for an original. By default the node knows of neither. */
+  history?: Pick<ReplicatedLogOptions, 'dataNote' | 'hasEarlierData' | 'lookAt'>;
   /** Called when the store has failed. The process must then exit with a non-zero status, which is the default. */
   onFatal?: (error: unknown) => void;
 }>;
@@ -114,6 +117,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
         : { runs: { build: options.version ?? '', mysql: options.mysqlVersion } }),
       ...(options.purge === undefined ? {} : { purge: options.purge }),
       ...(options.lost === undefined ? {} : { lost: options.lost }),
+      ...options.history,
       freeBytes: () => freeDiskBytes(join(options.dataDir, 'store')),
       onFatal: options.onFatal ?? (() => process.exit(1)),
     },
@@ -128,6 +132,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     },
   );
   const replicatedLog = services.replicatedLog;
+  deleteOldStoresOnceMember(replicatedLog, options);
   peers.register(server);
   registerRpc(server, services, security, self.id, options.tools ?? null);
   const port = new RpcPort(server, security, log, (incoming) => peers.accept(incoming));
@@ -155,6 +160,17 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
       return closing;
     },
   };
+}
+
+/** A store that was set aside may have the last copy of a value, until the log has taken this one in its place. */
+function deleteOldStoresOnceMember(replicatedLog: ReplicatedLog, { dataDir, log }: BinlogsvrOptions): void {
+  const stop = replicatedLog.events.onChange(() => {
+    if (!hasStore(replicatedLog.state.members, replicatedLog.self)) return;
+    stop();
+    deleteOlderForgotten(join(dataDir, 'store')).catch((error: unknown) => {
+      log.warn('cannot delete the stores that were set aside earlier', { reason: reasonOf(error) });
+    });
+  });
 }
 
 function addressOf({ host, rpc, rw, ro, dump, mysql, http }: NodeAddress): PeerAddress {
@@ -192,10 +208,8 @@ async function openStore(
     if (!(error instanceof PhxError) || error.code !== 'AMNESIA') throw error;
     reason = error.message;
   }
-  log.event('store', 'THE STORE FORGOT WHAT IT VOTED FOR: it is set aside, and this node joins again as a learner', {
-    node: self.id,
-    reason,
-  });
+  const what = isGivenUp(storeOptions.dir) ? 'the store has another history' : 'THE STORE FORGOT WHAT IT VOTED FOR';
+  log.event('store', `${what}: it is set aside, and this node joins again as a learner`, { node: self.id, reason });
   await SegmentLogStore.forget(storeOptions, reason);
   return SegmentLogStore.open(storeOptions);
 }

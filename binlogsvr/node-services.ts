@@ -13,6 +13,7 @@ import type {
   MemberOutcome,
   NodeStatus,
   Outcome,
+  SetAsideRequest,
   SwitchoverOutcome,
   SyncStatus,
   View,
@@ -36,13 +37,14 @@ import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
 import { Switchover } from './election/switchover.ts';
+import { GivingUp } from './history/giving-up.ts';
 import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
 import { RecentDdl } from './recent-ddl.ts';
 import type { ReplicatedLogOptions } from './replicated-log.ts';
 import { ReplicatedLog } from './replicated-log.ts';
 import { logEvent } from './state/log-events.ts';
-import { memberStatus } from './state/membership.ts';
+import { memberAt, memberStatus } from './state/membership.ts';
 import { pauseAt } from './state/pause.ts';
 import type { ReplicatedState } from './state/state-types.ts';
 import { type StoreName, sameStore } from './state/store-name.ts';
@@ -95,6 +97,7 @@ export class NodeServices {
   readonly #switchover: Switchover;
   readonly #damage: DamageKeeper;
   readonly #fullDisks: FullDisks;
+  readonly #givingUp: GivingUp;
   readonly #candidates: Candidates;
   readonly #preparedXa: PreparedXaWatch;
   readonly #reportListeners = new Set<(report: AgentReport) => void>();
@@ -206,6 +209,12 @@ export class NodeServices {
       peers: () => replicatedLog.membership.connected.filter(({ runs }) => runs?.mysql).map(({ node }) => node),
       switchover: (timeoutMs) => this.switchover(0, timeoutMs),
     });
+    this.#givingUp = new GivingUp({
+      log,
+      hasMysql: () =>
+        this.#report !== null || (options.runs?.mysql !== '' && memberAt(state(), self)?.kind !== 'witness'),
+      changed: () => this.feed.touch(),
+    });
     this.feed = new ViewFeed(clock, () => this.view());
     let writtenEpoch = 0;
     replicatedLog.onApplied((applied, state) => {
@@ -270,6 +279,7 @@ export class NodeServices {
           replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
       trust,
+      history: { ...replicatedLog.history.view(), givesUp: this.#givingUp.what },
       spreadMark: this.check.spreadMark,
       fullDisks: this.#fullDisks.blocking,
       repair: this.check.order,
@@ -280,6 +290,16 @@ export class NodeServices {
       pause: pauseAt(replicatedLog.state, this.#clock.wall()),
       nowMs: this.#clock.now(),
     });
+  }
+
+  /** Takes the operator's choice of a history. `dropStore` is that of GivingUp. @throws PhxError MEMBER_REFUSED */
+  async setAside(request: SetAsideRequest, dropStore: () => void): Promise<void> {
+    const { self, history, removal } = this.replicatedLog;
+    if (request.storeId !== self.storeId)
+      throw new PhxError('MEMBER_REFUSED', `node ${self.node} has another store now`);
+    if (request.data || request.store) return this.#givingUp.begin(request, dropStore);
+    removal.forgetReport();
+    await history.forgetOthers();
   }
 
   /** Returns the reason why these voters may not be declared permanently lost, or '' if they may. */
@@ -347,6 +367,7 @@ export class NodeServices {
       members: this.replicatedLog.state.members.map(memberStatus),
       configVersion: this.replicatedLog.state.configVersion,
       wantedVoters: this.replicatedLog.state.wantedVoters,
+      lastCommitAt: this.replicatedLog.state.lastCommitAt,
       settings: this.replicatedLog.state.settings,
       turns: this.#received?.turns ?? [],
       peers: this.replicatedLog.peers(),
@@ -450,6 +471,8 @@ export class NodeServices {
   #takeReport(report: AgentReport): void {
     // This comes first, so that an unreadable report is rejected and does not look like an idle replica.
     this.#progress.reported(report);
+    this.replicatedLog.history.noted(report.historyNote ?? '');
+    this.#givingUp.reported(report);
     const hasNews = report !== this.agentReport;
     this.#report = { report, atMs: this.#clock.now() };
     this.repairedTables.reported(report);

@@ -10,6 +10,8 @@ import { CommitNotices, NOTICE_WAIT_MS } from './commit-notices.ts';
 import { Conditions } from './conditions.ts';
 import { Campaigner } from './election/campaigner.ts';
 import { Leases } from './election/leases.ts';
+import type { LookAt } from './history/copy-check.ts';
+import { HistoryGuard, type LoadedHistory } from './history/history-guard.ts';
 import { AppliedLog, type LogEntry, type LogFile } from './log/applied-log.ts';
 import { LogRetention, type RetentionOptions } from './log/log-retention.ts';
 import type { Judged, LogSource } from './log/log-source.ts';
@@ -26,7 +28,7 @@ import { PaxosNode } from './paxos/node.ts';
 import { RivalWait } from './paxos/rival-wait.ts';
 import { CHOSEN_BALLOT, type Chosen, type Effects, type Envelope, type Input } from './paxos/types.ts';
 import { PeerRegistry } from './peers/peer-registry.ts';
-import type { PeerHandler, PeerHello, PeerMessage, PeerTransport, Software } from './peers/peer-transport.ts';
+import type { PeerHandler, PeerHello, PeerMessage, PeerTransport, Refusal, Software } from './peers/peer-transport.ts';
 import { PeerWatermarks } from './peers/peer-watermarks.ts';
 import { Removal } from './peers/removal.ts';
 import { RepeatFilter } from './peers/repeat-filter.ts';
@@ -36,7 +38,7 @@ import { ReadBarriers } from './read-barriers.ts';
 import { LOG_VERSION } from './state/log-version.ts';
 import { apply } from './state/state-machine.ts';
 import type { Applied, ReplicatedState } from './state/state-types.ts';
-import type { StoreName } from './state/store-name.ts';
+import { hasStore, type StoreName } from './state/store-name.ts';
 import { changesMembers, changesVoters, decodeValue, encodeValue, isAppend } from './state/value-codec.ts';
 import type { LogValue, Member, PeerAddress } from './state/values.ts';
 import type { LogStore, OpenReport } from './store/store-port.ts';
@@ -65,6 +67,12 @@ export type ReplicatedLogOptions = RetentionOptions &
      * own. By default it does not wait.
      */
     listenMs?: number;
+    /** The note in the data directory (base/history/data-note.ts). By default there is none. */
+    dataNote?: string;
+    /** True if the data directory holds the data of an earlier cluster, so that this node must not found a new one. */
+    hasEarlierData?: boolean;
+    /** Without this, a node that has moved does not look for its original. */
+    lookAt?: LookAt;
     /** The software versions that this node reports to its peers. */
     runs?: Software;
     /** Voters that an operator has declared permanently lost (force-quorum.ts). Their votes are not waited for. */
@@ -132,6 +140,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #core: PaxosNode;
   readonly #voting: Voting;
   readonly watermarks: PeerWatermarks;
+  readonly history: HistoryGuard;
   readonly removal = new Removal(this);
   readonly #writer: StoreWriter;
   readonly #saver: StateSaver;
@@ -166,6 +175,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     voting: Voting,
     watermarks: PeerWatermarks,
     state: ReplicatedState,
+    history: LoadedHistory,
   ) {
     const { self, store, report, clock, log, random, lease, transport, meters } = options;
     this.#options = options;
@@ -198,6 +208,23 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       return queryId;
     };
     this.#roundTrips = new RoundTrips({ clock, ask, chosenUpTo: () => this.#core.chosenUpTo });
+    this.history = new HistoryGuard(options, history, {
+      self: this.self,
+      state: () => this.#state,
+      founders: () => (voting.founding.founded ? voting.founders : []),
+      hellos: () => this.#peers.hellos,
+      connected: (node) => this.#peers.helloOf(node),
+      ask,
+      roundTripMs: (node) => this.#roundTrips.longestMs([node]),
+      quorum: () => this.quorum,
+      announce: () => transport.announce(),
+      disconnect: () => {
+        void transport.close();
+        for (const node of this.#peers.up) this.onPeerDown(node);
+      },
+      changed: () => this.events.changed(),
+      failed: (error) => this.#fatal(error),
+    });
     this.#notices = new CommitNotices((to, message) => this.#repeats.send(to, message), clock, noticeWaitMs);
     this.#outbox = new Outbox(this.#repeats, store, this.#leases, this.#notices, voting);
     this.#core = new PaxosNode({
@@ -288,6 +315,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       hello: () => this.hello(),
       addresses: options.addresses ?? new Map(),
       lost: options.lost ?? [],
+      history: this.history,
       lead: (timeoutMs) => this.lead(timeoutMs),
       chosenUpTo: () => this.#core.chosenUpTo,
       inFlight: () => this.#core.inFlight,
@@ -308,8 +336,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const self = { node: options.self, storeId: report.identity.storeId };
     const voting = await Voting.load({ ...options, self }, state);
     const watermarks = await PeerWatermarks.load(store, 1 + options.random.below(2 ** 31), options.pace);
-    const replicatedLog = new ReplicatedLog(options, voting, watermarks, state);
-    options.transport.start(replicatedLog);
+    const history = await HistoryGuard.load(options, state);
+    const replicatedLog = new ReplicatedLog(options, voting, watermarks, state, history);
+    if (!replicatedLog.history.isCopy) options.transport.start(replicatedLog);
     options.transport.roster(state);
     replicatedLog.#start();
     return replicatedLog;
@@ -356,7 +385,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   /** True if enough voters, counting this node, are connected with their registered stores for a value to be chosen. */
   get quorum(): boolean {
-    return this.#voting.isQuorum((node) => this.#peers.storeOf(node));
+    return !this.history.isCopy && this.#voting.isQuorum((node) => this.#peers.storeOf(node));
   }
 
   /** The time, by this node's clock, until the lease of the open epoch may be taken over. */
@@ -411,8 +440,10 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   /** Resolves when everything chosen anywhere before the call is applied here. @throws PhxError NO_QUORUM, TIMEOUT */
-  barrier(timeoutMs: number): Promise<void> {
-    return this.#barriers.pass(timeoutMs);
+  async barrier(timeoutMs: number): Promise<void> {
+    const { note } = this.history.data;
+    await this.#barriers.pass(timeoutMs);
+    this.history.data.caughtUp(this.#state, note);
   }
 
   readLog(from: InstanceId, maxBytes: number): Promise<readonly LogEntry[]> {
@@ -485,15 +516,33 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       ...(runs === undefined ? {} : { runs }),
       ...(address === undefined ? {} : { address }),
       ...this.#voting.joins(this.#state),
+      ...this.history.hello,
     };
   }
 
   admit(hello: PeerHello, isStranger = false): string | null {
+    const otherHistory = this.history.objection(hello);
+    if (otherHistory !== null && !this.removal.of(hello)) return otherHistory;
     return this.#voting.objection(hello, this.#state, isStranger) ?? this.watermarks.check(hello);
+  }
+
+  refusalOf(hello: PeerHello): Refusal {
+    const twin = this.history.twins.isTwin(hello);
+    // A second process may yet turn out to be a copy, which must not replace its store and return as the node.
+    const isSecond = (this.#peers.helloOf(hello.node)?.incarnation ?? hello.incarnation) !== hello.incarnation;
+    return { seen: isSecond ? null : this.watermarks.wentBack(hello), removed: this.removal.of(hello), twin };
+  }
+
+  onRefused(by: PeerHello, refusal: Refusal): void {
+    const { seen, removed } = this.history.refusedBy(by, refusal);
+    if (seen !== null) this.watermarks.refused(by.node, seen);
+    if (removed) this.removal.told(by.node);
   }
 
   onPeerUp(hello: PeerHello): void {
     if (this.#stopped) return;
+    // A node that is still fetching the log accepts every store, so its word counts only once it is a member.
+    if (hasStore(hello.members ?? [], hello)) this.removal.forgetReport(hello.node);
     this.#recordHello(hello);
     this.#repeats.peerUp(hello.node);
     this.#roundTrips.peerUp(hello.node);
@@ -516,7 +565,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   onMessage(from: NodeId, storeId: string, message: PeerMessage): void {
-    if (this.#stopped) return;
+    if (this.#stopped || !this.history.listensTo(from)) return;
     const voter = this.#voting.isVoter(from, storeId);
     if ('chosenUpTo' in message && message.kind !== 'accept') this.#peers.heard(from, storeId, message.chosenUpTo);
     if ('leaseAge' in message) this.#leases.told(message.leaseAge);
@@ -529,6 +578,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       }
       case 'answer':
         this.#repeats.answered(from, message.id);
+        this.history.twins.answered(from, message.id);
         this.#roundTrips.answered(from, message.id);
         if (voter) this.#barriers.answer(message.id, from, message.highestAccepted);
         this.#conditions.poke(this.#options.clock.now());
@@ -612,6 +662,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const judged = { state, accepted: applied.accepted };
     this.#applied.push({ instance, ballot: CHOSEN_BALLOT, value: bytes }, value, judged, now);
     this.#saver.applied(state, bytes.length, now);
+    this.history.applied(state);
     this.events.applied(applied, state);
     this.#proposals.applied(bytes, applied, now);
     if (!changesMembers(bytes)) return;
@@ -626,6 +677,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#applied.restart(state.appliedIndex);
     this.#proposals.skipped(state.appliedIndex);
     this.#saver.installed(state);
+    this.history.applied(state);
     this.events.installed(state);
     this.#voting.installed(state);
     this.#options.transport.roster(state);
@@ -674,6 +726,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#step({ kind: 'tick', now });
     this.#proposals.expire(now);
     this.#voting.tick(now);
+    this.history.tick(now);
     this.#saver.tick(now);
     this.#barriers.tick(now);
     this.#roundTrips.tick(now);

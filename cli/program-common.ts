@@ -10,7 +10,7 @@ const CHANGING: ReadonlySet<string> = new Set([
   ...['config apply', 'config set', 'config unset', 'log level', 'ca rotate', 'secret rotate'],
   ...['account admin set', 'account admin restore', 'account wildcards enable', 'account replica set'],
   ...['account cdc add', 'account cdc remove', 'account cdc hold', 'account cdc release'],
-  ...['import', 'scheduler resume', 'backup prune', 'disk free', 'disk drop', 'disk truncate'],
+  ...['keep-history', 'import', 'scheduler resume', 'backup prune', 'disk free', 'disk drop', 'disk truncate'],
 ]);
 
 const SWITCHING: ReadonlySet<string> = new Set([
@@ -48,9 +48,10 @@ export async function noteIfChanging(command: Command): Promise<void> {
   const name = nameOf(command);
   // `phxsql node` takes the --config of its subcommands.
   const flags = command.optsWithGlobals<
-    Where & Readonly<{ dryRun?: true; into?: string; othersAreLostForEver?: true }>
+    Where & Readonly<{ dryRun?: true; into?: string; othersAreLostForEver?: true; yes?: true }>
   >();
   if (name === 'force-quorum' && !flags.othersAreLostForEver) return;
+  if (name === 'keep-history' && !flags.yes) return;
   // Without --into, a restore makes a new cluster.
   if (flags.dryRun || !(CHANGING.has(name) || (name === 'restore' && flags.into !== undefined))) return;
   await (await import('./command-note.ts')).noteCommand(name, command.args, flags);

@@ -100,6 +100,14 @@ export interface SkippedNote {
   save(gtids: string): Promise<void>;
 }
 
+/** The note that says from which history the data comes (base/history/data-note.ts). It is '' if there is none. */
+export interface HistoryNote {
+  /** As last loaded or saved. */
+  readonly text: string;
+  load(): Promise<string>;
+  save(text: string): Promise<void>;
+}
+
 /** The durable note of a commit that a crashed master's redo log holds (recovery/unlisted-commits.ts). */
 export interface LastCommitNote {
   /** Reads the redo log and notes the last commit of this server or of `otherUuids`. mysqld must be dead. */
@@ -198,6 +206,7 @@ export interface MysqldServer {
 
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedNote;
+  readonly history: HistoryNote;
   readonly damage: DamageNotes;
 
   readonly unlogged: UnloggedNotes;

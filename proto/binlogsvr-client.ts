@@ -30,6 +30,7 @@ import type {
   Outcome,
   PauseRequest,
   RecentDdlReply,
+  SetAsideRequest,
   SnapshotHoldRequest,
   SwitchoverOutcome,
   TailReply,
@@ -187,6 +188,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome> {
     return this.#call(this.#admin, 'finalizeUpgrade', {}, timeoutMs);
+  }
+
+  async setAside(request: SetAsideRequest, timeoutMs: number): Promise<void> {
+    await this.#call(this.#admin, 'setAside', request, timeoutMs);
   }
 
   async forceQuorum(

@@ -4,6 +4,7 @@ import type { Damage } from '../base/check/damage.ts';
 import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
 import type { DiskUse, Room } from '../base/disk-budget.ts';
+import type { Lineage, Mark } from '../base/history/lineage.ts';
 import type { TransactionState } from '../base/messages/drain.ts';
 import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import type { NodePorts } from '../base/topology.ts';
@@ -127,6 +128,8 @@ export type AgentReport = Message<
   | 'damageKept'
   | 'refusesWrites'
   | 'finishesPromotion'
+  | 'historyNote'
+  | 'gaveUp'
   | 'dataBytes',
   {
     room?: Room | '';
@@ -176,6 +179,19 @@ export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 
 export type Staleness = Message<Wire.Staleness>;
 
+export type OtherHistory = Message<Wire.OtherHistory>;
+export type HistoryView = Message<
+  Wire.HistoryView,
+  never,
+  {
+    marks: readonly Mark[];
+    awaits: Lineage | null;
+    trouble: '' | 'copy' | 'data' | 'minority';
+    givesUp: '' | 'data' | 'store';
+  }
+>;
+export type SetAsideRequest = Message<Wire.SetAsideRequest>;
+
 export type View = Message<
   Omit<Wire.View, 'progress'>,
   | 'configVersion'
@@ -192,6 +208,7 @@ export type View = Message<
   {
     membership?: MembershipView | null;
     trust?: Trust | null;
+    history?: HistoryView | null;
     staleness?: Staleness | null;
     members?: readonly MemberStatus[];
     agent: AgentReport | null;
@@ -246,7 +263,14 @@ export type DropTablesRequest = Message<Wire.DropTablesRequest>;
 
 export type NodeStatus = Message<
   Wire.NodeStatus,
-  'configVersion' | 'badValues' | 'wallMs' | 'configChecksum' | 'preparedXaMore' | 'backupJson' | 'wantedVoters',
+  | 'configVersion'
+  | 'badValues'
+  | 'wallMs'
+  | 'configChecksum'
+  | 'preparedXaMore'
+  | 'backupJson'
+  | 'wantedVoters'
+  | 'lastCommitAt',
   {
     view: View;
     members?: readonly MemberStatus[];
@@ -319,6 +343,8 @@ export interface NodeToolClient {
   noteCommand(note: CommandNote, timeoutMs: number): Promise<void>;
   /** Writes a result of phxsql verify to the node's journal. */
   noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void>;
+  /** Returns when the node has taken the order. Its status shows the rest. @throws PhxError MEMBER_REFUSED */
+  setAside(request: SetAsideRequest, timeoutMs: number): Promise<void>;
   /** Makes this node stop counting the permanently lost stores. Returns the reason for a refusal, or '' on success. */
   forceQuorum(
     lost: readonly Readonly<{ node: number; storeId: string }>[],

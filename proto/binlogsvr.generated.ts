@@ -155,6 +155,14 @@ export interface AgentReport {
    * True until the last step of a promotion has ended. Writes are accepted before that.
    */
   'finishesPromotion': (boolean);
+  /**
+   * The note in the data directory (base/history/data-note.ts), or '' if there is none.
+   */
+  'historyNote': (string);
+  /**
+   * The HistoryView.gives_up that the agent has carried out, or ''.
+   */
+  'gaveUp': (string);
 }
 
 export interface Answer {
@@ -492,6 +500,40 @@ export interface ForgottenXaRequest {
   'gtidExecuted': (string);
 }
 
+export interface HistoryMark {
+  'instance': (number);
+  'digest': (number);
+}
+
+export interface HistoryView {
+  'id': (string);
+  'since': (number);
+  'marks': (HistoryMark)[];
+  'storeId': (string);
+  /**
+   * The history of the node's data, while its log is behind that.
+   */
+  'awaits': (Lineage | null);
+  /**
+   * 'copy': its original still runs. 'data': its data has another history than its log. 'minority': it has no majority,
+   * and nodes with another history run. It is '' otherwise, and so is `why`.
+   */
+  'trouble': (string);
+  'why': (string);
+  /**
+   * The note that the agent should keep with data that follows this log, or '' if the present one must stay.
+   */
+  'note': (string);
+  /**
+   * The other histories that this node has met since an operator last chose one.
+   */
+  'others': (OtherHistory)[];
+  /**
+   * 'data' or 'store' while the node sets its history aside (binlogsvr/history/giving-up.ts), and '' otherwise.
+   */
+  'givesUp': (string);
+}
+
 export interface HoldLogRequest {
   'name': (string);
   'gtidSet': (string);
@@ -547,6 +589,13 @@ export interface LeaseReply {
 
 export interface LeaseRequest {
   'proxiesOf': (number);
+}
+
+export interface Lineage {
+  'id': (string);
+  'since': (number);
+  'marks': (HistoryMark)[];
+  'index': (number);
 }
 
 export interface LogHold {
@@ -793,6 +842,10 @@ export interface NodeStatus {
    * Older builds omit this.
    */
   'space': (DiskReport | null);
+  /**
+   * The Unix time in seconds of the log's newest transaction, or 0 if that is not known.
+   */
+  'lastCommitAt': (number);
 }
 
 export interface NoteVerifyReply {
@@ -801,6 +854,14 @@ export interface NoteVerifyReply {
 export interface NoteVerifyRequest {
   'text': (string);
   'factsJson': (string);
+}
+
+export interface OtherHistory {
+  'node': (number);
+  'storeId': (string);
+  'id': (string);
+  'transactions': (number);
+  'lastCommitAt': (number);
 }
 
 export interface Outcome {
@@ -1024,6 +1085,15 @@ export interface SessionStatesReply {
 
 export interface SessionStatesRequest {
   'ids': (number)[];
+}
+
+export interface SetAsideReply {
+}
+
+export interface SetAsideRequest {
+  'storeId': (string);
+  'data': (boolean);
+  'store': (boolean);
 }
 
 export interface SettingFailure {
@@ -1394,6 +1464,10 @@ export interface View {
    * Only the master has this. It should refuse writes, because the disks of these nodes are nearly full.
    */
   'fullDisks': (number)[];
+  /**
+   * Older builds omit this.
+   */
+  'history': (HistoryView | null);
 }
 
 export interface Xa {

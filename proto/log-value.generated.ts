@@ -68,6 +68,10 @@ export interface Item {
   'body'?: "file"|"part";
 }
 
+export interface MarkHistory {
+  'nonce': (number);
+}
+
 export interface Member {
   'node': (number);
   'storeId': (string);
@@ -233,5 +237,9 @@ export interface Value {
    * It needs log version 3.
    */
   'setWantedVoters'?: (SetWantedVoters | null);
-  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters";
+  /**
+   * It needs log version 4.
+   */
+  'markHistory'?: (MarkHistory | null);
+  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters"|"markHistory";
 }

@@ -40,6 +40,11 @@ export interface Entry {
   'value': (Uint8Array);
 }
 
+export interface Extent {
+  'transactions': (number);
+  'lastCommitAt': (number);
+}
+
 export interface Founder {
   'node': (number);
   'storeId': (string);
@@ -130,6 +135,19 @@ export interface Hello {
    * The sender's address in its own configuration. Older builds omit it.
    */
   'address': (Address | null);
+  /**
+   * The history of the sender's log, and that of its data while the log is behind it. Older builds omit these four.
+   */
+  'lineages': (Lineage)[];
+  'extent': (Extent | null);
+  /**
+   * With `refused`: another process of the receiver's node is connected, and still answers.
+   */
+  'twin': (boolean);
+  /**
+   * The sender runs at another address than its log has for it, so it may be a copy.
+   */
+  'hasMoved': (boolean);
 }
 
 export interface HoldNeed {
@@ -160,6 +178,18 @@ export interface LeaseAge {
 export interface Life {
   'incarnation': (number);
   'firstSeq': (number);
+}
+
+export interface Lineage {
+  'id': (string);
+  'since': (number);
+  'marks': (Mark)[];
+  'index': (number);
+}
+
+export interface Mark {
+  'instance': (number);
+  'digest': (number);
 }
 
 export interface Message {
@@ -206,6 +236,7 @@ export interface Needs {
   'incarnation': (number);
   'serial': (number);
   'holds': (HoldNeed)[];
+  'lacksData': (boolean);
 }
 
 export interface Prepare {

@@ -27,6 +27,7 @@ import { readBinlogFile, readBinlogIndex } from '../../mysqld/host/binlog-files.
 import { BinlogGuard } from '../../mysqld/host/binlog-guard.ts';
 import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
 import { deleteMysqldFilesIfFull } from '../../mysqld/host/dispensable-files.ts';
+import { HistoryFile } from '../../mysqld/host/history-file.ts';
 import { writeMessagesFolder } from '../../mysqld/host/messages-folder.ts';
 import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
@@ -98,6 +99,7 @@ export class LocalMysqld implements MysqldServer {
   readonly relayLog: MysqldServer['relayLog'];
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedFile;
+  readonly history: HistoryFile;
   readonly damage: DamageFile;
   readonly startup: LocalStartup;
   readonly standby: StandbyHost;
@@ -148,6 +150,7 @@ export class LocalMysqld implements MysqldServer {
     this.relayLog = relayLogFiles(paths);
     this.lastCommit = lastCommitNote(paths);
     this.skipped = new SkippedFile(paths.skipped);
+    this.history = new HistoryFile(paths.history);
     this.damage = new DamageFile(paths, log);
     this.unlogged = unloggedNotes(paths);
     this.checkedVersion = checkedVersion(paths, options.mysqlInstall.version);

@@ -6,7 +6,13 @@ import { reasonOf } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { barredDonors, chooseDonor, type DonorChoice, type DonorTerms } from '../../mysqld/clone/clone-donor.ts';
+import {
+  barredDonors,
+  chooseDonor,
+  type DonorChoice,
+  type DonorTerms,
+  withoutOtherHistory,
+} from '../../mysqld/clone/clone-donor.ts';
 import type { CloneHost, RecloneOptions } from '../../mysqld/clone/clone-host.ts';
 import {
   dispose,
@@ -22,6 +28,7 @@ import { NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
 import { isSameFailure, type RecloneCause, type RecloneNeed } from '../shared/reclone-cause.ts';
 import { cloneWhenFree } from './clone-run.ts';
 import { killAndReap } from './kill-and-reap.ts';
+import { requireOwnHistory } from './own-history.ts';
 import { judgeStart, type NextStep, nextStep, type RecloneState, type Setback, stateOf } from './reclone-state.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
@@ -41,6 +48,9 @@ const GAVE_UP: Setback = {
   kind: 'gaveUp',
   text: 'a fresh copy fails in the same way, so the node has stopped cloning: remove the cause and restart the node',
 };
+
+/** With these causes, the data has transactions that the log lacks, or cannot be compared with the log. */
+const NOT_IN_LOG: ReadonlySet<RecloneCause['kind']> = new Set(['errant', 'foreignData']);
 
 const STATEMENT_MS_MAX = 5_000;
 const USER_SCHEMAS = `SELECT COUNT(*) AS \`schemas\` FROM information_schema.schemata
@@ -71,6 +81,8 @@ export class Recloner {
   #replay: ReplayOrClone | null = null;
   #replayPollDue = 0;
   #hasReplayed = false;
+  /** This agent has seen the data in agreement with the log. */
+  #hasFollowedLog = false;
   #cloneIsFaster: string | null = null;
   /** The size of the master's data when a donor was last chosen, or 0. */
   #copyBytes = 0;
@@ -177,6 +189,7 @@ export class Recloner {
 
   /** Called when the node is a replica again. It checks the copy and removes the journal. */
   async settled(context: AgentContext): Promise<void> {
+    this.#hasFollowedLog = true;
     this.#starts = 0;
     this.#kept = null;
     this.#waitsFor = '';
@@ -224,8 +237,9 @@ export class Recloner {
     this.#replayPollDue = Number.POSITIVE_INFINITY;
     this.#host
       .poll()
-      .then((polled) => {
+      .then((answers) => {
         if (watch.probe === null || replay !== this.#replay) return;
+        const polled = answers.map((each) => withoutOtherHistory(each, views.lastView));
         const verdict = replay.judge(clock.now(), watch.probe.gtidExecuted, polled);
         if (verdict === 'done') this.#replay = null;
         const question = { polled, mysqlVersion: this.mysqlVersion, holdsData: true, failures: this.#failures };
@@ -324,7 +338,10 @@ export class Recloner {
     // While only the master can be the donor, the cluster has no replica and needs this one, whatever it costs.
     if (donor?.master === false) this.#refuseEndlessCopies(clock.now(), { cause, reason });
     const facts = await this.#host.measure();
-    const disposal = dispose(kind, isMarked ? 'keep' : divergedData, facts, this.#copyBytes);
+    // Transactions that the log lacks were never acknowledged, unless disks were exchanged while the node was stopped.
+    const isUnproven = NOT_IN_LOG.has(cause.kind) && !this.#hasFollowedLog;
+    const mayBeLastCopy = isMarked || (isUnproven && ruleHolds('errant-data-is-kept'));
+    const disposal = dispose(kind, mayBeLastCopy ? 'keep' : divergedData, facts, this.#copyBytes);
     if (disposal.do === 'refuse') throw refused(reason, disposal.reason);
     const aside = disposal.do === 'set-aside' ? `set-aside-${stamp(clock.wall())}` : null;
     if (cause.kind === 'errant' && aside !== null) await server.unlogged.noteErrant(cause.gtids);
@@ -405,15 +422,37 @@ export class Recloner {
         throw error;
       }
       context.say('erasing the old data');
-      // Write the journal first, because mysqld might start with half-erased data.
+      // The journal comes first, so that a restarted node does not begin again with an empty data directory.
       await this.#write({ ...journal, step: 'clone' });
       await this.#host.erase();
-      return;
+    } else {
+      context.say(`moving the old data aside: ${journal.aside}`);
+      await this.#host.setAside(journal.aside, journal.reason, journal.isDisposable === true);
+      await this.#eraseOwnCopy(context); // This removes the truncation plan of the old data.
+      await this.#write({ ...journal, step: 'clone' });
     }
-    context.say(`moving the old data aside: ${journal.aside}`);
-    await this.#host.setAside(journal.aside, journal.reason, journal.isDisposable === true);
-    await this.#host.erase(); // This removes the truncation plan of the old data.
-    await this.#write({ ...journal, step: 'clone' });
+    await context.server.history.load();
+  }
+
+  /** Erases what this re-clone has put into the data directory. Other data ends the re-clone. @throws RetryLaterError */
+  async #eraseOwnCopy(context: AgentContext): Promise<void> {
+    if (!(await this.#host.holdsReturnedData()) || !ruleHolds('returned-data-is-kept')) return await this.#host.erase();
+    await this.#withdraw();
+    this.#hasFollowedLog = false;
+    const text = 'the re-clone was called off, because somebody has put other data into the data directory';
+    context.log.event('reprovision', text, {});
+    throw new RetryLaterError(text);
+  }
+
+  /** Moves the data aside, which needs no donor because nothing is deleted. The node then starts like a new one. */
+  async setHistoryAside({ clock, log, server }: AgentContext): Promise<void> {
+    const aside = `set-aside-${stamp(clock.wall())}`;
+    await this.#host.setAside(aside, 'an operator has chosen another history (phxsql keep-history)', false);
+    await this.#host.erase();
+    await this.#withdraw();
+    await server.skipped.load();
+    this.#hasReplayed = false;
+    log.event('reprovision', 'the data of the other history was set aside', { aside });
   }
 
   /** Cancels a re-clone that has changed nothing yet. */
@@ -439,7 +478,8 @@ export class Recloner {
     if (!GtidSet.parse(view.purged ?? '').isSubsetOf(GtidSet.parse(donor.gtidExecuted))) {
       throw new RetryLaterError(`node ${donor.node} lacks transactions that the log has purged meanwhile`);
     }
-    await this.#host.erase();
+    await this.#eraseOwnCopy(context);
+    await server.history.load();
     await server.ensureDatadir(() => context.say(`initializing a new data directory; ${what}`));
     const mysqld = await startMysqld(context);
     log.event('reprovision', 'cloning', { donor: donor.node, attempt: attempts, base: donor.gtidExecuted });
@@ -504,7 +544,8 @@ export class Recloner {
     } catch (error) {
       return { donor: null, refusal: `no majority answers (${reasonOf(error)})`, soleWith: 0 };
     }
-    const polled = await this.#host.poll();
+    requireOwnHistory(view);
+    const polled = (await this.#host.poll()).map((each) => withoutOtherHistory(each, view));
     this.#copyBytes = polled.find(({ node }) => node === view.master)?.answer?.agent?.dataBytes ?? 0;
     return chooseDonor({
       polled,

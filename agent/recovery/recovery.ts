@@ -18,6 +18,7 @@ import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../shared/
 import { recoverDeletedBinlog } from './deleted-binlog.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import { startOptions } from './logging-replica.ts';
+import { readHistoryNote, requireOwnHistory } from './own-history.ts';
 import { closePrefixHoles } from './prefix-holes.ts';
 import { followSkips } from './skips.ts';
 import { withOrigins } from './source-tail.ts';
@@ -78,6 +79,7 @@ export async function recover(
   if (logsReplicated) timeline.next.mark(isStandby(context) ? 'restarts to follow' : 'restarts for XA');
   if (suspects) await nameWaiters(context);
   await takeDown(context, reason);
+  await readHistoryNote(context);
   await server.ensureDatadir(() => context.say('initializing a new data directory'));
   await noteLastCommit(context);
   await server.relayLog.inspect();
@@ -200,12 +202,14 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
     view = await options.client.barrier(BARRIER_MS_MAX);
     views.accept(view, askedAt);
     requireLog(view);
+    requireOwnHistory(view);
     if (!view.open || view.master !== options.self.id) return view.appliedIndex;
     const outcome = await options.client.fence(view.epoch, true, FENCE_MS_MAX);
     // If the epoch was closed in another way, the next barrier shows that.
     if (outcome.accepted) return Math.max(view.appliedIndex, outcome.instance);
     throw new RetryLaterError(`${what}; stepping down as master: ${outcome.reason}`);
   } catch (error) {
+    if (error instanceof PhxError && views.view !== null) requireLog(views.view);
     if (error instanceof PhxError) throw new RetryLaterError(`${what}; waiting for a majority: ${error.message}`);
     throw error;
   }
@@ -295,12 +299,14 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
     try {
       view = await options.client.barrier(BARRIER_MS_MAX);
     } catch (error) {
+      requireLog(view);
       throw new RetryLaterError(
         `mysqld has executed ${extra}, which is not in this node's log; waiting for a majority: ${reasonOf(error)}`,
       );
     }
     ({ relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view)));
   }
+  requireOwnHistory(view);
   if (relation === 'extra') {
     requireLog(view);
     throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, {

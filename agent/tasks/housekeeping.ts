@@ -10,6 +10,7 @@ import { CertificateReload, PasswordRotation } from './credentials.ts';
 import { BinlogPurger, RoomWatch } from './disk-keeper.ts';
 import { EventKeeper } from './event-keeper.ts';
 import { ExecutedNote } from './executed-note.ts';
+import { HistoryNoteKeeper } from './history-note.ts';
 import { ObjectCheck } from './object-check.ts';
 import { PrivilegeGuard } from './privilege-guard.ts';
 import { MasterDdlWatch, StageConsumer } from './running-ddl.ts';
@@ -46,6 +47,7 @@ export class Housekeeping {
     this.#room = new RoomWatch(context);
     this.#duties = [
       { name: 'disk_space', task: this.#room, hasOwnConnection: true },
+      { name: 'history_note', task: new HistoryNoteKeeper(context), hasOwnConnection: true },
       // It comes first, because the next task is always due while its queries are slow.
       { name: 'applier_waits', task: this.waits },
       { name: 'applier', task: this.applier },

@@ -53,6 +53,9 @@ export function rankOf({ node, master, members = [] }: Pick<View, 'node' | 'mast
   return order.includes(node) ? order.indexOf(node) : order.length;
 }
 
+/** The target belongs to the original of a copy, and to the history that has a majority. */
+const standsApart = ({ history }: View): boolean => history?.trouble === 'copy' || history?.trouble === 'minority';
+
 export class Archiver {
   readonly #port: ArchiverPort;
   #view: View | null = null;
@@ -108,7 +111,7 @@ export class Archiver {
   /** Archives what is left, for a node that stops. */
   async finish(signal: AbortSignal): Promise<void> {
     const view = await this.#poll();
-    if (this.#waiting.length > 0) await this.#archive(view, signal);
+    if (this.#waiting.length > 0 && !standsApart(view)) await this.#archive(view, signal);
   }
 
   async #poll(): Promise<View> {
@@ -138,7 +141,7 @@ export class Archiver {
   async #work(signal: AbortSignal): Promise<void> {
     const { clock, maxLagMs } = this.#port;
     const view = this.#view;
-    if (view === null || !view.baseline || clock.now() < this.#pausedUntil) return;
+    if (view === null || !view.baseline || standsApart(view) || clock.now() < this.#pausedUntil) return;
     const patienceMs = maxLagMs * Math.min(PATIENCE.max, PATIENCE.first + PATIENCE.step * rankOf(view));
     const checkIsDue = this.#error !== '' || clock.now() - this.#checkedAt >= CHECK_EVERY_MS;
     if (this.lagMs < patienceMs && !checkIsDue) return;

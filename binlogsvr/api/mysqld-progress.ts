@@ -77,6 +77,9 @@ export class MysqldProgress {
     this.#executed = executed;
     if (sure !== null) this.#tracker.executed(sure, this.#clock.now());
     if (sure !== null && !this.#tracker.isPlaced) void this.#place(sure);
+    const { retention, history, state } = this.#replicatedLog;
+    // After a clone that was called off, the position stays that of the copy until mysqld has answered again.
+    if (sure !== null) retention.purger.lacksData = this.isCloning || history.data.differs(state);
     this.#retainNeededLog(report);
   }
 

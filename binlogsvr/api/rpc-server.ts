@@ -29,6 +29,7 @@ import type {
   MemberChange,
   MysqlSession,
   PauseRequest,
+  SetAsideRequest,
   SnapshotHoldRequest,
   TailTransaction,
 } from '../../proto/binlogsvr-types.ts';
@@ -131,6 +132,8 @@ export type NodeTools = Readonly<{
   proxySessions?: (timeoutMs: number) => Promise<ProxySessions>;
   /** Records the lost voters for the next process, and ends this process once the response has been sent. */
   forceQuorum: (lost: readonly StoreName[]) => void;
+  /** Marks the store to be set aside, and restarts the node. */
+  dropStore?: () => void;
   hold: (request: HoldRequest) => Promise<HoldReply>;
   endHold: (id: number) => boolean;
   holdForSnapshot?: (request: SnapshotHoldRequest) => Promise<number>;
@@ -265,6 +268,10 @@ export function registerRpc(
         return { refusal };
       },
     ),
+    setAside: unary('administrators', async (request: SetAsideRequest) => {
+      await services.setAside(request, () => tools?.dropStore?.());
+      return {};
+    }),
     logs: unary('administrators', async (request: LogsRequest) => ({ pageJson: await toolsOf(tools).logs(request) })),
     logLevel: unary('administrators', ({ level, process }: { level: string; process: string }) => {
       toolsOf(tools).logLevel(level, process);

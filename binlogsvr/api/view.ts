@@ -5,6 +5,7 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   Drain,
+  HistoryView,
   MemberStatus,
   MembershipView,
   Pause,
@@ -45,6 +46,7 @@ export type ViewFacts = Readonly<{
   repair?: RepairOrder | null;
   pause?: Pause | null;
   trust?: Trust;
+  history?: HistoryView;
   drain?: Drain | null;
   drainNotice?: Drain | null;
   allProxiesDrain?: boolean;
@@ -91,6 +93,7 @@ export function buildView(facts: ViewFacts): View {
     logVersion: state.logVersion,
     differing: differingNodes(state),
     trust: facts.trust ?? null,
+    history: facts.history ?? null,
     replaceDamaged: facts.replaceDamaged ?? '',
     spreadMark: facts.spreadMark ?? 0,
     fullDisks: facts.fullDisks ?? [],
@@ -124,6 +127,9 @@ export function differsUrgently(a: View, b: View): boolean {
     a.needsClone !== b.needsClone ||
     a.trust?.suspects.length !== b.trust?.suspects.length ||
     a.fullDisks?.length !== b.fullDisks?.length ||
+    a.history?.trouble !== b.history?.trouble ||
+    a.history?.givesUp !== b.history?.givesUp ||
+    a.history?.note !== b.history?.note ||
     a.repair?.id !== b.repair?.id ||
     a.pause?.since !== b.pause?.since ||
     differ(a.drain ?? null, b.drain ?? null) ||
@@ -131,7 +137,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.configVersion !== b.configVersion ||
     differ(a.membership ?? null, b.membership ?? null, 'standInMs') ||
     (a.membership?.standInMs ?? 0) > 0 !== (b.membership?.standInMs ?? 0) > 0 ||
-    differ(a.agent, b.agent, 'gtidExecuted') ||
+    differ(a.agent, b.agent, 'gtidExecuted', 'historyNote') ||
     differ(a.sync, b.sync, 'ackedTransactions', 'ackedMs', 'appends', 'repeatedAcks', 'delayMs')
   );
 }

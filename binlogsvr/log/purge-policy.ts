@@ -23,9 +23,10 @@ export const DEFAULT_PURGE: PurgePolicy = { keepMs: 72 * HOUR_MS, keepBytes: 4 *
 
 /**
  * What a member needs of the log. Its MySQL has durably executed everything up to `executed`, which is null if the
- * member has not reported to this node. `votes` is false for a learner.
+ * member has not reported to this node. `votes` is false for a learner. With `lacksData`, its MySQL will only have that
+ * much when a clone has finished.
  */
-export type Need = Readonly<{ node: NodeId; executed: InstanceId | null; votes: boolean }>;
+export type Need = Readonly<{ node: NodeId; executed: InstanceId | null; votes: boolean; lacksData?: boolean }>;
 /** A reader, such as a clone, needs the log from `from` on. */
 export type Hold = Readonly<{ name: string; from: InstanceId }>;
 
@@ -101,6 +102,8 @@ export function decidePurge({ purged, aged, sized, capped, needs, holds, named =
  * as `least`. If no voter has a MySQL, the result is `most`.
  */
 function heldByMajority(needs: readonly Need[], least: number, most: number): number {
-  const copies = needs.filter(({ votes }) => votes).map(({ executed }) => executed ?? least);
+  const copies = needs
+    .filter(({ votes }) => votes)
+    .map(({ executed, lacksData }) => (lacksData && ruleHolds('clone-is-no-copy-yet') ? 0 : (executed ?? least)));
   return copies.sort((a, b) => b - a)[Math.floor(copies.length / 2)] ?? most;
 }

@@ -70,6 +70,8 @@ export class Purger {
   /** True while the store may still hold data below the first retained instance. */
   #reclaim = true;
   #busy: Promise<void> | null = null;
+  /** True while the local MySQL does not hold what `executed` was told, as during a clone. */
+  lacksData = false;
 
   constructor(port: PurgerPort) {
     this.#p = port;
@@ -137,8 +139,8 @@ export class Purger {
       this.#toldAt = now;
       const executed = this.#own.at(now);
       this.#serial += 1;
-      if (executed !== undefined)
-        for (const peer of peersUp()) send(peer, { kind: 'needs', executed, incarnation, serial: this.#serial });
+      const more = { incarnation, serial: this.#serial, ...(this.lacksData && { lacksData: true }) };
+      if (executed !== undefined) for (const peer of peersUp()) send(peer, { kind: 'needs', executed, ...more });
     }
     if (this.#busy !== null) return;
     if (now - this.#decidedAt >= (this.#isTight ? pace.needsMs : pace.purgeMs)) {
@@ -204,7 +206,8 @@ export class Purger {
       if (kindOf(member) === 'witness') continue;
       if (kindOf(member) === 'learner' && node !== self && !up.has(node)) continue;
       const executed = node === self ? this.#own.at(now) : this.#heard.get(node)?.executed;
-      if (executed !== null) needs.push({ node, executed: executed ?? null, votes: votes(member) });
+      const lacksData = node === self ? this.lacksData : this.#heard.get(node)?.lacksData === true;
+      if (executed !== null) needs.push({ node, executed: executed ?? null, votes: votes(member), lacksData });
     }
     return needs;
   }

@@ -1,6 +1,7 @@
 // The rules for bootstrapping a new cluster and for deciding which stores may vote. This file does no I/O.
 
 import type { NodeId } from '../../base/brands.ts';
+import { ruleHolds } from '../../base/rules.ts';
 import type { PeerHello } from '../peers/peer-transport.ts';
 import { memberAt, sameStores, votersOf, votes, wasRemoved } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -45,6 +46,8 @@ export type BootstrapFacts = Readonly<{
   listened?: boolean;
   /** True if this store replaced a damaged one, whose votes it cannot know. */
   forgot: boolean;
+  /** True if the data directory holds the data of an earlier cluster. */
+  hasEarlierData?: boolean;
   /** The last hello of each peer that was admitted since this process started. */
   met: ReadonlyMap<NodeId, PeerHello>;
 }>;
@@ -64,6 +67,9 @@ const JOINING_REASON = 'joining: waiting for the cluster to add this node';
  */
 const REJOINING_REASON =
   'the store is empty: waiting for the members of its cluster to connect. To bootstrap a new cluster instead, move data_dir aside, because it may hold the only copy of the data, and set found_until in the configuration to a future date';
+
+const EARLIER_DATA_REASON =
+  'its store is empty, but its MySQL holds the data of an earlier cluster, so it helps to bootstrap no new one';
 
 export function decideBootstrap(bootstrap: Bootstrap, facts: BootstrapFacts): BootstrapStep {
   if (bootstrap.kind === 'confirmed') return { next: null, reason: '' };
@@ -113,6 +119,8 @@ export function decideBootstrap(bootstrap: Bootstrap, facts: BootstrapFacts): Bo
   if (foreign.length > 0) {
     return { next: null, reason: belongToClusterReason(foreign.map((h) => h.node)) };
   }
+  if (facts.hasEarlierData && ruleHolds('founding-needs-empty-data'))
+    return { next: null, reason: EARLIER_DATA_REASON };
   return { next: { kind: 'bound', founders: list }, reason: 'bootstrap: recording the first voters' };
 }
 

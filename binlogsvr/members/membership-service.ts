@@ -4,12 +4,13 @@ import { instanceId, type NodeId } from '../../base/brands.ts';
 import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Random } from '../../base/ports.ts';
 import type { DrainResult, MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
 import type { PeerHello, Software } from '../peers/peer-transport.ts';
 import { loggedCheck } from '../state/check-rule.ts';
-import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
+import { LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
 import { judgeMembership, kindOf, memberAt, memberOf, votersOf, votes, wasRemoved } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import type { ElectionRule, LogValue, Member, MembershipValue, PeerAddress } from '../state/values.ts';
@@ -39,6 +40,8 @@ export type MembershipPort = VoterChangePort &
     hello: () => PeerHello;
     /** The addresses in this node's configuration. */
     addresses: ReadonlyMap<NodeId, PeerAddress>;
+    history: { wantsMark: boolean };
+    random: Random;
   }>;
 
 /** Starts a switchover from this node to `to`. It is complete when this node is no longer master of an open epoch. */
@@ -65,6 +68,7 @@ export class Membership {
   #admitAt = 0;
   #recordMoveAt = 0;
   #allowBatchesAt = 0;
+  #markAt = 0;
   /** The last reason, per joining node, why the log would refuse it. It keeps a warning from being repeated. */
   readonly #joinRefusals = new Map<NodeId, string>();
   #switchover: Switchover | null = null;
@@ -114,6 +118,7 @@ export class Membership {
     this.#replacer.tick(now);
     if (!this.#replacer.busy) this.#admit(now);
     this.#allowBatches(now);
+    this.#markHistory(now);
     this.#recordMove(now);
   }
 
@@ -204,7 +209,7 @@ export class Membership {
   }
 
   /**
-   * Records in the log that all members run the new MySQL series, and moves the log to the newest version if all of
+   * Records in the log that all members run the new MySQL series, and moves the log to version 3 if all of
    * them know it. It fails in the same ways as the other changes.
    */
   finalizeUpgrade(own: Software | undefined, timeoutMs: number): Promise<MemberOutcome> {
@@ -212,8 +217,8 @@ export class Membership {
       const { self, state, submit } = this.#port;
       const found = seriesToFinalize(self, own, state(), this.connected);
       const { logVersion, members, check, mysqlSeries } = state();
-      const raises =
-        logVersion < LOG_VERSION && logVersionObjection(LOG_VERSION, self, members, this.connected) === null;
+      const wanted = LOG_VERSION_OF.setCheck;
+      const raises = logVersion < wanted && logVersionObjection(wanted, self, members, this.connected) === null;
       if (found.series === null && !(raises && found.isFinal)) throw refused(found.reason);
       const raised = raises ? await submit({ kind: 'setCheck', ...check }, deadline) : null;
       if (found.series === null) return { ...(raised as Applied), reason: `MySQL ${mysqlSeries}` };
@@ -422,6 +427,25 @@ export class Membership {
     submit({ kind: 'allowBatches' }, now + ADMIT_MS).catch((error: unknown) =>
       log.warn('could not allow batched apply yet', { reason: reasonOf(error) }),
     );
+  }
+
+  /**
+   * On the leader, begins the history as soon as every member runs a build that keeps one. It also adds a mark when
+   * another history has appeared. A node that took values from both in that moment then gets another digest than its
+   * peers, and is refused too.
+   */
+  #markHistory(now: number): void {
+    const { self, leading, state, submit, log, history, random } = this.#port;
+    const { baseline, members, history: own } = state();
+    if ((own.id !== '' && !history.wantsMark) || baseline === null || !leading() || now < this.#markAt) return;
+    this.#markAt = now + ADMIT_MS;
+    if (own.id === '' && logVersionObjection(LOG_VERSION_OF.markHistory, self, members, this.connected) !== null)
+      return;
+    history.wantsMark = false;
+    submit({ kind: 'markHistory', nonce: random.below(2 ** 31) }, now + ADMIT_MS).catch((error: unknown) => {
+      history.wantsMark = true;
+      log.warn('could not add a mark to the history yet', { reason: reasonOf(error) });
+    });
   }
 
   /**

@@ -49,6 +49,7 @@ export type VotingOptions = Readonly<{
   listenMs?: number;
   /** Voters in the log that were declared lost and no longer count. */
   lost?: readonly StoreName[];
+  hasEarlierData?: boolean;
 }>;
 
 /** Carries out the bootstrap (bootstrap.ts) and knows at all times whose votes count. */
@@ -60,6 +61,7 @@ export class Voting {
   readonly #join: PeerAddress | undefined;
   readonly #addresses: VotingOptions['addresses'];
   readonly #listenMs: number | undefined;
+  readonly #hasEarlierData: boolean;
   #startedAt: MonoMs | null = null;
   #listened = false;
   readonly #met = new Map<NodeId, PeerHello>();
@@ -90,6 +92,7 @@ export class Voting {
     this.#join = options.join;
     this.#addresses = options.addresses;
     this.#listenMs = options.listenMs;
+    this.#hasEarlierData = options.hasEarlierData === true;
     this.#bootstrap = founding;
     this.#forgot = forgot;
     this.#sets = sets;
@@ -297,6 +300,7 @@ export class Voting {
       empty: port.empty(),
       joining: this.#join !== undefined,
       forgot: this.#forgot !== null,
+      hasEarlierData: this.#hasEarlierData,
       ...(this.#listenMs === undefined ? {} : { listened: this.#listened }),
       met: this.#met,
     });

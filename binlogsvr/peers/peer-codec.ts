@@ -3,6 +3,7 @@
 import { crc32 } from '@node-rs/crc32';
 import { type Ballot, type InstanceId, instanceId, NO_BALLOT, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
+import type { Extent, Lineage } from '../../base/history/lineage.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Outgoing } from '../../proto/messages.ts';
@@ -16,6 +17,10 @@ export type WireMessage = Outgoing<Wire.Message>;
 /** A sender may leave out the fields that are listed here. */
 type Optional = Readonly<{
   confirmedLife?: number;
+  twin?: boolean;
+  hasMoved?: boolean;
+  lineages?: readonly Lineage[];
+  extent?: Extent | null;
   leaseAge?: LeaseAge | null;
   runs?: Software | null;
   joins?: PlainAddress | null;
@@ -84,8 +89,8 @@ export function toWire(message: PeerMessage): WireMessage {
     case 'snapshotAsk':
       return { snapshotAsk: { index: message.index, crc: message.crc, offset: message.offset } };
     case 'needs': {
-      const { executed, incarnation, serial, holds = [] } = message;
-      return { needs: { executed: executed ?? 0, none: executed === null, incarnation, serial, holds } };
+      const { executed, incarnation, serial, holds = [], lacksData = false } = message;
+      return { needs: { executed: executed ?? 0, none: executed === null, incarnation, serial, holds, lacksData } };
     }
     case 'successorAsk':
       return { successorAsk: { epoch: message.epoch } };
@@ -209,6 +214,7 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
         incarnation,
         serial,
         ...(holds.length > 0 && { holds }),
+        ...(body.lacksData && { lacksData: true }),
       };
     }
     case 'successorAsk':
@@ -276,6 +282,9 @@ export function helloFromWire(wire: WireHello): PeerHello {
           },
         }
       : {}),
+    ...(wire.lineages && wire.lineages.length > 0 ? { lineages: wire.lineages } : {}),
+    ...(wire.hasMoved ? { hasMoved: true } : {}),
+    ...(wire.extent ? { extent: wire.extent } : {}),
     ...(joins === undefined ? {} : { joins }),
     ...(address === undefined ? {} : { address }),
   };

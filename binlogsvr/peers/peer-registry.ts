@@ -33,6 +33,10 @@ export class PeerRegistry {
     return [...this.#up.values()];
   }
 
+  helloOf(node: NodeId): PeerHello | undefined {
+    return this.#up.get(node);
+  }
+
   storeOf(node: NodeId): string | null {
     return this.#up.get(node)?.storeId ?? null;
   }

@@ -2,13 +2,13 @@
 
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import type { Room } from '../../base/disk-budget.ts';
+import type { Extent, Lineage } from '../../base/history/lineage.ts';
 import { bytesOf } from '../paxos/effects.ts';
 import type { Holding, Message } from '../paxos/types.ts';
 import type { NamedHold } from '../state/named-holds.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member, PeerAddress } from '../state/values.ts';
 import type { Incarnation, StorePosition } from '../store/incarnations.ts';
-import type { Removal } from './removal.ts';
 
 /** How long ago the sender first accepted or learned the newest lease value it knows (docs/SCHEDULES.md 17). */
 export type LeaseAge = Readonly<{ epoch: number; renewal: number; incarnation?: number; ageMs: number }>;
@@ -42,6 +42,8 @@ export type Needs = Readonly<{
   incarnation: number;
   serial: number;
   holds?: readonly NamedHold[];
+  /** Its MySQL does not hold that much yet, as during a clone, so it is no copy of the log. */
+  lacksData?: boolean;
 }>;
 
 /** The master of `epoch` asks whether the receiver can take over from it (succession.ts). */
@@ -149,14 +151,22 @@ export type PeerHello = Readonly<{
   joins?: PeerAddress;
   /** The sender's address in its own configuration. Older builds omit it. */
   address?: PeerAddress;
+  /** The sender's Standing has these lineages. Older builds omit this and `extent`. */
+  lineages?: readonly Lineage[];
+  extent?: Extent;
+  /** The sender runs at another address than its log has for it, so it may be a copy. */
+  hasMoved?: boolean;
 }>;
 
-export interface Floors {
-  /** Returns the record that the peer's store once confirmed as durable but no longer has, or null if it lost none. */
-  wentBack(hello: PeerHello): StorePosition | null;
-  /** Called when the node `by` refuses this node because this node's store once confirmed the record `seen` to it. */
-  refused(by: NodeId, seen: StorePosition): void;
-}
+/** What a node tells a peer that it refuses, besides the reason. */
+export type Refusal = Readonly<{
+  /** A record that the peer's store once confirmed as durable but no longer has. */
+  seen: StorePosition | null;
+  /** The peer's store was removed from the cluster. */
+  removed: boolean;
+  /** Another process of the peer's node is connected, and still answers. */
+  twin: boolean;
+}>;
 
 /**
  * The replicated log as a transport sees it. The transport makes all calls in its own turn of the event loop, never
@@ -170,10 +180,10 @@ export interface PeerHandler {
    * and node id. `isStranger` is true if neither the configuration nor the log names the peer.
    */
   admit(hello: PeerHello, isStranger?: boolean): string | null;
-  /** Knows which stores were removed. A refusal carries this information in both directions. */
-  readonly removal: Pick<Removal, 'of' | 'told'>;
-  /** Knows which stores were rolled back. A refusal carries this information in both directions. */
-  readonly watermarks: Floors;
+  /** Returns what to tell a peer that is being refused. */
+  refusalOf(hello: PeerHello): Refusal;
+  /** Called when a peer of the same cluster refuses this node. `by` is that peer's hello. */
+  onRefused(by: PeerHello, refusal: Refusal): void;
   /**
    * Called when a stream to the peer comes up, even if it is the second one. Unanswered messages may have been lost.
    */

@@ -7,7 +7,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { beginIncarnation, type Incarnation, type StorePosition, stillHas, writerOf } from '../store/incarnations.ts';
 import type { LogStore } from '../store/store-port.ts';
 import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
-import type { Floors, PeerHello } from './peer-transport.ts';
+import type { PeerHello } from './peer-transport.ts';
 
 const META = 'peer-floors';
 /** The number of stores remembered per node. An old store may come back long after it was replaced. */
@@ -28,7 +28,7 @@ type Watermark = {
  * record, after a restored disk snapshot or lost writes, has forgotten some of its votes. It must not be counted again
  * (docs/SCHEDULES.md 6).
  */
-export class PeerWatermarks implements Floors {
+export class PeerWatermarks {
   /** The incarnation of this process. */
   readonly incarnation: number;
   /** The processes that have written to this node's store. This process is the last one. */
@@ -72,6 +72,7 @@ export class PeerWatermarks implements Floors {
     return new PeerWatermarks(store, incarnation, incarnations, new Map(watermarks), floorsMs);
   }
 
+  /** Returns the record that the peer's store once confirmed as durable but no longer has, or null if it lost none. */
   wentBack({ node, storeId, incarnation, durableSeq, lives }: PeerHello): StorePosition | null {
     const watermark = this.#watermarks.get(node)?.get(storeId);
     if (

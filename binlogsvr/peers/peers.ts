@@ -396,10 +396,10 @@ export class Peers implements PeerTransport {
   #onHello(peer: Peer, side: 'out' | 'in', stream: PeerStream, wire: WireHello): boolean {
     const handler = this.#handler as PeerHandler;
     if (wire.refused !== '') {
-      if (wire.confirmed > 0) {
-        handler.watermarks.refused(peer.id, { seq: wire.confirmed, incarnation: wire.confirmedLife ?? 0 });
+      if (wire.cluster === this.#options.cluster) {
+        const seen = wire.confirmed > 0 ? { seq: wire.confirmed, incarnation: wire.confirmedLife ?? 0 } : null;
+        handler.onRefused(helloFromWire(wire), { seen, removed: wire.removed === true, twin: wire.twin === true });
       }
-      if (wire.removed === true && wire.cluster === this.#options.cluster) handler.removal.told();
       this.#refused(peer, `node ${peer.id} refuses this node: ${wire.refused}`);
       stream.destroy(peer.reason);
       return false;
@@ -482,12 +482,15 @@ export class Peers implements PeerTransport {
 
   /** Builds the final hello for a node that is being refused. */
   #refusalHello(refused: string, to: PeerHello): WireHello {
-    const handler = this.#handler as PeerHandler;
-    const { seq: confirmed, incarnation: confirmedLife } = handler.watermarks.wentBack(to) ?? {
-      seq: 0,
-      incarnation: 0,
+    const { seen, removed, twin } = (this.#handler as PeerHandler).refusalOf(to);
+    return {
+      ...this.#hello(),
+      refused,
+      confirmed: seen?.seq ?? 0,
+      confirmedLife: seen?.incarnation ?? 0,
+      removed,
+      twin,
     };
-    return { ...this.#hello(), refused, confirmed, confirmedLife, removed: handler.removal.of(to) };
   }
 
   #hello(): WireHello {
@@ -510,6 +513,9 @@ export class Peers implements PeerTransport {
       incarnation: hello.incarnation,
       logVersion: hello.logVersion ?? 0,
       lives: (hello.lives ?? []).map(({ incarnation, firstSeq }) => ({ incarnation, firstSeq })),
+      lineages: hello.lineages ?? [],
+      extent: hello.extent ?? null,
+      hasMoved: hello.hasMoved === true,
       ...(hello.leaseAge === null ? {} : { leaseAge: hello.leaseAge }),
       ...(hello.runs === undefined ? {} : { runs: hello.runs }),
       ...(hello.joins === undefined ? {} : { joins: addressToPlain(hello.joins) }),

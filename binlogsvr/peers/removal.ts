@@ -16,11 +16,12 @@ export type RemovalPort = Readonly<{
 /**
  * Tracks which stores were removed from the cluster and may not come back. A node that was down during its removal
  * never sees it in its own log. It believes a member that reports the removal while refusing the connection, which is
- * safe because a removal is permanent.
+ * safe because a removal is permanent within one history.
  */
 export class Removal {
   readonly #replicatedLog: RemovalPort;
-  #told = false;
+  /** The node that has reported this node's removal, or 0. */
+  #toldBy = 0;
 
   constructor(replicatedLog: RemovalPort) {
     this.#replicatedLog = replicatedLog;
@@ -32,13 +33,21 @@ export class Removal {
 
   /** True if this node's own store was removed. */
   get self(): boolean {
-    return this.#told || this.of(this.#replicatedLog.self);
+    return this.#toldBy !== 0 || this.of(this.#replicatedLog.self);
+  }
+
+  /**
+   * The removal was part of another history, if an operator has chosen this one, or if the node `by` that reported it
+   * now accepts this node.
+   */
+  forgetReport(by = this.#toldBy): void {
+    if (by === this.#toldBy) this.#toldBy = 0;
   }
 
   /** Records that a member has reported this node's store as removed. */
-  told(): void {
-    if (this.#told) return;
-    this.#told = true;
+  told(by: number): void {
+    if (this.#toldBy !== 0) return;
+    this.#toldBy = by;
     this.#replicatedLog.events.changed();
   }
 }

@@ -56,6 +56,10 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       return member(`the upgrade to MySQL ${value.mysqlSeries} was finalized`, 0);
     case 'skip':
       return election(`an operator skipped ${value.gtids}, whose changes are lost`, value.epoch);
+    case 'markHistory':
+      return state.history.since === state.appliedIndex
+        ? member('every member compares histories from now on, and older releases can no longer join', 0)
+        : null;
     case 'allowBatches':
       return member('every member supports batched apply, so replicas are sent batches from now on', 0);
     case 'changeSettings': {

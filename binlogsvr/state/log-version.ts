@@ -35,6 +35,7 @@ export const LOG_VERSION_OF = {
   setCheck: 3,
   setPause: 3,
   setWantedVoters: 3,
+  markHistory: 4,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { type Epoch, epochOf, type InstanceId, instanceId, NO_EPOCH, NO_INSTANCE, nodeId } from '../../base/brands.ts';
 import { NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
+import { NO_HISTORY } from '../../base/history/lineage.ts';
 import { invariant, unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -10,6 +11,7 @@ import { GtidSetBuilder } from '../../mysql/gtid/gtid-set-builder.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import { judgeCheck } from './check-rule.ts';
 import { afterDefinition, afterDefinitionBeforeVersion3 } from './disabled-events.ts';
+import { historyAfter } from './history-rule.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
@@ -74,6 +76,9 @@ export function initialState(): ReplicatedState {
     check: { version: 0, json: '' },
     pause: NO_PAUSE,
     wantedVoters: 0,
+    history: NO_HISTORY,
+    digest: 0,
+    lastCommitAt: 0,
   };
 }
 
@@ -86,23 +91,20 @@ export function apply(
   invariant(instance === state.appliedIndex + 1, () => `apply: instance ${instance} after ${state.appliedIndex}`);
   const verdict = judge(state, instance, value);
   const logVersion = Math.max(state.logVersion, LOG_VERSION_OF[value.kind]);
-  if ('code' in verdict) {
-    const { code, reason } = verdict;
-    return {
-      state: { ...state, appliedIndex: instance, logVersion },
-      applied: { instance, value, accepted: false, code, reason, transactions: [] },
-    };
-  }
-  return {
-    state: Object.assign({ ...state, appliedIndex: instance, logVersion }, verdict.change),
-    applied: { instance, value, accepted: true, code: null, reason: '', transactions: verdict.transactions ?? [] },
-  };
+  const next = { ...state, appliedIndex: instance, logVersion };
+  const applied: Applied =
+    'code' in verdict
+      ? { instance, value, accepted: false, code: verdict.code, reason: verdict.reason, transactions: [] }
+      : { instance, value, accepted: true, code: null, reason: '', transactions: verdict.transactions ?? [] };
+  if ('change' in verdict) Object.assign(next, verdict.change);
+  return { state: Object.assign(next, historyAfter(state, next, applied)), applied };
 }
 
 function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): Verdict {
   switch (value.kind) {
     case 'noop':
     case 'allowBatches':
+    case 'markHistory':
       return UNCHANGED;
     case 'baseline':
       return judgeBaseline(state, value);
@@ -185,11 +187,13 @@ class AppendDraft {
   readonly #appendSeq: number;
   readonly #isStandby: boolean;
   readonly #readsEventsExactly: boolean;
+  readonly #keepsTime: boolean;
   readonly #transactions: Transaction[] = [];
   readonly #gtids: GtidSetBuilder;
   #file: ReplicatedState['file'];
   #chunk: ReplicatedState['chunk'];
   #lastTransactionIndex: InstanceId;
+  #lastCommitAt: number;
   #xa: ReplicatedState['xa'];
   #disabledEvents: ReplicatedState['disabledEvents'];
 
@@ -199,6 +203,8 @@ class AppendDraft {
     this.#appendSeq = state.appendSeq + 1;
     this.#isStandby = state.source !== '';
     this.#readsEventsExactly = state.logVersion >= 3;
+    this.#keepsTime = state.history.id !== '';
+    this.#lastCommitAt = state.lastCommitAt;
     this.#gtids = new GtidSetBuilder(state.gtidSet);
     this.#file = state.file;
     this.#chunk = state.chunk;
@@ -224,6 +230,7 @@ class AppendDraft {
         file: this.#file,
         chunk: this.#chunk,
         lastTransactionIndex: this.#lastTransactionIndex,
+        lastCommitAt: this.#lastCommitAt,
         xa: this.#xa,
         disabledEvents: this.#disabledEvents,
       },
@@ -244,6 +251,7 @@ class AppendDraft {
     }
     const before = part.first ? this.#begin(part) : this.#chunk;
     invariant(before !== null, 'apply: a later chunk continues nothing');
+    if (part.first && this.#keepsTime) this.#lastCommitAt = timeOfFirstEvent(part.events);
     const crc = crc32(part.events, before.crc);
     if (!part.last) {
       this.#chunk = { ...before, crc };
@@ -272,6 +280,11 @@ class AppendDraft {
     const disabledEvents = read(this.#disabledEvents, events);
     return disabledEvents === this.#disabledEvents ? begun : { ...begun, disabledEvents };
   }
+}
+
+/** A binlog event begins with its time, in four bytes. */
+function timeOfFirstEvent([a = 0, b = 0, c = 0, d = 0]: Uint8Array): number {
+  return a + 0x100 * (b + 0x100 * (c + 0x100 * d));
 }
 
 function judgeElect(state: ReplicatedState, value: Extract<LogValue, { kind: 'elect' }>): Verdict {
@@ -417,6 +430,11 @@ const StateJson = z.object({
   check: z.object({ version: count, json: z.string() }).default({ version: 0, json: '' }),
   pause: z.object({ version: count, since: count, until: count, by: z.string() }).default(NO_PAUSE),
   wantedVoters: count.default(0),
+  history: z
+    .object({ id: z.string(), since: count, marks: z.array(z.object({ instance: count, digest: count })) })
+    .optional(),
+  digest: count.default(0),
+  lastCommitAt: count.default(0),
 });
 
 /** A fixed order of keys makes equal states give equal bytes. */
@@ -464,7 +482,11 @@ function toSave(
     case 'pause':
       return state.pause.version === 0 ? undefined : state.pause;
     case 'wantedVoters':
-      return state.wantedVoters === 0 ? undefined : state.wantedVoters;
+    case 'digest':
+    case 'lastCommitAt':
+      return state[key] === 0 ? undefined : state[key];
+    case 'history':
+      return state.history.id === '' ? undefined : state.history;
     case 'xa':
       return xaToSave(state.xa, state.lastTransactionIndex);
     default:
@@ -490,7 +512,7 @@ export function stateFromJson(json: string): ReplicatedState {
     const saved = StateJson.parse(JSON.parse(json));
     const xa = xaFromSaved(saved.xa, saved.lastTransactionIndex);
     const master = saved.master === 0 ? 0 : nodeId(saved.master);
-    state = { ...saved, master, gtidSet: GtidSet.parse(saved.gtidSet), xa };
+    state = { ...saved, master, gtidSet: GtidSet.parse(saved.gtidSet), xa, history: saved.history ?? NO_HISTORY };
   } catch (error) {
     throw new PhxError('STORE_CORRUPT', `read saved state: not a state (${json.slice(0, 80)})`, { cause: error });
   }

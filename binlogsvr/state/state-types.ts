@@ -2,6 +2,7 @@
 import type { Epoch, InstanceId, NodeId } from '../../base/brands.ts';
 import type { ClusterSettings } from '../../base/cluster-settings.ts';
 import type { ErrorCode } from '../../base/errors.ts';
+import type { History } from '../../base/history/lineage.ts';
 import type { XaStep } from '../../mysql/binlog/xa.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { DisabledEvents } from './disabled-events.ts';
@@ -68,6 +69,11 @@ export type ReplicatedState = Readonly<{
   pause: PauseValue;
   /** How many voters the operator wants, or 0 if nobody has said so (wanted-voters.ts). */
   wantedVoters: number;
+  /** These two are empty before log version 4 (history-rule.ts). `digest` covers every value since `history.since`. */
+  history: History;
+  digest: number;
+  /** The master's Unix time in seconds at the newest transaction. It is 0 before log version 4. */
+  lastCommitAt: number;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

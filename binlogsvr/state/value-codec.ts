@@ -101,6 +101,8 @@ function toPlain(value: LogValue): Outgoing<Wire.Value> {
       return { setPause: value };
     case 'setWantedVoters':
       return { setWantedVoters: value };
+    case 'markHistory':
+      return { markHistory: value };
     case 'changeSource':
       return { changeSource: value };
     case 'finalizeUpgrade':
@@ -189,6 +191,7 @@ function fromPlain(plain: Wire.Value, length: number): LogValue {
     return { kind: 'setPause', version: count(version), since: count(since), until: count(until), by };
   }
   if (plain.changeSource) return { kind: 'changeSource', from: plain.changeSource.from, to: plain.changeSource.to };
+  if (plain.markHistory) return { kind: 'markHistory', nonce: count(plain.markHistory.nonce) };
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };
   if (plain.allowBatches) return { kind: 'allowBatches' };

@@ -53,6 +53,8 @@ export type LogValue =
   | (Readonly<{ kind: 'setPause' }> & PauseValue)
   /** Records how many voters the operator wants (wanted-voters.ts). */
   | Readonly<{ kind: 'setWantedVoters'; voters: number; configVersion: number }>
+  /** Adds a mark with a random number to the history, and begins the history of an upgraded log (history-rule.ts). */
+  | Readonly<{ kind: 'markHistory'; nonce: number }>
   | MembershipValue;
 
 /** `json` is a CheckState (base/check/check-state.ts), or '' before the check has reported anything. */

@@ -2,10 +2,11 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
+import { writeDurably } from '../../base/system/durable-file.ts';
 import {
   decodeIdentity,
   encodeIdentity,
@@ -50,6 +51,9 @@ const MIGRATED = 'acceptor.migrated';
  * the damage can no longer be detected.
  */
 const AMNESIA_FILE = 'AMNESIA';
+/** This file beside it says that the store is whole, but has a history that an operator has given up. */
+const GIVEN_UP_FILE = 'GIVEN_UP';
+const FORGOTTEN = `${ACCEPTOR}.forgotten-`;
 
 export const acceptorPath = (dir: string): string => join(dir, ACCEPTOR);
 export const statePath = (dir: string): string => join(dir, 'state');
@@ -144,7 +148,8 @@ export async function refuseDamagedTables({ dir, log }: StoreOptions): Promise<v
 export async function replaceAcceptor(options: StoreOptions, reason: string): Promise<string> {
   const { dir } = options;
   const path = acceptorPath(dir);
-  const aside = `${path}.forgotten-${new Date(options.clockWall()).toISOString().replaceAll(/[:.]/g, '')}`;
+  const time = new Date(options.clockWall()).toISOString().replaceAll(/[:.]/g, '');
+  const aside = join(dir, `${isGivenUp(dir) ? `${ACCEPTOR}.set-aside-` : FORGOTTEN}${time}`);
   await assertReplaceable(path, options);
   try {
     await mkdir(dir, { recursive: true });
@@ -154,17 +159,26 @@ export async function replaceAcceptor(options: StoreOptions, reason: string): Pr
     await rename(join(dir, NEXT), path);
     await rm(statePath(dir), { recursive: true, force: true });
     await syncDirectory(dir);
-    // Only the newest damaged store is kept for inspection, because each one contains a whole log.
-    const older = (await readdir(dir)).filter(
-      (name) => name.startsWith(`${basename(path)}.forgotten-`) && join(dir, name) !== aside,
-    );
-    for (const name of older) await rm(join(dir, name), { recursive: true, force: true });
   } catch (error) {
     throw error instanceof PhxError ? error : storeIo(`replace store ${path}`, error);
   }
-  options.log.warn('the damaged store was set aside and replaced by an empty one', { setAside: aside, reason });
+  options.log.warn('the store was set aside and replaced by an empty one', { setAside: aside, reason });
   return aside;
 }
+
+/** Only the newest damaged store is kept for inspection, because each one contains a whole log. */
+export async function deleteOlderForgotten(dir: string): Promise<void> {
+  const forgotten = (await readdir(dir)).filter((name) => name.startsWith(FORGOTTEN)).sort();
+  for (const name of forgotten.slice(0, -1)) await rm(join(dir, name), { recursive: true, force: true });
+}
+
+/** Has the next process set this store aside, under a name that only an operator deletes. */
+export async function markGivenUp(dir: string, log: Logger): Promise<void> {
+  await writeDurably(join(acceptorPath(dir), GIVEN_UP_FILE), '');
+  await markAmnesia(dir, 'an operator has chosen another history', log);
+}
+
+export const isGivenUp = (dir: string): boolean => existsSync(join(acceptorPath(dir), GIVEN_UP_FILE));
 
 /** Returns the reason that markAmnesia recorded, or null. */
 export function knownAmnesia(dir: string): Promise<string | null> {

@@ -138,6 +138,14 @@ groups:
         annotations:
           summary: "MySQL of {{ $labels.instance }} must be cloned from another node"
           description: "With [recovery] reprovision = auto the node clones by itself. Run phxsql status to see what prevents that."
+      - alert: PhxsqlTwoHistories
+        expr: phxsql_history_conflict == 1
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has met another history, or is a copy"
+          description: "Some commits may be on only one side. Check that every node runs on its proper disk, and run phxsql status."
       - alert: PhxsqlDiskFull
         expr: phxsql_disk_free_bytes / phxsql_disk_size_bytes < 0.1 or (phxsql_disk_free_bytes / phxsql_disk_size_bytes and phxsql_disk_low == 1)
         for: 5m

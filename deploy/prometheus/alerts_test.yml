@@ -29,6 +29,19 @@ tests:
       - {eval_time: 10m, alertname: PhxsqlCommitsWait}
       - {eval_time: 10m, alertname: PhxsqlDiskFull}
       - {eval_time: 10m, alertname: PhxsqlMysqldRestarts}
+  - name: a node has met another history
+    interval: 15s
+    input_series:
+      - {series: 'phxsql_history_conflict{cluster="c", instance="a"}', values: "0x4 1x4"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: PhxsqlTwoHistories}
+      - eval_time: 2m
+        alertname: PhxsqlTwoHistories
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, severity: critical}
+            exp_annotations:
+              summary: "a has met another history, or is a copy"
+              description: "Some commits may be on only one side. Check that every node runs on its proper disk, and run phxsql status."
   - name: an applier has stopped
     interval: 15s
     input_series:

@@ -1,10 +1,12 @@
 // Chooses the node whose data a re-clone copies.
 
 import { suspicionOf, type Trust } from '../../base/check/trust.ts';
+import { conflict, type Standing } from '../../base/history/lineage.ts';
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { AgentReport } from '../../proto/binlogsvr-types.ts';
+import type { AgentReport, View } from '../../proto/binlogsvr-types.ts';
+import { standingIn } from '../../proto/view-history.ts';
 
 /** What another node says about itself. */
 export type NodeAnswer = Readonly<{
@@ -16,6 +18,7 @@ export type NodeAnswer = Readonly<{
   executedIndex: number;
   /** The node is in maintenance, possibly because `phxsql verify` found its data wrong. */
   maintenance?: boolean;
+  standing?: Standing;
 }>;
 
 /** Where a node's mysqld listens, and the node's answer. If it did not answer, `error` says why. */
@@ -26,6 +29,13 @@ export type PolledNode = Readonly<{
   answer: NodeAnswer | null;
   error: string;
 }>;
+
+/** A node with another history than this node's view counts as one that did not answer. */
+export function withoutOtherHistory(peer: PolledNode, own: View | null): PolledNode {
+  const standing = peer.answer?.standing;
+  if (standing === undefined || own === null || !conflict(standing, standingIn(own))) return peer;
+  return { ...peer, answer: null, error: 'it has another history' };
+}
 
 export type Donor = Readonly<{
   node: number;

@@ -28,7 +28,9 @@ export interface CloneHost {
    * set aside as disposable. It can be repeated.
    */
   setAside(folder: string, reason: string, isDisposable: boolean): Promise<void>;
-  /** Removes the data directory, and what was planned for it. Can be repeated. */
+  /** True if the data directory was set aside once or has a note of its history. No unfinished copy is like that. */
+  holdsReturnedData(): Promise<boolean>;
+  /** Removes the data directory in one step, and what was planned for it. Can be repeated. */
   erase(): Promise<void>;
 
   /** Asks all other nodes. It never rejects: a node that does not answer comes with the reason. */

@@ -75,8 +75,19 @@ export class DataFolder {
     }
   }
 
+  /** True if the data in use is a folder that was once set aside. */
+  wasSetAside(): Promise<boolean> {
+    return exists(join(this.#path, REASON_FILE));
+  }
+
+  /** The folder is renamed first, because mysqld might start with half-erased data. */
   async erase(): Promise<void> {
-    await rm(this.#path, { recursive: true, force: true });
+    const doomed = `${this.#path}.erasing`;
+    await rm(doomed, { recursive: true, force: true });
+    await rename(this.#path, doomed).catch((error: unknown) => {
+      if (!isMissing(error)) throw error;
+    });
     await syncDirectory(dirname(this.#path));
+    await rm(doomed, { recursive: true, force: true });
   }
 }

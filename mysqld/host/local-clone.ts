@@ -6,11 +6,12 @@ import { withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { bytesUnder, freeDiskBytes, isOnSameDisk } from '../../base/system/disk-space.ts';
-import { readIfThere, removeDurably, writeDurably } from '../../base/system/durable-file.ts';
+import { exists, readIfThere, removeDurably, writeDurably } from '../../base/system/durable-file.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { BinlogsvrClient } from '../../proto/binlogsvr-types.ts';
 import { nodesOf } from '../../proto/member-nodes.ts';
+import { standingIn } from '../../proto/view-history.ts';
 import type { PolledNode } from '../clone/clone-donor.ts';
 import type { CloneHost, CloneSource } from '../clone/clone-host.ts';
 import type { CloneProgress, DataFacts, RecloneJournal } from '../clone/reclone-plan.ts';
@@ -105,6 +106,10 @@ export class LocalCloneHost implements CloneHost {
     return this.#folder.setAside(folder, reason, isDisposable);
   }
 
+  async holdsReturnedData(): Promise<boolean> {
+    return (await this.#folder.wasSetAside()) || (await exists(this.#paths.history));
+  }
+
   async erase(): Promise<void> {
     await this.#folder.erase();
     // That plan was for a binlog that no longer exists.
@@ -172,7 +177,8 @@ export class LocalCloneHost implements CloneHost {
       const { view, executedIndex } = await withDeadline(clock, LOOK_MS + 100, 'status', client.status(LOOK_MS));
       const agent = view.agentAlive ? view.agent : null;
       const maintenance = view.membership?.maintenance === true;
-      return { node, host, port, answer: { agent, logSet: view.gtidSet, executedIndex, maintenance }, error: '' };
+      const answer = { agent, logSet: view.gtidSet, executedIndex, maintenance, standing: standingIn(view) };
+      return { node, host, port, answer, error: '' };
     } catch (error) {
       return { node, host, port, answer: null, error: reasonOf(error) };
     }

@@ -53,6 +53,8 @@ export type NodePaths = Readonly<{
   fromLog: string;
   /** Exists if an operator has asked for this data to be replaced by a clone. */
   unwanted: string;
+  /** Says from which history the data comes (base/history/data-note.ts). */
+  history: string;
   /** The journal of a re-clone. */
   reprovision: string;
   /** Which process was opened for writes in which epoch. */
@@ -95,6 +97,7 @@ export function nodePaths(dataDir: string): NodePaths {
     lastCommit: join(datadir, 'phxsql_last_commit'),
     lostGtids: join(datadir, 'phxsql_lost_gtids'),
     skipped: join(datadir, 'phxsql_skipped_gtids'),
+    history: join(datadir, 'phxsql_history'),
     reprovision: join(runDir, 'reprovision.json'),
     openedMark: join(runDir, 'opened.json'),
     diskProbe: join(datadir, 'phxsql_probe'),

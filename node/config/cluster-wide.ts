@@ -111,5 +111,9 @@ export function cacheSettings(dataDir: string, settings: ClusterSettings): void 
 
 /** A node without a log may be about to join another cluster. */
 export function dropCacheWithoutLog(dataDir: string): void {
-  if (!existsSync(join(dataDir, 'store'))) rmSync(cacheOf(dataDir), { force: true });
+  if (!existsSync(join(dataDir, 'store'))) dropCachedSettings(dataDir);
+}
+
+export function dropCachedSettings(dataDir: string): void {
+  rmSync(cacheOf(dataDir), { force: true });
 }

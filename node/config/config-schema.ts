@@ -318,7 +318,7 @@ export const recoverySchema = z.strictObject({
     .enum(['set-aside', 'erase'])
     .default(DEFAULT_RECLONE_POLICY.divergedData)
     .describe(
-      'Whether data that differs from the log is erased, or kept beside the data directory. A kept copy stays until you delete it.',
+      'Whether data that differs from the log is erased, or kept beside the data directory. A kept copy stays until you delete it. Data of another history is always kept, and so is data with which the node has started if it has transactions that the log lacks.',
     )
     .register(RELOADABLE),
   clone_max_mib_per_s: z

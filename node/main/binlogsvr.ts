@@ -47,6 +47,7 @@ import { WorkerSessions } from '../process/worker-sessions.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
 import { DumpSource } from './dump-source.ts';
+import { dropStore, lookerOf, readDataFacts } from './history-tools.ts';
 import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
 import { mysqldClients } from './mysqld-clients.ts';
@@ -157,6 +158,7 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
     suspectStore: process.env[DIED_OF] !== undefined,
     waitForStore: true,
     lost: readLostVoters(dataDir),
+    history: { ...(await readDataFacts(dataDir, adopted)), lookAt: lookerOf(config) },
     repairsItself: () => live.now.check?.repair === 'auto',
     tools,
     clients: mysqldClients(
@@ -175,7 +177,8 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
 }
 
 /** Returns what commands may ask of this node, apart from holds. */
-function operatorTools({ config: { dataDir }, log }: Process): Omit<NodeTools, 'hold' | 'endHold' | 'holdForSnapshot'> {
+function operatorTools({ config, log }: Process): Omit<NodeTools, 'hold' | 'endHold' | 'holdForSnapshot'> {
+  const { dataDir } = config;
   return {
     events: async (since, max) =>
       (await readJournal(dataDir, since, Math.min(max, EVENTS_MAX))).map((entry) => JSON.stringify(entry)),
@@ -184,6 +187,7 @@ function operatorTools({ config: { dataDir }, log }: Process): Omit<NodeTools, '
     noteVerify: (text, facts) => log.event('verify', text, facts),
     noteCommand: ({ command, user, host, id }, address) =>
       log.event('command', `${user} on ${host} ran phxsql ${command}`, { address, commandId: id }),
+    dropStore: () => void clock.after(ANSWER_MS, () => void dropStore(config, log)),
     forceQuorum: (lost) => {
       writeLostVoters(dataDir, lost);
       log.event('member', 'voters were declared lost: this process restarts without them', { lost });

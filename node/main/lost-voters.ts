@@ -2,12 +2,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { writeAtomically } from '../../base/system/durable-file.ts';
+import { removeDurably, writeAtomically } from '../../base/system/durable-file.ts';
 import type { StoreName } from '../../binlogsvr/state/store-name.ts';
 
 /**
- * DATA_DIR/lost-voters.json lists the stores that an operator has declared lost with `phxsql force-quorum`. The file is
- * never deleted. It is harmless once the log has removed those stores, and it is needed again if the log is rebuilt
+ * DATA_DIR/lost-voters.json lists the stores that an operator has declared lost with `phxsql force-quorum`. The file stays
+ * for as long as the node keeps its history. It is harmless once the log has removed those stores, and it is needed again if the log is rebuilt
  * from its beginning.
  */
 const pathOf = (dataDir: string): string => join(dataDir, 'lost-voters.json');
@@ -34,4 +34,9 @@ export function writeLostVoters(dataDir: string, lost: readonly StoreName[]): vo
   const fresh = lost.filter(({ storeId }) => !known.some((each) => each.storeId === storeId));
   const all = [...known, ...fresh].map(({ node, storeId }) => ({ node, storeId }));
   writeAtomically(pathOf(dataDir), `${JSON.stringify(all, null, 2)}\n`, 'durable');
+}
+
+/** The stores that one history has given up may be the voters of another. */
+export function forgetLostVoters(dataDir: string): Promise<void> {
+  return removeDurably(pathOf(dataDir));
 }

@@ -84,6 +84,9 @@ export const METRICS = {
   phxsql_paxos_voting: gauge('1 while this node can vote'),
   phxsql_paxos_learner: gauge('1 while this node is a learner, which is meant to have no vote'),
   phxsql_paxos_quorum: gauge('1 while this node is connected to a majority of the voters'),
+  phxsql_history_conflict: gauge(
+    '1 if this node is a copy, or knows of another history and no operator has chosen one',
+  ),
   phxsql_paxos_peer_connected: gauge('1 while that peer is connected', 'peer'),
   phxsql_paxos_chosen_index: gauge('Log position up to which every entry is known to be committed'),
   phxsql_paxos_applied_index: gauge('Log position up to which every entry is applied'),

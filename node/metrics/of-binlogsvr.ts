@@ -26,6 +26,7 @@ export function binlogsvrSamples(
     { name: 'phxsql_paxos_voting', value: flag(view.voting) },
     { name: 'phxsql_paxos_learner', value: flag(isLearner) },
     { name: 'phxsql_paxos_quorum', value: flag(view.quorum) },
+    { name: 'phxsql_history_conflict', value: flag(Boolean(view.history?.trouble || view.history?.others.length)) },
     ...peers.map(
       ({ node, connected }): Sample => ({
         name: 'phxsql_paxos_peer_connected',

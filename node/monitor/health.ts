@@ -92,7 +92,8 @@ export function health(facts: HealthFacts): CheckResult {
  * `needsMajority` it must not be cut off, because clients may then be better served by any other node.
  */
 export function ready(facts: HealthFacts, needsMajority = true): CheckResult {
-  const healthy = stopping(facts) ?? health(facts);
+  const { why } = (typeof facts.status === 'string' ? null : facts.status.view.history) ?? {};
+  const healthy = stopping(facts) ?? (why ? failed(why) : health(facts));
   if (!healthy.passed) return healthy;
   const { status, view } = facts;
   if (typeof status === 'string') return failed(`its log store does not answer: ${status}`);

@@ -9,7 +9,7 @@ import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../pids/pids-file.ts';
 import { atOwnAddresses, withOwnSplitPort } from './address-status.ts';
 import { failedReply, type Reply } from './reply.ts';
-import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
+import { type ClusterNodes, type ClusterStatus, membersOfAllHistories, mergeStatus } from './status.ts';
 import { distantAnswerMs, isLate, isWorthRepeating } from './unasked.ts';
 
 // This file polls the nodes of a cluster for their status.
@@ -127,7 +127,10 @@ export class StatusCollector {
 
   #shown(replies: ReadonlyMap<NodeId, Reply>): readonly NodeAddress[] {
     const { nodes: configured, self } = this.#source;
-    const members = membersIn(replies);
+    // The log of a copy has the addresses of its original, which no command that is given to the copy may reach.
+    if ([...replies.values()].some((reply) => 'status' in reply && reply.status.view.history?.trouble === 'copy'))
+      return configured;
+    const members = membersOfAllHistories(replies);
     if (members.length === 0) return this.#nodes;
     const nodes = nodesOf(atOwnAddresses(members, replies), configured)
       .map((node) => withOwnSplitPort(node, replies.get(node.id)))

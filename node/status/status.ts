@@ -23,6 +23,8 @@ import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type DamageStatus, damageStatusOf } from './damage-status.ts';
 import { type SpaceStatus, spaceStatusOf } from './disk-status.ts';
+import { groupsByHistory } from './history-groups.ts';
+import { type HistoryStatus, historiesOf } from './history-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import { brokenLinkWarnings, leftBehindWarnings, shownLagOf } from './left-behind.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
@@ -51,6 +53,8 @@ export type ClusterStatus = Readonly<{
   writesStopped: string | null;
   /** Present if the nodes could not be asked, so that writes may work although `master` is null. */
   unknown?: Trouble;
+  /** Absent while the nodes have one history. The other fields describe the first of these. */
+  histories?: readonly HistoryStatus[];
   /** Absent unless an operator has paused automatic failover. */
   pause?: PauseStatus;
   /** What the master's mysqld is doing, as of a few seconds ago. Empty if it does not say. */
@@ -124,6 +128,8 @@ export type NodeState = Readonly<{
   notes: readonly NodeNote[];
   /** Why its data is not trusted. It is absent if the data is trusted, or if the node did not answer. */
   suspect?: string;
+  /** Why it is known to run on a copy of another node's disk. It is absent on any other node. */
+  copy?: string;
   /** It is present while the node may hold writes that are not in the log, and so on no other node. */
   unlogged?: Readonly<{
     /** What the node has noticed. */
@@ -182,12 +188,21 @@ export function wantedVotersIn(replies: ReadonlyMap<NodeId, Reply>): number {
   return newestConfiguration(replies)?.wantedVoters ?? 0;
 }
 
-function newestConfiguration(replies: ReadonlyMap<NodeId, Reply>): NodeStatus | null {
+/** Returns the members of every history. Where they disagree about a node, the first history counts. */
+export function membersOfAllHistories(replies: ReadonlyMap<NodeId, Reply>): readonly MemberStatus[] {
+  const members = groupsOf(replies).flatMap((group) => newestIn(group)?.members ?? []);
+  return members.filter(({ node }, i) => members.findIndex((each) => each.node === node) === i);
+}
+
+const groupsOf = (replies: ReadonlyMap<NodeId, Reply>): readonly (readonly NodeStatus[])[] =>
+  groupsByHistory([...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : [])));
+
+const newestConfiguration = (replies: ReadonlyMap<NodeId, Reply>): NodeStatus | null =>
+  newestIn(groupsOf(replies)[0] ?? []);
+
+function newestIn(group: readonly NodeStatus[]): NodeStatus | null {
   let newest: NodeStatus | null = null;
-  for (const reply of replies.values()) {
-    if ('error' in reply) continue;
-    if ((reply.status.configVersion ?? 0) > (newest?.configVersion ?? 0)) newest = reply.status;
-  }
+  for (const status of group) if ((status.configVersion ?? 0) > (newest?.configVersion ?? 0)) newest = status;
   return newest;
 }
 
@@ -197,6 +212,37 @@ export function mergeStatus(
   replies: ReadonlyMap<NodeId, Reply>,
   livePids: ReadonlyMap<NodeId, NodePids>,
   configured: readonly NodeAddress[] = [],
+): ClusterStatus {
+  const groups = groupsOf(replies);
+  const histories = historiesOf(groups);
+  const strangers = new Map(groups.slice(1).flatMap((group) => group.map((status) => [status.view.node, status])));
+  const status = mergeOneHistory(
+    cluster,
+    new Map([...replies].filter(([id]) => !strangers.has(id))),
+    livePids,
+    configured,
+  );
+  if (histories.length === 0) return status;
+  const nodes = cluster.nodes.map((node, i): NodeState => {
+    const [merged, stranger] = [status.nodes[i] as NodeState, strangers.get(node.id)];
+    if (stranger === undefined) return merged;
+    const own = nodeState(node, merged.kind, { status: stranger }, merged.pids, null, null);
+    return { ...own, state: 'failed', reason: OTHER_HISTORY, serving: false, notes: [], lagMs: null };
+  });
+  const writesStopped =
+    status.writesStopped === null || strangers.size === 0 ? status.writesStopped : NO_COMMON_HISTORY;
+  const { unknown: _, ...known } = status;
+  return { ...known, writesStopped, histories, nodes };
+}
+
+const OTHER_HISTORY = 'it has another history';
+const NO_COMMON_HISTORY = 'no history has a master';
+
+function mergeOneHistory(
+  cluster: ClusterNodes,
+  replies: ReadonlyMap<NodeId, Reply>,
+  livePids: ReadonlyMap<NodeId, NodePids>,
+  configured: readonly NodeAddress[],
 ): ClusterStatus {
   const views = new Map<NodeId, View>();
   for (const [id, reply] of replies) if ('status' in reply) views.set(id, reply.status.view);
@@ -454,6 +500,7 @@ function nodeState(
     elected,
     notes: notesOf(reply.status, state, kind),
     ...(suspect === '' ? {} : { suspect }),
+    ...(view.history?.trouble === 'copy' ? { copy: view.history.why } : {}),
     ...(mark ? { unlogged: { why: mark.why, foundAt: new Date(mark.at).toISOString(), file: mark.file } } : {}),
     ...(view.agent?.reclone?.waitsFor === 'operator' && !view.agent.servingReads ? { keepsData: { stoppedAt } } : {}),
     version: reply.status.version || null,
@@ -506,6 +553,7 @@ function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<N
   if (master !== null && 'id' in master && master.id === view.node)
     return { state: 'master', reason: withStandingFacts(agent?.reason ?? '', view) };
   if (view.membership?.kind === 'removed') return { state: 'removed', reason: 'removed from the cluster' };
+  if (view.history?.trouble) return { state: 'failed', reason: view.history.why };
   if (view.membership?.kind === 'witness') return { state: 'witness', reason: withStandingFacts('', view) };
   if (agent === null) return { state: 'recovering', reason: 'the agent has not reported yet' };
   if (!view.agentAlive)

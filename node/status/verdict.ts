@@ -7,6 +7,7 @@ import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { damageAdvice } from './damage-status.ts';
 import { lowDiskAdvice, refusalAdvice } from './disk-status.ts';
+import { COPY_ADVICE, historyAdvice } from './history-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
 import { pauseText } from './pause-status.ts';
 import { plainWords } from './plain-words.ts';
@@ -64,6 +65,7 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   }
   if (status.master === null || status.writesRefused)
     return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
+  if (worst.check === 'history') return { severity: 'warning', text: sentence(worst.what), next: worst.next };
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
   const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
   const damage = problems.find(({ check }) => check === 'damage' || check === 'unlogged');
@@ -104,6 +106,7 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
 /** Lists everything that is wrong, the worst first. */
 export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[] {
   const problems = [
+    ...historyProblems(status, where),
     ...writeProblems(status, where),
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, status, where))),
@@ -122,6 +125,17 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
   return [...problems.filter(({ level }) => level === 'error'), ...problems.filter(({ level }) => level !== 'error')];
 }
 
+function historyProblems({ histories, nodes }: ClusterStatus, where: string): readonly Problem[] {
+  const problem = { level: 'error', check: 'history', node: 0 } as const;
+  const copies = nodes.filter(({ copy }) => copy !== undefined).map(({ id }) => id);
+  if (copies.length === 0) return histories === undefined ? [] : [{ ...problem, ...historyAdvice(histories, where) }];
+  const what = `${nodeList(copies)} ${copies.length === 1 ? 'stands' : 'stand'} still, because this is a copy of a cluster that runs elsewhere`;
+  return [{ ...problem, what, next: COPY_ADVICE }];
+}
+
+/** The advice for an ordinary outage, such as force-quorum, would be wrong then. */
+const hasHistoryProblem = (status: ClusterStatus): boolean => historyProblems(status, '').length > 0;
+
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
   const refusal = refusalAdvice(status, where);
   if (refusal !== null) return [{ level: 'error', check: 'disk', node: 0, ...refusal }];
@@ -135,6 +149,7 @@ function writeProblems(status: ClusterStatus, where: string): readonly Problem[]
 }
 
 function howToResumeWrites(status: ClusterStatus, where: string): string {
+  if (hasHistoryProblem(status)) return '';
   if (lacksVotes(status)) {
     const nodes = nodeList(withoutVote(status));
     return `No master can be elected while ${nodes} cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.`;
@@ -194,6 +209,7 @@ function outOfService(node: NodeState, status: ClusterStatus, where: string): re
     return problem('reachable', what, podAdvice(node, status) ?? next);
   }
   if (node.state === 'removed') return problem('service', 'was removed from the cluster', 'Stop it on its host.');
+  if (hasHistoryProblem(status)) return problem('service', `cannot serve: ${node.reason}`, '');
   // Without a majority the last master only waits for the others, which are reported themselves.
   if (node.elected && (!hasMajority(status) || lacksVotes(status))) return [];
   const logs = `\`phxsql logs --node ${node.id}${where}\``;

@@ -23,6 +23,8 @@ export type ClusterKnown = Readonly<{
   self: number;
   /** This node is no longer a member, so its proxy routes no client anywhere. */
   removed: boolean;
+  /** Why this node's history lets it route no client anywhere. It is absent or '' if there is no such reason. */
+  apart?: string;
   /** The configured nodes, which supply whatever the log does not say about a member. */
   configured: readonly NodeAddress[];
   /** The version of the member list in `nodes`, or 0 if those are the configured nodes. */

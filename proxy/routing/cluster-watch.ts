@@ -37,6 +37,8 @@ const LEASE_NEWS_MS = 100;
 const CALM_BEAT_MS = 3 * BEAT_MS;
 /** We ask again this soon while the elected node holds no lease yet, or does not answer. */
 const LEASE_RETRY_MS = 50;
+/** A node whose binlogsvr does not start, or has no majority, follows the other nodes' views after this time. */
+const OWN_NODE_MS = 5_000;
 const POSITION_TRIES = 2;
 const DRAIN_CALL_MS = 1500;
 
@@ -53,6 +55,8 @@ export type ClusterWatchOptions = Readonly<{
   readsWithoutMajority?: boolean;
   /** The number of proxy workers. A master waits for them in a drain, unless there are none. */
   workers?: number;
+  /** Other nodes' views are put off until this node's own has a majority, because they may have another history. */
+  waitsForOwnNode?: boolean;
   lease: LeaseTimes;
   clock: Clock;
   log: Logger;
@@ -72,6 +76,9 @@ export class ClusterWatch implements AsyncDisposable {
   /** How many workers have reported the current phase of a drain. */
   #drainedWorkers = 0;
   #known: ClusterKnown;
+  /** The newest event of each other node, while those are put off. */
+  #putOff: Map<number, ClusterEvent> | null = null;
+  #cancelWait: () => void = () => {};
   #view: ProxyView = NO_VIEW;
   #toldAt = 0;
   #askTurn = 0;
@@ -92,6 +99,10 @@ export class ClusterWatch implements AsyncDisposable {
     const { fallsBackToSuspects = false, readsWithoutMajority = true } = options;
     this.#known = { ...initialKnown(options.nodes, options.self.id, times), fallsBackToSuspects, readsWithoutMajority };
     this.#connect = options.connect;
+    if (options.waitsForOwnNode) {
+      this.#putOff = new Map();
+      this.#cancelWait = this.#clock.after(OWN_NODE_MS, () => this.#followOthers());
+    }
     this.#watchAll();
     this.#publish();
   }
@@ -189,6 +200,7 @@ export class ClusterWatch implements AsyncDisposable {
     this.#askTurn += 1;
     this.#cancelAsk();
     this.#cancelTick();
+    this.#cancelWait();
     await Promise.all([...this.#watches.values()].map((watch) => watch.end()));
   }
 
@@ -207,12 +219,26 @@ export class ClusterWatch implements AsyncDisposable {
         connect: this.#connect,
         proxiesOf: this.#proxiesOf,
         silentMs: this.#known.times.silentMs,
-        learn: (event) => this.#learn(event),
+        learn: (event) => this.#heard(address.id, event),
         clock: this.#clock,
         log: this.#log,
       });
       this.#watches.set(address.id, watch);
     }
+  }
+
+  #heard(node: number, event: ClusterEvent): void {
+    const isOwn = node === this.#known.self;
+    if (this.#putOff === null || isOwn) this.#learn(event);
+    else this.#putOff.set(node, event);
+    if (isOwn && event.kind === 'view' && event.view.quorum) this.#followOthers();
+  }
+
+  #followOthers(): void {
+    const events = this.#putOff?.values() ?? [];
+    this.#putOff = null;
+    this.#cancelWait();
+    for (const event of events) this.#learn(event);
   }
 
   #learn(event: ClusterEvent): void {

@@ -1,10 +1,12 @@
 /** Derives from the nodes' reports who is master, and makes the view that the proxy workers route by. */
 import type { MonoMs } from '../../base/brands.ts';
+import { conflict } from '../../base/history/lineage.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import type { NodeAddress } from '../../base/topology.ts';
+import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import type { LeaseReply, View } from '../../proto/binlogsvr-types.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
+import { standingIn } from '../../proto/view-history.ts';
 import { idStepOf } from '../net/connection-ids.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import { isFresh, lostReplicasOf, nextChangeOf, replicasOf, servesReads } from './replica-health.ts';
@@ -54,7 +56,7 @@ const unheard = (address: NodeAddress): NodeKnown => {
 export function learn(known: ClusterKnown, event: ClusterEvent): ClusterKnown {
   switch (event.kind) {
     case 'view':
-      return learnView(known, event.at, event.view);
+      return learnWithinHistory(known, event.at, event.view);
     case 'lost':
       return replaceNode(known, event.node, (node) => ({ ...node, lostAt: node.lostAt ?? event.at }));
     case 'lease':
@@ -62,6 +64,32 @@ export function learn(known: ClusterKnown, event: ClusterEvent): ClusterKnown {
     default:
       return unreachable(event);
   }
+}
+
+/**
+ * Epochs and members mean nothing across histories, so the proxy follows only one. That is its own node's, or else the
+ * first that it has heard of and that still answers.
+ */
+function learnWithinHistory(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
+  const standing = standingIn(view);
+  const others = known.nodes.filter((node) => node.view !== null && conflict(standingIn(node.view), standing));
+  const isOwn = view.node === known.self;
+  const prevails = ({ address: { id }, lostAt }: NodeKnown): boolean =>
+    id === known.self || (id !== view.node && lostAt === null);
+  if (!isOwn && (view.history?.trouble === 'copy' || others.some(prevails))) {
+    const unclaimed =
+      view.node === known.elected ? { ...known, claimed: false, claimReason: 'it has another history' } : known;
+    return replaceNode(unclaimed, view.node, ({ address }) => unheard(address));
+  }
+  if (others.length === 0) return learnView(known, at, view);
+  const { fallsBackToSuspects, readsWithoutMajority } = known;
+  const fresh = {
+    ...initialKnown(known.configured, known.self, known.times),
+    fallsBackToSuspects,
+    readsWithoutMajority,
+  };
+  const own = isOwn ? null : known.nodes.find(({ address }) => address.id === known.self);
+  return learnView(own?.view ? learnView(fresh, own.viewAt, own.view) : fresh, at, view);
 }
 
 function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
@@ -87,7 +115,11 @@ function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
       next = { ...next, claimed, claimReason };
     }
   }
-  if (view.node === known.self) next = { ...next, removed: view.membership?.kind === 'removed' };
+  if (view.node === known.self) {
+    const { trouble, why = '' } = view.history ?? {};
+    const apart = trouble === 'copy' || trouble === 'minority' ? `${why}; see phxsql status` : '';
+    next = { ...next, removed: view.membership?.kind === 'removed', apart };
+  }
   next = learnMembers(next, view);
   next = replaceNode(next, view.node, (node) => {
     return { ...node, view, viewAt: at, servedAt: servesReads(view) ? at : node.servedAt, lostAt: null };
@@ -99,7 +131,12 @@ function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
 function learnMembers(known: ClusterKnown, { members, configVersion = 0 }: View): ClusterKnown {
   if (members === undefined || members.length === 0 || configVersion <= known.configVersion) return known;
   const self = known.nodes.find(({ address }) => address.id === known.self);
-  // After a move the log has old addresses for a while, and only this node's own binlogsvr can tell the new ones.
+  // A node that is not where the log says may be a copy, and the log's addresses would then be those of its original.
+  // So it keeps to the configured ones until its peers have recorded the move.
+  const own = members.find(({ node }) => node === known.self);
+  const hasMoved =
+    self !== undefined && own !== undefined && own.host !== '' && rpcAddress(own) !== rpcAddress(self.address);
+  if (hasMoved && ruleHolds('copy-stands-still')) return known;
   const addresses = nodesOf(members, known.configured).map((each) =>
     each.id === self?.address.id ? self.address : each,
   );
@@ -148,7 +185,7 @@ export function leaseHolderOf(known: ClusterKnown): number | null {
 /** Returns the view for the workers at `now`. The caller adds `seq`. */
 export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omit<ProxyView, 'seq'> {
   const { epoch, closed, lease } = known;
-  if (known.removed) {
+  if (known.removed || known.apart) {
     const nobody = {
       elected: 0,
       closedEpoch: epoch,
@@ -156,10 +193,10 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
       readUntil: 0 as MonoMs,
       readUntilWall: 0,
       replicas: [],
-      lostReplicas: [],
     };
-    const closed = 'this node was removed from the cluster';
-    return { epoch, ...nobody, reason: closed, closed };
+    const closed = (!known.removed && known.apart) || 'this node was removed from the cluster';
+    const lostReplicas = known.removed ? [] : known.nodes.map(({ address }) => ({ node: address.id, reason: closed }));
+    return { epoch, ...nobody, lostReplicas, reason: closed, closed };
   }
   const runs = lease !== null && now <= lease.until && wall <= lease.untilWall;
   const holder = known.claimed && runs ? known.nodes.find((node) => node.address.id === known.elected) : undefined;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
+import { LOG_VERSION } from '../../binlogsvr/state/log-version.ts';
 import { World } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, without } from './steps.ts';
 
@@ -125,7 +126,7 @@ test('a cluster that was bootstrapped by builds that know all values takes such 
   expect(outcome).toMatchObject({ accepted: true });
 });
 
-test('batches are allowed by themselves once the last member has been upgraded, and not while it is away', async () => {
+test('batches and the history begin by themselves once the last member has been upgraded, and not while it is away', async () => {
   const world = await World.start();
   older(world, 3);
   await world.elect(1);
@@ -136,5 +137,10 @@ test('batches are allowed by themselves once the last member has been upgraded, 
   await world.run(2500);
   expect(world.at(1).state.logVersion).toBe(0);
   await world.boot(3);
-  await world.until('all have reached version 2', () => versions().every((version) => version === 2));
+  await world.until('all have reached the newest version', () =>
+    versions().every((version) => version === LOG_VERSION),
+  );
+  expect(new Set(world.nodes.map((node) => world.at(node).state.history.id))).toEqual(
+    new Set([expect.stringMatching(/^\w{8}$/)]),
+  );
 });

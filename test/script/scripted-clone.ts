@@ -31,6 +31,8 @@ export class ScriptedCloneHost implements CloneHost {
   /** The agent dies after this step, counting from 1. With 0 it does not die. */
   dieBehind = 0;
   readonly done: string[] = [];
+  /** Somebody has moved other data into the data directory. */
+  hasReturnedData = false;
   shown: CloneProgress | null = null;
   readonly #mysqld: ScriptedMysqld;
   readonly #clock: Clock;
@@ -52,6 +54,10 @@ export class ScriptedCloneHost implements CloneHost {
   async removeJournal(): Promise<void> {
     this.journal = null;
     this.#did('journal gone');
+  }
+
+  async holdsReturnedData(): Promise<boolean> {
+    return this.hasReturnedData;
   }
 
   async measure(): Promise<DataFacts> {

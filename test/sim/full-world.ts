@@ -9,12 +9,11 @@ import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { ClusterWatch } from '../../proxy/routing/cluster-watch.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import { CLIENT_KEY } from './checkers/history.ts';
-import type { Writes } from './checkers/log.ts';
 import { SimRwPort } from './clients.ts';
 import { addressOf } from './machine/addresses.ts';
 import { SimBinlogsvrClient } from './machine/rpc.ts';
 import { MysqlSide } from './mysqld/mysql-side.ts';
-import { decodeTransaction, FILLER_KEY, INSERTED_KEY } from './mysqld/storage/binlog-bytes.ts';
+import { decodeEvents, FILLER_KEY, INSERTED_KEY } from './mysqld/storage/binlog-bytes.ts';
 import { type SimNode, simLogger } from './node.ts';
 import { ELECTABLE_MIN } from './operator.ts';
 import { drawLasting, type LastingPlan } from './plans/lasting-faults.ts';
@@ -27,7 +26,6 @@ import { SimWorld, type WorldOptions } from './world.ts';
 const LEASE: LeaseTimes = { leaseMs: 1500, renewMs: 250, takeoverMs: 1750 };
 const check: Check = checkOf('mysqld');
 const ROOM_MIB = [100, 300, 300, 450, 450, 900];
-const EVENT_SIZE_OFFSET = 9;
 
 /** Half of the seeds that run the full world use quorum reads. */
 const readsByQuorum = (seed: number): boolean => seed % 8 === 0;
@@ -262,16 +260,4 @@ export class FullWorld extends SimWorld {
       }
     }
   }
-}
-
-/** Decodes the concatenated events of one transaction, as a scripted mysqld writes them. */
-function decodeEvents(events: Uint8Array): Writes {
-  const bytes = Buffer.from(events);
-  const parts: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const size = bytes.readUInt32LE(at + EVENT_SIZE_OFFSET);
-    parts.push(bytes.subarray(at, at + size));
-    at += size;
-  }
-  return decodeTransaction(parts).writes;
 }

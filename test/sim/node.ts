@@ -13,10 +13,10 @@ import { DEFAULT_BOUNDS } from '../../binlogsvr/paxos/bounds.ts';
 import { type PeerMessage, valueBytesOf } from '../../binlogsvr/peers/peer-transport.ts';
 import type { ReplicatedLog, ReplicatedLogOptions } from '../../binlogsvr/replicated-log.ts';
 import { leaseKeyOf } from '../../binlogsvr/state/lease-key.ts';
-import type { Applied } from '../../binlogsvr/state/state-types.ts';
+import type { Applied, ReplicatedState } from '../../binlogsvr/state/state-types.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import type { LogChecker } from './checkers/log.ts';
-import { peerAddressOf } from './machine/addresses.ts';
+import { homeOf, peerAddressOf, type Site } from './machine/addresses.ts';
 import { type DiskProfile, SimDisk } from './machine/disk.ts';
 import type { Kernel } from './machine/kernel.ts';
 import type { SimNetwork } from './machine/network.ts';
@@ -34,12 +34,15 @@ const APART_LEASES = 1.5;
 const RESTART_MS: readonly [number, number] = [20, 400];
 const check: Check = checkOf('log');
 
+export type LogWatcher = Pick<LogChecker, 'proposed' | 'applied' | 'installed' | 'passedBarrier' | 'highest'> &
+  Readonly<{ starts: (life: string, index: number, state: ReplicatedState) => void }>;
+
 /** What the nodes of a world share. */
 export type NodeContext = Readonly<{
   kernel: Kernel;
   network: SimNetwork;
   tally: Tally;
-  log: LogChecker;
+  log: LogWatcher;
   /** The nodes with which the cluster is bootstrapped. */
   nodes: readonly NodeId[];
   lease: LeaseTimes;
@@ -63,6 +66,7 @@ export type Supervised = Readonly<{
 /** A machine that can be powered on and off, with its disk and its processes. binlogsvr is one of those. */
 export class SimNode {
   readonly id: NodeId;
+  readonly site: Site;
   readonly machine: Machine;
   readonly disk: SimDisk;
   readonly #context: NodeContext;
@@ -92,11 +96,14 @@ export class SimNode {
   onEmptied: (() => void) | null = null;
   /** Called in the process of a new binlogsvr once it is ready. */
   onServer: ((server: Server) => void) | null = null;
+  /** Returns what a binlogsvr reads from its host when it starts. */
+  hostFacts: () => Partial<ReplicatedLogOptions> = () => ({});
   /** A node without a mysqld has no clients. */
   clients: ((process: SimProcess) => Clients) | null = null;
 
   /** A node that is not an initial member is a spare. It starts only when startEmpty() is called. */
-  constructor(context: NodeContext, id: NodeId) {
+  constructor(context: NodeContext, id: NodeId, site = homeOf(id)) {
+    this.site = site;
     this.#context = context;
     this.id = id;
     this.joins = !context.nodes.includes(id);
@@ -104,8 +111,15 @@ export class SimNode {
     const { kernel, driftMax } = context;
     this.#random = kernel.fork();
     const drift = (this.#random.below(2 * driftMax + 1) - driftMax) / 1e6;
-    this.machine = new Machine(kernel, `node ${id}`, drift);
-    this.disk = new SimDisk(kernel, id, context.diskProfile, context.tally, context.upkeep?.pace?.purgeMargin);
+    this.machine = new Machine(kernel, `node ${site.place}`, drift);
+    this.disk = new SimDisk(
+      kernel,
+      id,
+      context.diskProfile,
+      context.tally,
+      context.upkeep?.pace?.purgeMargin,
+      site.place,
+    );
     this.supervise({ name: 'binlogsvr', run: (process) => this.#runServer(process), onExit: () => this.#serverGone() });
   }
 
@@ -141,7 +155,7 @@ export class SimNode {
   /** Creates a process that is not restarted when it dies. A power cut kills it. */
   spawn(name: string): SimProcess {
     const { kernel } = this.#context;
-    const process = new SimProcess(kernel, `${name} ${this.id}`, this.machine);
+    const process = new SimProcess(kernel, `${name} ${this.site.place}`, this.machine);
     const fate = (what: string, port: Port): IoFate => this.fate?.(what, port) ?? NO_FATE;
     process.fate = fate;
     this.#processes.set(name, process);
@@ -226,9 +240,9 @@ export class SimNode {
     const founders = this.#context.nodes;
     const nodes = founders.includes(this.id) ? founders : [...founders, this.id];
     this.#life += 1;
-    const life = `node ${this.id} (life ${this.#life})`;
+    const life = `node ${this.site.place} (life ${this.#life})`;
     const { store, report } = await this.disk.open(process);
-    const peers = new SimPeers(network, process, this.id, nodes);
+    const peers = new SimPeers(network, process, this.id, nodes, this.site);
     this.#peers = peers;
     watchMessages(this, peers, this.#context, life);
     const diskBytes = this.#context.upkeep?.diskBytes;
@@ -243,8 +257,9 @@ export class SimNode {
         random: kernel.fork(),
         log: counting(simLogger(kernel, process.name), this.#context.tally),
         lease,
-        addresses: new Map(nodes.map((id) => [id, peerAddressOf(id)])),
-        ...(this.joins ? { join: peerAddressOf(this.id) } : {}),
+        addresses: new Map(nodes.map((id) => [id, peerAddressOf(this.site.configured(id))])),
+        ...(this.joins ? { join: peerAddressOf(this.site.configured(this.id)) } : {}),
+        ...this.hostFacts(),
         ...this.#context.upkeep,
         ...(diskBytes === undefined
           ? {}
@@ -262,7 +277,7 @@ export class SimNode {
       process.kill('its store failed');
       return;
     }
-    log.starts(life, services.replicatedLog.state.appliedIndex);
+    log.starts(life, services.replicatedLog.state.appliedIndex, services.replicatedLog.state);
     services.replicatedLog.onApplied((applied, state) => {
       if (!process.alive) return;
       if (kernel.tracing) kernel.trace(process.name, () => describeApplied(applied));
@@ -323,7 +338,7 @@ function watchMessages(
 /** Checks that each read barrier applies everything that was chosen before it began. */
 function watchBarriers(
   replicatedLog: ReplicatedLog,
-  log: LogChecker,
+  log: LogWatcher,
   life: string,
   failed: (error: unknown) => void,
 ): void {

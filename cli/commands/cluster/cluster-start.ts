@@ -16,6 +16,7 @@ import { MARK } from '../../../node/pids/processes.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { problemsOf, problemText } from '../../../node/status/verdict.ts';
 import { LiveView } from '../../live-view.ts';
 import {
   type Cluster,
@@ -184,6 +185,10 @@ async function waitReady(
       await check();
       const status = await collector.collect();
       if (isReady(status)) return status;
+      const [worst] = problemsOf(status, ` --dir ${shellWord(dir)}`);
+      // Waiting does not end that, and the nodes keep running so that the commands can reach them.
+      if (worst?.check === 'history' && status.nodes.every(({ reachable }) => reachable))
+        throw new PhxError('MEMBER_REFUSED', problemText(worst), { hint: worst.next });
       const line = changes.next(status);
       if (line !== null) say(line);
       if (systemClock.now() >= deadline) {

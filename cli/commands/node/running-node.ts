@@ -199,6 +199,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): Prox
     readsWithoutMajority: config.proxy.readsWithoutMajority,
     // The dump port reports in a drain like one more worker.
     workers: config.proxy.workers + 1,
+    waitsForOwnNode: true,
     lease: config.lease,
     clock: systemClock,
     log,

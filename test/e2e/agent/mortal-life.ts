@@ -114,6 +114,7 @@ export class MortalLife {
       standby: real.standby,
       lastCommit: real.lastCommit,
       skipped: real.skipped,
+      history: real.history,
       relayLog: real.relayLog,
       unlogged: real.unlogged,
       checkedVersion: real.checkedVersion,

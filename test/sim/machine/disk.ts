@@ -36,6 +36,7 @@ export class SimDisk {
   memory = new MemoryDisk();
   readonly #kernel: Kernel;
   readonly #node: NodeId;
+  readonly #place: NodeId;
   readonly #random: Prng;
   readonly #tally: Tally;
   readonly #pending = new Set<Pending>();
@@ -50,8 +51,18 @@ export class SimDisk {
   forgot = false;
   /** The id of the lost store. `forgot` stays true for as long as the disk holds a store with this id. */
   #lost: string | null = null;
+  /** Called with the contents of a store that the product sets aside. */
+  onSetAside: ((memory: MemoryDisk) => void) | null = null;
 
-  constructor(kernel: Kernel, node: NodeId, profile: DiskProfile, tally: Tally, purgeMargin = PURGE_MARGIN) {
+  constructor(
+    kernel: Kernel,
+    node: NodeId,
+    profile: DiskProfile,
+    tally: Tally,
+    purgeMargin = PURGE_MARGIN,
+    place = node,
+  ) {
+    this.#place = place;
     this.#kernel = kernel;
     this.#node = node;
     this.#random = kernel.fork();
@@ -104,6 +115,7 @@ export class SimDisk {
     await opened.store.close();
     await process.io('begin a new store', 1 + this.#random.below(5), () => {
       this.#synced = null;
+      this.onSetAside?.(copyOf(this.memory));
       this.memory.forget(this.#freshStoreId(), amnesia);
     });
     return this.#openMemory(process);
@@ -196,7 +208,7 @@ export class SimDisk {
 
   #freshStoreId(): string {
     this.#stores += 1;
-    return `node${this.#node}-store${this.#stores}`;
+    return `node${this.#place}-store${this.#stores}`;
   }
 
   #device(process: SimProcess): Device {
@@ -250,7 +262,7 @@ export class SimDisk {
   }
 }
 
-function copyOf(disk: MemoryDisk): MemoryDisk {
+export function copyOf(disk: MemoryDisk): MemoryDisk {
   const copy = new MemoryDisk();
   copy.identity = disk.identity;
   copy.records = [...disk.records];

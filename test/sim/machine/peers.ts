@@ -8,11 +8,12 @@ import {
   type PeerLink,
   type PeerMessage,
   type PeerTransport,
+  type Refusal,
   staysBehindBulk,
   valueBytesOf,
 } from '../../../binlogsvr/peers/peer-transport.ts';
 import type { ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
-import type { StorePosition } from '../../../binlogsvr/store/incarnations.ts';
+import { homeOf, placeOf } from './addresses.ts';
 import type { SimNetwork } from './network.ts';
 import type { SimProcess } from './process.ts';
 import { ThinLink } from './thin-link.ts';
@@ -23,11 +24,14 @@ const REDIAL_MS_MIN = 100;
 const REDIAL_MS_MAX = 1000;
 const LET_GO_MS = 1000;
 const JOINERS_MAX = 8;
+const NO_REFUSAL: Refusal = { seen: null, removed: false, twin: false };
 
 /** One side's end of a connection. */
 class End {
   readonly owner: SimPeers;
   readonly peer: NodeId;
+  /** The host at the other end. */
+  readonly place: NodeId;
   other: End | null = null;
   open = true;
   /** The other side's hello, once it has been accepted. */
@@ -35,8 +39,9 @@ class End {
   /** What waits to be sent, if the bandwidth is limited. */
   link: ThinLink | null = null;
 
-  constructor(owner: SimPeers, peer: NodeId) {
+  constructor(owner: SimPeers, peer: NodeId, place: NodeId) {
     this.owner = owner;
+    this.place = place;
     this.peer = peer;
   }
 }
@@ -47,6 +52,9 @@ type Peer = {
   joiner: boolean;
   /** True if the peer's address is known. */
   placed: boolean;
+  /** The host that the log names. Its dials take turns with those of the configured one. */
+  logged: NodeId | null;
+  dials: number;
   /**
    * `out` is the connection that this node dialled, and `in` the one that the peer dialled. Each is null until its
    * hello is accepted.
@@ -72,6 +80,8 @@ type Peer = {
  */
 export class SimPeers implements PeerTransport {
   readonly node: NodeId;
+  readonly #placeOf: (node: NodeId) => NodeId;
+  readonly #place: NodeId;
   readonly #network: SimNetwork;
   readonly #process: SimProcess;
   readonly #peers = new Map<NodeId, Peer>();
@@ -80,7 +90,10 @@ export class SimPeers implements PeerTransport {
   #handler: PeerHandler | null = null;
   #closed = false;
 
-  constructor(network: SimNetwork, process: SimProcess, node: NodeId, nodes: readonly NodeId[]) {
+  /** `site` says on which host this node runs, and at which its configuration has each node. */
+  constructor(network: SimNetwork, process: SimProcess, node: NodeId, nodes: readonly NodeId[], site = homeOf(node)) {
+    this.#place = site.place;
+    this.#placeOf = site.configured;
     this.#network = network;
     this.#process = process;
     this.node = node;
@@ -90,7 +103,7 @@ export class SimPeers implements PeerTransport {
 
   start(handler: PeerHandler): void {
     this.#handler = handler;
-    this.#network.servers.set(this.node, this);
+    this.#network.servers.set(this.#place, this);
     for (const peer of this.#peers.values()) this.#dial(peer);
   }
 
@@ -123,6 +136,7 @@ export class SimPeers implements PeerTransport {
       const peer = this.#peers.get(node);
       if (peer !== undefined) {
         peer.joiner = false;
+        peer.logged = address === undefined ? null : placeOf(address);
         peer.cancelLetGo?.();
         peer.cancelLetGo = null;
         if (peer.placed || address === undefined) continue;
@@ -147,6 +161,8 @@ export class SimPeers implements PeerTransport {
       node,
       joiner,
       placed: true,
+      logged: null,
+      dials: 0,
       out: null,
       in: null,
       dialling: null,
@@ -187,14 +203,14 @@ export class SimPeers implements PeerTransport {
   died(silently: boolean): void {
     if (this.#closed) return;
     this.#closed = true;
-    if (this.#network.servers.get(this.node) === this) this.#network.servers.delete(this.node);
+    if (this.#network.servers.get(this.#place) === this) this.#network.servers.delete(this.#place);
     for (const end of [...this.#ends]) this.#close(end, silently);
   }
 
   /** Handles a keepalive timeout for that peer. */
   silent(peer: NodeId): void {
     this.#process.deliver(() => {
-      for (const end of [...this.#ends]) if (end.peer === peer) this.#end(end, 'silent for too long', false);
+      for (const end of [...this.#ends]) if (end.place === peer) this.#end(end, 'silent for too long', false);
     });
   }
 
@@ -210,16 +226,18 @@ export class SimPeers implements PeerTransport {
     if (this.#peers.get(peer.node) !== peer || !peer.placed) return;
     peer.cancelRedial?.();
     peer.cancelRedial = null;
-    const end = new End(this, peer.node);
+    peer.dials += 1;
+    const place = peer.in?.place ?? (peer.dials % 2 === 0 ? peer.logged : null) ?? this.#placeOf(peer.node);
+    const end = new End(this, peer.node, place);
     peer.dialling = end;
     this.#ends.add(end);
     const hello = this.#handler.hello();
     this.#network.carry(
-      this.node,
-      peer.node,
+      this.#place,
+      place,
       true,
       () => {
-        const target = this.#network.servers.get(peer.node) as SimPeers | undefined;
+        const target = this.#network.servers.get(place) as SimPeers | undefined;
         if (target === undefined) this.#process.deliver(() => this.#end(end, 'connection refused', true));
         else target.#process.deliver(() => target.#onDialled(end, hello));
       },
@@ -234,7 +252,7 @@ export class SimPeers implements PeerTransport {
     if (this.#closed || !dialled.open) return;
     const peer = this.#peerOf(hello, dialled);
     if (peer === null) return;
-    const end = new End(this, peer.node);
+    const end = new End(this, peer.node, dialled.owner.#place);
     end.other = dialled;
     dialled.other = end;
     this.#ends.add(end);
@@ -312,20 +330,19 @@ export class SimPeers implements PeerTransport {
 
   #tellRefusal(other: End, reason: string, hello: PeerHello | null): void {
     const handler = this.#handler as PeerHandler;
-    const to = other.owner.node;
-    const seen = hello === null ? null : handler.watermarks.wentBack(hello);
-    const removed = hello !== null && handler.removal.of(hello);
+    const to = other.owner.#place;
+    const own = handler.hello();
+    const refusal = hello === null ? NO_REFUSAL : handler.refusalOf(hello);
     const tell = (heard: () => void) => () => other.owner.#process.deliver(() => other.open && heard());
-    const refused = tell(() => other.owner.#heardRefusal(other, reason, seen, removed));
-    this.#network.carry(this.node, to, true, refused, () => other.open);
+    const refused = tell(() => other.owner.#heardRefusal(other, reason, own, refusal));
+    this.#network.carry(this.#place, to, true, refused, () => other.open);
     // The refusal may never arrive. In that case the other side times out.
     const silence = tell(() => other.owner.#end(other, 'silent for too long', false));
-    this.#network.tellEnd(this.node, to, true, silence);
+    this.#network.tellEnd(this.#place, to, true, silence);
   }
 
-  #heardRefusal(end: End, reason: string, seen: StorePosition | null, removed: boolean): void {
-    if (seen !== null) this.#handler?.watermarks.refused(end.peer, seen);
-    if (removed) this.#handler?.removal.told();
+  #heardRefusal(end: End, reason: string, by: PeerHello, refusal: Refusal): void {
+    this.#handler?.onRefused(by, refusal);
     const peer = this.#peers.get(end.peer);
     if (peer !== undefined) peer.redialMs = REDIAL_MS_MAX;
     this.#end(end, `node ${end.peer} refuses this node: ${reason}`, true, true);
@@ -373,14 +390,14 @@ export class SimPeers implements PeerTransport {
     this.#forget(end);
     const { other } = end;
     if (other === null) return;
-    this.#network.tellEnd(this.node, end.peer, silently, () => {
+    this.#network.tellEnd(this.#place, end.place, silently, () => {
       other.owner.#process.deliver(() => other.owner.#end(other, 'closed by the peer', false));
     });
   }
 
   #transmit(end: End, wire: WireMessage, valueBytes: number): void {
     const carry = (left: WireMessage): void => this.#carry(end, false, (other) => other.owner.#onMessage(other, left));
-    const bytesPerMs = this.#network.bytesPerMs(this.node, end.peer);
+    const bytesPerMs = this.#network.bytesPerMs(this.#place, end.place);
     if (Number.isFinite(bytesPerMs)) {
       end.link ??= new ThinLink(this.#process, bytesPerMs, carry);
       end.link.send(wire, valueBytes);
@@ -389,8 +406,8 @@ export class SimPeers implements PeerTransport {
 
   #carry(end: End, reliable: boolean, deliver: (other: End) => void): void {
     this.#network.carry(
-      this.node,
-      end.peer,
+      this.#place,
+      end.place,
       reliable,
       () => {
         const { other } = end;

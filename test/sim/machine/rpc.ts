@@ -31,6 +31,7 @@ export type Server = Readonly<{ process: SimProcess; services: NodeServices }>;
 
 /** How the calls of a seed behave. Chances are per thousand calls. */
 export type RpcProfile = Readonly<{ delayMs: readonly [number, number]; requestLost: number; replyLost: number }>;
+export const QUICK_RPC: RpcProfile = { delayMs: [0.05, 0.5], requestLost: 0, replyLost: 0 };
 
 /** Tells whether requests currently reach the server, and whether responses get back. `distanceMs` delays both. */
 export type RpcPath = Readonly<{ there: () => boolean; back: () => boolean; distanceMs: number }>;

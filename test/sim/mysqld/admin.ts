@@ -170,10 +170,19 @@ export class SimAdmin implements MysqldAdmin {
   }
 }
 
-function channelOf({ replica }: ScriptedMysqld): Channel | null {
+function channelOf({ replica, disk }: ScriptedMysqld): Channel | null {
   if (!replica.configured) return null;
   const { receiver, applier, error, batched } = replica;
-  return { receiver, applier, error, batched, conflict: error === CONFLICT ? error : '' };
+  if (error !== CONFLICT) return { receiver, applier, error, batched, conflict: '' };
+  const applierError = { gtid: replica.stoppedAt, table: '', event: '', errno: 1062, message: error };
+  return {
+    receiver,
+    applier,
+    error,
+    batched,
+    conflict: error,
+    ...(disk.namesConflict && { applierError, batched: false }),
+  };
 }
 
 async function runOn(lane: Lane, statements: readonly string[], deadlineMs: number): Promise<(readonly Row[])[]> {
@@ -434,6 +443,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   ],
   [/^SELECT THREAD_ID FROM .*event_worker/, () => []],
   [/^SELECT (EVENT_SCHEMA |.*IMMEDIATE_COMMIT_TIMESTAMP)/, () => []],
+  [/^SELECT COUNT\(\*\) AS `schemas`/, ({ disk }) => [{ schemas: disk.engine.rows.size }]],
   [/^SELECT 'WAITER' AS kind/, () => []],
   [/^SELECT OBJECT_TYPE AS kind/, () => []],
   [/^KILL (\d+)$/, (mysqld, [, id]) => mysqld.killSession(Number(id))],

@@ -2,6 +2,7 @@
 
 import type { PolledNode } from '../../../mysqld/clone/clone-donor.ts';
 import type { CloneHost } from '../../../mysqld/clone/clone-host.ts';
+import { standingIn } from '../../../proto/view-history.ts';
 import type { SimNetwork } from '../machine/network.ts';
 import type { SimProcess } from '../machine/process.ts';
 import type { SimNode } from '../node.ts';
@@ -15,14 +16,16 @@ export type CloneWorld = Readonly<{
   network: SimNetwork;
   /** The members that have a mysqld. */
   members: () => readonly SimNode[];
-  mysqldOf: (node: number) => MysqldNode;
+  /** Returns the mysqld of a host. */
+  mysqldOf: (place: number) => MysqldNode;
+  cloneMs?: number;
   onSetAside: (node: number, variant: Variant) => void;
   onCloned: (node: number, donor: number, variant: Variant) => void;
 }>;
 
-/** A donor's port is its node's number. */
+/** A donor's port is the number of its host. */
 export function simCloneHost(world: CloneWorld, self: SimNode, agent: SimProcess): CloneHost {
-  const own = world.mysqldOf(self.id);
+  const own = world.mysqldOf(self.site.place);
   const { disk } = own;
   const step = <T>(what: string, effect: () => T): Promise<T> => agent.io(what, FILE_MS, effect);
   const erase = (): void => {
@@ -30,13 +33,14 @@ export function simCloneHost(world: CloneWorld, self: SimNode, agent: SimProcess
     disk.wipe();
     disk.journal = journal;
   };
-  const ask = ({ id, server }: SimNode): PolledNode => {
-    const address = { node: id, host: 'sim', port: id };
-    if (server === null || server.process.frozen || world.network.isBlocked(self.id, id)) {
+  const ask = ({ id, server, site: { place } }: SimNode): PolledNode => {
+    const address = { node: id, host: 'sim', port: place };
+    if (server === null || server.process.frozen || world.network.isBlocked(self.site.place, place)) {
       return { ...address, answer: null, error: 'no answer' };
     }
     const { view, executedIndex } = server.services.status();
-    const answer = { agent: view.agentAlive ? view.agent : null, logSet: view.gtidSet, executedIndex };
+    const agent = view.agentAlive ? view.agent : null;
+    const answer = { agent, logSet: view.gtidSet, executedIndex, standing: standingIn(view) };
     return { ...address, answer, error: '' };
   };
   return {
@@ -53,9 +57,11 @@ export function simCloneHost(world: CloneWorld, self: SimNode, agent: SimProcess
     measure: () => step('measure the data', () => ({ bytes: 1, freeBytes: 2 ** 40, asides: [] })),
     setAside: () =>
       step('set the data aside', () => {
+        disk.notes.set('reason', 'it was set aside');
         if (disk.present) world.onSetAside(self.id, disk.engine.variant);
         erase();
       }),
+    holdsReturnedData: () => step('look at the data', () => disk.notes.has('reason') || disk.notes.has('history')),
     erase: () => step('erase the data', erase),
     poll: () =>
       step('ask the others', () =>
@@ -65,7 +71,7 @@ export function simCloneHost(world: CloneWorld, self: SimNode, agent: SimProcess
           .map(ask),
       ),
     clone: ({ port }) =>
-      agent.io('clone', CLONE_MS, () => {
+      agent.io('clone', world.cloneMs ?? CLONE_MS, () => {
         const donor = world.mysqldOf(port);
         if (donor.listening === null || own.listening === null) throw new Error('the connection was lost');
         const engine = donor.disk.engine.copy();

@@ -52,7 +52,7 @@ export class MysqlSide {
     this.mysqld = new MysqldNode({
       kernel,
       random,
-      id: node.id,
+      id: node.site.place,
       spawn: (name) => node.spawn(name),
       logSource: () => (this.#served !== null && this.#served.server === node.server ? this.#served.log : null),
       ...(times === undefined ? {} : { times }),
@@ -64,6 +64,11 @@ export class MysqlSide {
       this.#startSync(server.process, server.services);
     };
     node.onServer = onServer;
+    node.hostFacts = () => {
+      const { notes, engine } = this.mysqld.disk;
+      const dataNote = notes.get('history') ?? '';
+      return { dataNote, hasEarlierData: dataNote !== '' || engine.rows.size > 0 };
+    };
     node.clients = (process) => clientsOf(this.mysqld, process);
     node.supervise({ name: 'agent', run: (process) => this.#runAgent(process) });
   }

@@ -1,6 +1,7 @@
 // The members of MysqldServer that the simulator and the scripts have in common.
 
 import type {
+  HistoryNote,
   LastCommitNote,
   MysqldServer,
   MysqldStartup,
@@ -9,7 +10,15 @@ import type {
 } from '../../../mysqld/mysqld-server.ts';
 
 /** The small files that the agent keeps in the data directory. */
-export type NoteName = 'executed' | 'last commit' | 'lost GTIDs' | 'skipped' | 'unlogged';
+export type NoteName =
+  | 'executed'
+  | 'history'
+  | 'last commit'
+  | 'lost GTIDs'
+  | 'skipped'
+  | 'unlogged'
+  | 'errant'
+  | 'reason';
 
 function noStandby(): never {
   throw new Error('the scripted mysqld cannot be the master of a standby cluster');
@@ -49,6 +58,18 @@ export abstract class PlainServer {
     },
   };
 
+  readonly history: Omit<HistoryNote, 'text'> & { text: string } = {
+    text: '',
+    load: async () => {
+      this.history.text = await this.readNote('history');
+      return this.history.text;
+    },
+    save: async (text) => {
+      await this.writeNote('history', text);
+      this.history.text = text;
+    },
+  };
+
   /** No page is ever corrupt. */
   readonly damage: MysqldServer['damage'] = { update: async (change) => (await change?.([])) ?? [] };
 
@@ -63,7 +84,7 @@ export abstract class PlainServer {
     },
     write: (why) => this.writeNote('unlogged', why),
     remove: () => this.writeNote('unlogged', ''),
-    noteErrant: async () => {},
+    noteErrant: (gtids) => this.writeNote('errant', gtids),
     errantSetAside: async () => [],
   };
 

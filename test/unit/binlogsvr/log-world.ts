@@ -222,8 +222,7 @@ class Network {
     for (const [host, guest, hello] of greetings) {
       const reason = host.admit(hello);
       if (reason !== null) {
-        if (host.removal.of(hello)) guest.removal.told();
-        guest.watermarks.refused(host.hello().node, host.watermarks.wentBack(hello) ?? { seq: 0, incarnation: 0 });
+        guest.onRefused(host.hello(), host.refusalOf(hello));
         this.refused.push(reason);
         this.#cut.add(`${a}-${b}`);
         return;

@@ -52,6 +52,8 @@ export class ReplicaThreads {
   #receiver: 'ON' | 'OFF' | 'CONNECTING' = 'OFF';
   #applier = false;
   #error = '';
+  /** The transaction at which the applier has last met a conflict. */
+  stoppedAt = '';
   /** True if the receiver logged in as the user that asks for batches. */
   batched = false;
   #relay: LoggedTransaction[] = [];
@@ -227,6 +229,7 @@ export class ReplicaThreads {
       if (!this.#mysqld.executed.contains(next.gtid)) {
         if (!Object.keys(next.writes).every(disk.fits)) {
           this.#error = CONFLICT;
+          this.stoppedAt = next.gtid;
           this.#applier = false;
           return;
         }

@@ -134,3 +134,17 @@ export function decodeTransaction(events: readonly Buffer[]): LoggedTransaction 
   }
   return { gtid: formatGtid(gtid), writes };
 }
+
+const EVENT_SIZE_OFFSET = 9;
+
+/** Decodes the concatenated events of one transaction, as a scripted mysqld writes them. */
+export function decodeEvents(events: Uint8Array): Writes {
+  const bytes = Buffer.from(events);
+  const parts: Buffer[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const size = bytes.readUInt32LE(at + EVENT_SIZE_OFFSET);
+    parts.push(bytes.subarray(at, at + size));
+    at += size;
+  }
+  return decodeTransaction(parts).writes;
+}

@@ -80,6 +80,8 @@ export class MysqldDisk {
   journal: RecloneJournal | null = null;
   /** Says whether the applier can write that key into this data. */
   fits: (key: string) => boolean = () => true;
+  /** True if the applier's error names the transaction that does not fit. */
+  namesConflict = false;
   /** The pid of the mysqld that holds the lock on ibdata1, or null. */
   holder: number | null = null;
   /** The device stalls until this true time. */

@@ -21,6 +21,7 @@ class Scene {
   readonly agent: ScriptedAgent;
   readonly host: ScriptedCloneHost;
   runMsMax = 20_000;
+  policy = DEFAULT_RECLONE_POLICY;
   #life: Recloner;
 
   private constructor(world: World) {
@@ -107,7 +108,7 @@ class Scene {
   }
 
   #born(): Recloner {
-    return new Recloner({ host: this.host, policy: DEFAULT_RECLONE_POLICY });
+    return new Recloner({ host: this.host, policy: this.policy });
   }
 }
 
@@ -305,6 +306,32 @@ describe('a node that diverged', () => {
     scene.host.lose(2);
     expect(await scene.run()).toMatch(/^has no data yet/);
     expect(scene.facts.underWay).toBe(true);
+  });
+
+  test.each([true, false])(
+    'with "erase", sets aside errant data that the node has started with (rule on: %s)',
+    async (isOn) => {
+      if (!isOn) onTestFinished(switchOff('errant-data-is-kept'));
+      const scene = await Scene.begin();
+      scene.policy = { ...DEFAULT_RECLONE_POLICY, divergedData: 'erase' };
+      await scene.reborn();
+      scene.host.offer(2, LOGGED);
+      expect(await scene.run()).toBe('copied');
+      expect([...scene.host.aside.values()]).toEqual(isOn ? [[T(1).gtid, T(9).gtid]] : []);
+    },
+  );
+
+  test.each([true, false])('does not erase data that was moved back during the clone (rule on: %s)', async (isOn) => {
+    if (!isOn) onTestFinished(switchOff('returned-data-is-kept'));
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    const journal = { version: 1, step: 'clone', reason: 'diverged', aside: null, donor: 0, base: '', attempts: 0 };
+    scene.host.journal = JSON.stringify(journal);
+    scene.host.hasReturnedData = true;
+    await scene.reborn();
+    expect(await scene.run({ kind: 'begun' })).toMatch(isOn ? /called off/ : /copied/);
+    expect(scene.host.done.includes('erased')).toBe(!isOn);
+    expect(scene.facts.underWay).toBe(false);
   });
 
   test('changes nothing if the disk cannot hold both the old data and the clone', async () => {

@@ -1,0 +1,31 @@
+// Declares `phxsql keep-history`.
+
+import type { Command } from 'commander';
+import { atLeastOne, DEFAULT_DIR, nodeNumber } from '../../program-flags.ts';
+import type { KeepOptions } from './keep-history.ts';
+
+export function addHistoryCommand(program: Command): void {
+  program
+    .command('keep-history')
+    .description('choose the history to go on with, if phxsql status says that the nodes have different ones')
+    .argument('<node>', 'a node that has the history to keep', nodeNumber)
+    .option('--yes', 'confirm that the other histories leave the cluster; without this nothing is done')
+    .option('--timeout <seconds>', 'how long to wait for a master', atLeastOne, 300)
+    .option('--json', 'print the result as JSON')
+    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', 'or the configuration of one of its nodes')
+    .addHelpText(
+      'after',
+      `
+Nodes get different histories if some of them start without their disks, or from an older snapshot. Each node with
+another history renames its MySQL data and its log, restarts, and fetches the chosen history. Nothing is deleted, so its
+disk needs room for both. If the chosen history has no majority, every voter must be running.
+
+You can repeat the command after an interruption. It also ends the alarm about a history that no node has any more.
+
+Example:
+  phxsql keep-history 1 --yes
+`,
+    )
+    .action(async (node: number, flags: KeepOptions) => (await import('./keep-history.ts')).keepHistory(node, flags));
+}

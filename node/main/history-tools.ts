@@ -1,0 +1,50 @@
+// Gives the replicated log what it needs from this host to keep to one history (binlogsvr/history/).
+
+import { join } from 'node:path';
+import type { Logger } from '../../base/ports.ts';
+import { rpcAddress } from '../../base/topology.ts';
+import type { LookAt } from '../../binlogsvr/history/copy-check.ts';
+import { markGivenUp } from '../../binlogsvr/store/directory.ts';
+import { HistoryFile, holdsSchema } from '../../mysqld/host/history-file.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { dropCachedSettings } from '../config/cluster-wide.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { APPLY_SIGNAL, requestFullRestart } from '../process/apply-request.ts';
+import { forgetLostVoters } from './lost-voters.ts';
+
+/** A first call to a distant node takes four round trips. A node that has moved starts later by at most this time. */
+const LOOK_MS = 3_000;
+
+/** An adopted server has schemas, and is meant to bootstrap a cluster with them. */
+export async function readDataFacts(
+  dataDir: string,
+  isAdopted: boolean,
+): Promise<Readonly<{ dataNote: string; hasEarlierData: boolean }>> {
+  const { history, datadir } = nodePaths(dataDir);
+  const dataNote = await new HistoryFile(history).load();
+  return { dataNote, hasEarlierData: dataNote !== '' || (!isAdopted && (await holdsSchema(datadir))) };
+}
+
+/** A node that listens on all addresses may answer at its old one too, so the answer must name that address. */
+export function lookerOf({ security }: NodeConfig): LookAt {
+  return async (node, address) => {
+    await using client = createBinlogsvrClient(rpcAddress(address), security, node);
+    const status = await client.status(LOOK_MS).catch(() => null);
+    if (status?.view.node !== node || rpcAddress(status.address ?? address) !== rpcAddress(address)) return 'nobody';
+    return status.view.history?.trouble === 'copy' ? 'copy' : 'node';
+  };
+}
+
+/**
+ * Has the next process set the store aside. All processes of the node restart, so that none of them keeps an epoch, a
+ * setting or a client of the old history.
+ */
+export async function dropStore({ dataDir }: NodeConfig, log: Logger): Promise<never> {
+  await forgetLostVoters(dataDir);
+  await markGivenUp(join(dataDir, 'store'), log);
+  dropCachedSettings(dataDir);
+  requestFullRestart(dataDir);
+  process.kill(process.ppid, APPLY_SIGNAL);
+  process.exit(1);
+}
