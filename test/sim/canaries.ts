@@ -2,6 +2,7 @@
 
 import type { Rule } from '../../base/rules.ts';
 import type { Checker } from './checkers/check.ts';
+import { storyOf } from './history/history-world.ts';
 import { someStayAway } from './plans/away-plan.ts';
 import { drawMembers } from './plans/members-plan.ts';
 import { drawUpkeep } from './plans/upkeep-plan.ts';
@@ -32,6 +33,7 @@ const sendsParts = (seed: number): boolean => drawUpkeep(seed, true).bounds.prom
 const goesBack = (seed: number): boolean => drawUpkeep(seed, true).everyMs.has('older disk restored');
 const loses = (seed: number): boolean => someStayAway(seed, true);
 const changes = (seed: number): boolean => drawMembers(seed).operator !== null;
+const tells = (words: string) => (seed: number) => storyOf(seed)?.includes(words) === true;
 
 export const CANARIES: readonly Canary[] = [
   { rule: 'majority', by: 'log', world: 'log', seeds: 20 },
@@ -64,6 +66,9 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'suspect-is-elected-last', by: 'trust', world: 'trust', seeds: 100 },
   { rule: 'suspect-must-be-named', by: 'trust', world: 'trust', seeds: 200 },
   { rule: 'differing-data-is-kept', by: 'trust', world: 'trust', seeds: 100 },
+  { rule: 'histories-do-not-mix', by: 'together', world: 'history', seeds: 6, among: tells('not mounted') },
+  { rule: 'copy-stands-still', by: 'together', world: 'history', seeds: 6, among: tells('a copy') },
+  { rule: 'clone-is-no-copy-yet', by: 'ledger', world: 'history', seeds: 10, among: tells('at its cap') },
 ];
 
 export type Caught = Readonly<{ seed: number; failure: string; noticedBy: Checker | 'code' | null }>;

@@ -4,6 +4,7 @@ import { reasonOf } from '../../base/errors.ts';
 import { type Rule, switchOff } from '../../base/rules.ts';
 import { type Checker, noticedBy, silence } from './checkers/check.ts';
 import { FullWorld } from './full-world.ts';
+import { HistoryWorld } from './history/history-world.ts';
 import { LogWorld } from './log-world.ts';
 import type { FaultEvent } from './plans/faults.ts';
 import { TrustWorld } from './trust-world.ts';
@@ -11,10 +12,10 @@ import type { WorldOptions, WorldResult } from './world.ts';
 
 /**
  * `log` is the replicated log with scripted masters. `full` has whole nodes with agent, sync and a scripted mysqld.
- * `trust` adds planted differences and re-clones to that.
+ * `trust` adds planted differences and re-clones to that. In `history` an operator loses, rolls back and copies disks.
  */
-export const WORLD_NAMES = ['log', 'full', 'trust'] as const;
-const WORLDS = { log: LogWorld, full: FullWorld, trust: TrustWorld };
+export const WORLD_NAMES = ['log', 'full', 'trust', 'history'] as const;
+const WORLDS = { log: LogWorld, full: FullWorld, trust: TrustWorld, history: HistoryWorld };
 export type WorldName = (typeof WORLD_NAMES)[number];
 
 export type SeedJob = Readonly<{

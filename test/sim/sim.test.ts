@@ -4,8 +4,11 @@ import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, it } from 'vitest';
+import type { Rule } from '../../base/rules.ts';
 import { CANARIES, hunt, isCaught } from './canaries.ts';
 import { commitNow } from './commit.ts';
+import { storyOf } from './history/history-world.ts';
+import { STORIES } from './history/mistakes.ts';
 import { LASTING_FAULTS } from './plans/lasting-faults.ts';
 import { LOST_APPEND } from './plans/lost-append.ts';
 import { DEAF_MASTER } from './plans/mysql-faults.ts';
@@ -90,11 +93,59 @@ it(
   TEST_MS_MAX,
 );
 
+/** Such a seed costs as much as six others, so that world is not among those that the seed chooses. */
+const HISTORY_SEEDS = 60;
+const historyJobs = (): SeedJob[] =>
+  Array.from({ length: HISTORY_SEEDS }, (_, i) => ({ seed: i + 1, world: 'history' }));
+
+it(
+  `in ${HISTORY_SEEDS} seeds with lost, returned and copied disks no histories mix, and the advice of the status helps`,
+  async () => {
+    const outcomes = await Array.fromAsync(pool.run(historyJobs()));
+    const failed = outcomes.filter(({ failure }) => failure !== null);
+    expect(
+      failed.map(({ seed, failure }) => `npm run sim -- --world history --seed ${seed} --trace: ${failure}`),
+    ).toEqual([]);
+    const counts = new Tally();
+    for (const { result } of outcomes) counts.merge(result?.counts ?? {});
+    const happens = ['keep-history', 'force-quorum', 'roll back', 'copy that stood still', 'snapshot installed'];
+    for (const what of [...happens, ...Object.keys(STORIES)]) expect(counts.of(what), what).toBeGreaterThan(2);
+    expect(counts.of('healthy in the end')).toBeGreaterThan(HISTORY_SEEDS / 2);
+  },
+  TEST_MS_MAX,
+);
+
+/** Release 0.4.0 had none of these rules. */
+const RULES_OF_HISTORY: readonly Rule[] = [
+  'histories-do-not-mix',
+  'other-history-is-kept',
+  'founding-needs-empty-data',
+  'copy-stands-still',
+  'only-a-member-is-believed',
+  'errant-data-is-kept',
+  'returned-data-is-kept',
+  'clone-is-no-copy-yet',
+];
+
+it.each(Object.keys(STORIES))(
+  'without the rules of one history, the simulator finds a loss or a mix in the story: %s',
+  async (story) => {
+    const noticed = [];
+    for (const job of historyJobs().filter(({ seed }) => storyOf(seed) === story)) {
+      const { noticedBy } = await runSeed({ ...job, rulesOff: RULES_OF_HISTORY });
+      noticed.push(noticedBy);
+      if (noticedBy === 'together' || noticedBy === 'ledger') break;
+    }
+    expect(noticed.at(-1), `${noticed}`).toBeOneOf(['together', 'ledger']);
+  },
+  TEST_MS_MAX,
+);
+
 it.each(WORLD_NAMES)(
   'in world %s the same seed gives the same run in another process, with or without tracing',
   async (world) => {
     const job = (seed: number): SeedJob => ({ seed, world });
-    const seeds = Array.from({ length: ONCE_MORE }, (_, i) => FIRST + i);
+    const seeds = Array.from({ length: world === 'history' ? 2 : ONCE_MORE }, (_, i) => FIRST + i);
     const here = new Map<number, string>();
     for (const seed of seeds) {
       const traced = await runSeed({ ...job(seed), trace: true });

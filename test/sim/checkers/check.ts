@@ -13,6 +13,8 @@ export const CHECKERS = {
   disks: 'in the end every log reads well from end to end, and is the same bytes on every disk',
   recovery: 'writes resume within the promised time while a fault lasts, and a large transaction causes no failover',
   trust: 'a node that is known to be wrong does not become master by itself, and no clone replaces data that differs',
+  together: 'nodes that act together have the same history, a copy leaves its original alone, and a fork is named',
+  ledger: 'an acknowledged commit is served, or is on some disk and named by an alarm, unless an operator gave it up',
   liveness:
     'a healed world is well again within a bound: a master takes writes, all follow, and who should vote does, nobody else',
 } as const satisfies Readonly<Record<string, string>>;
