@@ -349,6 +349,7 @@ done`,
     ['db1'],
     [{ command: 'phxsql force-quorum 1', codes: [0, 1] }, ...plain('phxsql force-quorum 1 --others-are-lost-for-ever')],
   ],
+  [['db1'], [...plain('phxsql keep-history 1'), ...plain('phxsql keep-history 1 --yes')]],
   [['db7'], [...INSTALL, CONFIG, ...plain('phxsql member add')]],
 ];
 
