@@ -154,14 +154,16 @@ export class Purger {
     }
   }
 
-  /** Purges all that no member and no hold needs, and waits until its space is free. */
+  /**
+   * Purges now what the policy allows, and waits until its space is free. It keeps `keepBytes` and `keepMs`, because
+   * nothing else protects a reader without a hold, such as a standby cluster.
+   */
   async purgeNow(): Promise<void> {
-    const { clock, policy, store } = this.#p;
+    const { clock, store } = this.#p;
     while (this.#busy !== null) await this.#busy;
     this.#work(async () => {
-      await this.#decide(clock.now(), { ...policy, keepBytes: 0 });
+      await this.#decide(clock.now());
       while (this.#reclaim && (await store.reclaim()));
-      await this.#decide(clock.now()); // The status describes the configured policy.
     });
     await this.#busy;
   }

@@ -24,6 +24,10 @@ const WORK_MS_MAX = 600_000;
 const ownBytes = ({ disks }: DiskReport): number =>
   disks.flatMap(({ uses }) => uses).reduce((sum, { use, bytes }) => sum + (use === 'other' ? 0 : bytes), 0);
 
+const keptLogText = (where: string): string =>
+  `The log is kept as keep_gib and keep_hours say. \`phxsql config set log.keep_gib=SIZE${where}\` shortens it, ` +
+  'but a standby cluster or a CDC client that is further behind and has no hold then loses its position.';
+
 export async function showDisks(flags: DiskOptions, free: boolean): Promise<void> {
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
   const answers = await clients.each(async (client) => {
@@ -38,6 +42,7 @@ export async function showDisks(flags: DiskOptions, free: boolean): Promise<void
   const tables = nodes.find(({ largestTables }) => largestTables.length > 0)?.largestTables;
   const lines = [
     ...(free ? nodes.map(({ id, freedBytes = 0 }) => `Node ${id} has freed ${sizeText(freedBytes)}.`) : []),
+    ...(free ? [keptLogText(whereFlag(flags))] : []),
     ...columns(diskTable(nodes)),
     ...(tables === undefined ? [] : [tablesText(tables)]),
     ...failed.map(({ id, error }) => `Node ${id} gave no result: ${worded(error)}.`),

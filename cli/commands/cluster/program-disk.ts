@@ -14,8 +14,9 @@ export function addDiskCommands(program: Command): void {
     .addHelpText(
       'after',
       `
-Every node deletes its binlogs, its rotated log files, and the part of the log that no member and no hold needs. A CDC
-client that is behind and has no hold loses its position. No table is changed.
+Every node deletes its binlogs, its rotated log files, and the part of the log that it would purge soon anyway. No table
+is changed. The log stays as long as keep_gib and keep_hours say, because a standby cluster or a CDC client may need it.
+To give that up, lower log.keep_gib with \`phxsql config set\` first.
 
 Example:
   phxsql disk free

@@ -37,13 +37,18 @@ describe.runIf(canRun(SmallDisk.obstacle))('disks of 1 GiB', () => {
     await small.expectAllUpdates();
   });
 
-  test('`disk free` purges the binlogs and the log', async () => {
-    const { id } = await cluster.master();
+  test('`disk free` purges the binlogs, and the log only as far as keep_gib allows', async () => {
+    const { id, rpc } = await cluster.master();
+    const purged = await cluster.purgedAt(rpc);
+    expect(await cluster.cli(['disk', 'free'])).toMatch(/keep_gib.*standby/);
+    expect(await cluster.purgedAt(rpc)).toBe(purged);
+    await cluster.cli(['config', 'set', 'log.keep_gib=1MiB']);
     const left = async () => {
       expect(await cluster.cli(['disk', 'free'])).toContain(`Node ${id} has freed`);
       return (await bytesOf(id, 'binlogs')) + (await bytesOf(id, 'log'));
     };
     await expect.poll(left, { ...SOON, interval: 3_000 }).toBeLessThan(60 * MIB);
+    await cluster.cli(['config', 'unset', 'log.keep_gib']);
   });
 
   test('when the data fills the disks, reads go on, and writes resume after a DROP', async () => {

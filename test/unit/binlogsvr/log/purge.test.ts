@@ -104,6 +104,14 @@ describe('purge', () => {
     expect(await compare([1, 0], [appendSeq, 0])).toEqual([true, false]);
   });
 
+  test('on demand keeps what the limits of size and age promise to a standby', async () => {
+    const world = await start({ keepMs: 3_600_000, keepBytes: 1e9, capBytes: 2e9 });
+    await append(world, 1000);
+    await execute(world);
+    await world.done(world.at(1).retention.purger.purgeNow());
+    expect(begins(world, 1)).toBe(1);
+  });
+
   test('removes the log beyond its age limit', async () => {
     const world = await start({ keepMs: 60_000, keepBytes: 1e9, capBytes: 2e9 });
     await append(world, 1000);
