@@ -1,6 +1,6 @@
 // Runs the node of a pod. It decides first whether the node may create a cluster, restores one, or only joins.
 
-import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import { delay } from '../../base/async.ts';
@@ -19,10 +19,10 @@ import { say } from '../output.ts';
 import { sourceOf } from '../status-source.ts';
 import { CONFIG_FILE, DATA_DIR, type Part, podConfig } from './pod-config.ts';
 import { FOUNDERS, nodeOfPod, parseRestore, type Release } from './release.ts';
+import { setNodeAside } from './set-aside.ts';
 
 /** The chart mounts the release's state here (state.ts). */
 const STATE_DIR = '/state';
-const SET_ASIDE_DIR = join(dirname(DATA_DIR), 'removed');
 const ASK_MS = 3000;
 
 export async function runPod(release: Release): Promise<void> {
@@ -50,14 +50,12 @@ export async function runPod(release: Release): Promise<void> {
   let startsAfresh = false;
   void untilWantedBack(config).then(() => {
     startsAfresh = true;
-    say(`Node ${node} was removed and is wanted again. Its old data moves to ${SET_ASIDE_DIR}, and it starts afresh.`);
+    say(`Node ${node} was removed and is wanted again. It starts afresh.`);
     process.kill(process.pid, 'SIGTERM');
   });
   await runNode(CONFIG_FILE, async () => {
     await logs.close();
-    if (!startsAfresh) return;
-    rmSync(SET_ASIDE_DIR, { recursive: true, force: true });
-    renameSync(DATA_DIR, SET_ASIDE_DIR);
+    if (startsAfresh) say(`The old data of node ${node} is now in ${setNodeAside(DATA_DIR)}.`);
   });
 }
 
