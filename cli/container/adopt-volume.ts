@@ -39,6 +39,7 @@ import { findMysqld } from '../../node/install/mysql-provision.ts';
 import { NEW_NODE_BYTES } from '../../node/process/host-checks.ts';
 import { firstNode } from '../commands/cluster/init.ts';
 import { say } from '../output.ts';
+import { refuseOverwriting } from './kept-data.ts';
 import { ADOPTION_MARK, MYSQL_VOLUME, NODE_FOLDER } from './places.ts';
 
 const NODE_DIR = join(MYSQL_VOLUME, NODE_FOLDER);
@@ -94,6 +95,7 @@ export async function adoptOfficialVolume(config: NodeConfig): Promise<void> {
   const names = readdirSync(MYSQL_VOLUME).filter(
     (name) => ![NODE_FOLDER, 'lost+found'].includes(name) && name[0] !== '.',
   );
+  refuseOverwriting(names, MYSQL_VOLUME, COLLECTED);
   for (const name of names) await rename(join(MYSQL_VOLUME, name), join(COLLECTED, name));
   await syncDirectory(MYSQL_VOLUME);
   for (const index of await indexesIn(COLLECTED))

@@ -20,6 +20,7 @@ import { say } from '../output.ts';
 import { adoptOfficialVolume, checkOfficialVolume, imageMysqld } from './adopt-volume.ts';
 import { createFirstData } from './first-data.ts';
 import { initScripts, reportUnfinishedStep, stepIn } from './init-scripts.ts';
+import { refuseUsedData } from './kept-data.ts';
 import { checkOptions, warnOfUnusedFiles } from './mounted-options.ts';
 import { ADOPTION_MARK, DATA_DIR, FIRST_DATA_MARK, hasInDataDir, OPTIONS_DIR, stepFileIn } from './places.ts';
 import { forgetPasswords, recordPresentPassword, sharePasswords } from './shared-passwords.ts';
@@ -122,6 +123,7 @@ async function createCluster(task: 'init' | 'restore', args: readonly string[], 
       hint: "Run it again. For an empty cluster, remove the project's volumes first.",
     });
   }
+  if (!existsSync(ADOPTION_MARK)) refuseUsedData(DATA_DIR);
   const variables = readVariables(process.env);
   for (const warning of variables.warnings) say(`warning: ${warning}`);
   checkOptions('new');

@@ -57,7 +57,6 @@ export async function runContainerNode(args: readonly string[]): Promise<void> {
     say(`warning: MySQL did not start with its new settings, so none of them is used. Correct them: ${reason}`),
   );
   void announceWhenReady(config).then(() => {
-    // A single node that has served as master has applied its whole log.
     if (isSingle) process.once('exit', (code) => code === 0 && writeFileSync(CLEAN_STOP_MARK, ''));
   });
   await runNode(file);

@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { nodeId } from '../../base/brands.ts';
 
 export const OWN_VOLUME = '/var/lib/phxsql';
 /** If a volume is mounted where the official image has it, the node lives in a folder of it that no schema can be named. */
@@ -16,10 +17,11 @@ const chosen = (variable: string, other: string, usual: string): string =>
 export const DATA_DIR = chosen('PHXSQL_DATA_DIR', join(MYSQL_VOLUME, NODE_FOLDER), OWN_VOLUME);
 /** A single node keeps its secrets and certificates beside its data, so that it needs only one volume. */
 export const SINGLE_DIR = join(DATA_DIR, 'single');
+export const SINGLE_NODE = { cluster: 'phxsql', node: nodeId(1) } as const;
 export const CONFIG_FILE = chosen('PHXSQL_CONFIG', join(SINGLE_DIR, 'node.toml'), '/etc/phxsql/node.toml');
 /** This file exists from the start of an adoption on. */
 export const ADOPTION_MARK = join(DATA_DIR, 'from-mysql-image');
-/** This file exists while a single node is stopped, and its MySQL has every commit. */
+/** This file exists while a single node is stopped, unless it was killed. Its MySQL may still lack commits. */
 export const CLEAN_STOP_MARK = join(SINGLE_DIR, 'stopped-cleanly');
 /** This file exists from when `setup` has prepared the first data until node 1 has found it. */
 export const FIRST_DATA_MARK = '/passwords/first-data';

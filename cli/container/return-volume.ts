@@ -16,10 +16,26 @@ import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { DirLock } from '../../node/process/dir-lock.ts';
 import { say } from '../output.ts';
 import { imageMysqld, PERSISTED } from './adopt-volume.ts';
-import { CLEAN_STOP_MARK, DATA_DIR, MYSQL_VOLUME, OWN_VOLUME, RETURNING_DIR, SINGLE_DIR } from './places.ts';
+import { refuseOverwriting } from './kept-data.ts';
+import {
+  CLEAN_STOP_MARK,
+  DATA_DIR,
+  MYSQL_VOLUME,
+  OWN_VOLUME,
+  RETURNING_DIR,
+  SINGLE_DIR,
+  SINGLE_NODE,
+} from './places.ts';
 import { refusal } from './volumes.ts';
+import { requireWholeLog, STOP_CLEANLY } from './whole-log.ts';
 
 const LOGS = /^(binlog\.|relay[.-])/;
+
+/** The binlogs, the relay logs and the agent's notes stay behind. */
+const returnedFrom = (datadir: string): readonly string[] =>
+  readdirSync(datadir, { withFileTypes: true })
+    .filter((entry) => !LOGS.test(entry.name) && (entry.isDirectory() || !entry.name.startsWith('phxsql_')))
+    .map(({ name }) => name);
 
 export async function returnVolume(): Promise<void> {
   if (!existsSync(RETURNING_DIR)) await retireNode();
@@ -29,10 +45,9 @@ export async function returnVolume(): Promise<void> {
     await rename(datadir, ready);
     await syncDirectory(RETURNING_DIR);
   }
-  for (const entry of readdirSync(ready, { withFileTypes: true })) {
-    if (!LOGS.test(entry.name) && (entry.isDirectory() || !entry.name.startsWith('phxsql_')))
-      await rename(join(ready, entry.name), join(MYSQL_VOLUME, entry.name));
-  }
+  const names = returnedFrom(ready);
+  refuseOverwriting(names, ready, MYSQL_VOLUME);
+  for (const name of names) await rename(join(ready, name), join(MYSQL_VOLUME, name));
   if (existsSync(join(RETURNING_DIR, PERSISTED))) {
     await rename(join(RETURNING_DIR, PERSISTED), join(MYSQL_VOLUME, PERSISTED));
     say('The values of SET PERSIST from before the adoption apply again.');
@@ -50,15 +65,15 @@ async function retireNode(): Promise<void> {
   if (DATA_DIR === OWN_VOLUME || !existsSync(SINGLE_DIR) || !existsSync(datadir))
     throw refusal(`${MYSQL_VOLUME} does not hold a single node.`, 'Move the data of any other node with a dump.');
   if (!existsSync(CLEAN_STOP_MARK) || existsSync(unsynced)) {
-    throw refusal(
-      'The node runs or was killed, so its last commits may be only in its log.',
-      'Start it if necessary, wait until it is healthy, and stop it with `docker stop -t 600`.',
-    );
+    throw refusal('The node runs or was killed, so its last commits may be only in its log.', STOP_CLEANLY);
   }
-  const wrong = versionFault(await dataVersion(datadir), (await imageMysqld()).version);
+  const install = await imageMysqld();
+  const wrong = versionFault(await dataVersion(datadir), install.version);
   if (wrong !== null)
     throw refusal(`Cannot return the volume: ${wrong.what}.`, 'Use the image that the node ran with.');
   await using _lock = await DirLock.take(DATA_DIR, () => null);
+  refuseOverwriting(returnedFrom(datadir), datadir, MYSQL_VOLUME);
+  await requireWholeLog({ ...SINGLE_NODE, dataDir: DATA_DIR }, install);
   await rename(DATA_DIR, RETURNING_DIR);
   await syncDirectory(MYSQL_VOLUME);
 }

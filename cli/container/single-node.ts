@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -24,7 +23,16 @@ import { adoptOfficialVolume, checkOfficialVolume, imageMysqld } from './adopt-v
 import { createFirstData } from './first-data.ts';
 import { initScripts, reportUnfinishedStep } from './init-scripts.ts';
 import { checkOptions, warnOfUnusedFiles } from './mounted-options.ts';
-import { CLEAN_STOP_MARK, CONFIG_FILE, DATA_DIR, hasInDataDir, OPTIONS_DIR, SINGLE_DIR, stepFileIn } from './places.ts';
+import {
+  CLEAN_STOP_MARK,
+  CONFIG_FILE,
+  DATA_DIR,
+  hasInDataDir,
+  OPTIONS_DIR,
+  SINGLE_DIR,
+  SINGLE_NODE,
+  stepFileIn,
+} from './places.ts';
 import { givenVariables, noteEmptyPassword, readVariables } from './variables.ts';
 import { checkVolumes } from './volumes.ts';
 
@@ -109,8 +117,8 @@ export function optionLines(args: readonly string[]): string {
 
 /** It runs at each start, so it also renews the certificates. */
 async function configure(): Promise<void> {
-  const nodes = [{ id: nodeId(1), host: '127.0.0.1', ...DEFAULT_PORTS }];
-  const cluster = { name: 'phxsql', portOffset: 0, nodes, removed: [] };
+  const nodes = [{ id: SINGLE_NODE.node, host: '127.0.0.1', ...DEFAULT_PORTS }];
+  const cluster = { name: SINGLE_NODE.cluster, portOffset: 0, nodes, removed: [] };
   const [caDir, nodeDir] = [caDirOf(SINGLE_DIR), nodeDirOf(SINGLE_DIR, 1)];
   await provideAuthority(caDir, cluster.name, systemClock.wall());
   await provideClusterCertificates(SINGLE_DIR, cluster, systemClock.wall());
@@ -120,7 +128,7 @@ async function configure(): Promise<void> {
   };
   const text = renderNodeConfig({
     cluster: cluster.name,
-    node: nodeId(1),
+    node: SINGLE_NODE.node,
     nodes,
     listen: '0.0.0.0',
     dataDir: DATA_DIR,

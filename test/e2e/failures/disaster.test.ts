@@ -1,9 +1,13 @@
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { recoveryMsMax } from '../../../base/recovery-time.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
+import { requireWholeLog } from '../../../cli/container/whole-log.ts';
+import { configFileOf } from '../../../cli/local/cluster-dir.ts';
+import { readNodeConfig } from '../../../node/config/config.ts';
+import { readMysqlInstall } from '../../../node/node-dir.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
@@ -148,9 +152,15 @@ describe('losing more nodes than the cluster tolerates', () => {
     for (let i = 0; i < 50; i += 1) await cluster.sql(at, 'INSERT INTO own.t VALUES (?)', [i]);
     await cluster.converged();
     await cluster.cli(['cluster', 'stop']);
+    // A container's return-volume asks this before it gives up the log.
+    const node = readNodeConfig(configFileOf(cluster.dir, old.id));
+    const hasWholeLog = () => requireWholeLog(node, readMysqlInstall(node));
+    await hasWholeLog();
     rmSync(data, { recursive: true });
     cpSync(`${data}.older`, data, { recursive: true });
     rmSync(`${data}.older`, { recursive: true });
+    await expect(hasWholeLog()).rejects.toThrow('is only in its log');
+    expect(existsSync(join(data, '#innodb_temp', 'phxsql.ibt')), 'the seal against other servers').toBe(true);
     await cluster.resume();
     const after = await cluster.converged();
     for (const node of after.nodes) {
