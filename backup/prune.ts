@@ -7,6 +7,7 @@ import { ARCHIVE_FOLDER, type Archive, listFiles, withoutDuplicates } from './ar
 import { startingFile } from './archive/read-files.ts';
 import { listBackups } from './catalog.ts';
 import { BACKUPS, folderOf, MANIFEST } from './manifest.ts';
+import { requireOneHistory } from './prune-guard.ts';
 import { ABANDONED_AFTER_MS, expiredBackups, type Retention } from './retention.ts';
 import { type BackupKey, requireKey } from './target/encryption.ts';
 import type { Target } from './target/target.ts';
@@ -37,6 +38,7 @@ export async function pruneBackups(
   }
   const newest = complete.at(-1);
   if (newest?.keyId != null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
+  await requireOneHistory({ target, key }, complete);
   const now = systemClock.wall();
   const expired = expiredBackups(entries, options, now);
   const kept = complete.filter(({ id }) => !expired.some((entry) => entry.id === id));

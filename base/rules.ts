@@ -206,6 +206,8 @@ export const RULES = {
   'only-whole-backups-count': 'pruning never removes a complete backup in favour of an unfinished or damaged one',
   // The log archive.
   'a-target-has-one-history': 'a cluster that was copied or rolled back never continues the archive of another history',
+  'a-refused-target-stays-refused': 'a node that has found another history in a target does not forget it at a purge',
+  'pruning-needs-one-history': 'nothing is pruned from a target whose backups and archive disagree',
   'a-restore-has-one-history': 'a restore refuses a backup and files that disagree about a transaction',
   'a-target-has-one-cluster': "a cluster never writes into a target that holds another cluster's backups",
   'replay-has-no-gap': 'a restore is refused if the archive lacks a transaction between the backup and the stop point',

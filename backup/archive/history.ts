@@ -32,23 +32,42 @@ export async function lastCommits(log: Log, held: GtidSet): Promise<Commits> {
   return commits;
 }
 
-/** Compares the last transaction that both the archive and the log reach. @throws PhxError DIR_FOREIGN */
+/**
+ * Compares the last transaction that both the archive and the log reach. Returns false if one of them no longer has it.
+ * @throws PhxError DIR_FOREIGN
+ */
 export async function requireHistoryOfArchive(
   archive: Archive,
   head: Head,
   log: Log,
   signal?: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const logged = GtidSet.parse(log.view.gtidSet);
   const position = Math.min(GtidSet.parse(head.gtidSet).count(), logged.count());
   const newest = fileNamed(head.lastFile);
-  if (newest === null) return;
+  if (newest === null) return false;
   const holds = ({ from, to }: ArchiveFile): boolean => from < position && position <= to;
   const file = position > newest.from ? newest : withoutDuplicates(await listFiles(archive)).find(holds);
-  if (file === undefined || !holds(file)) return;
+  if (file === undefined || !holds(file)) return false;
   // A restore reports a file that is missing or damaged. That must not keep later transactions out of the archive.
   const archived = await transactionAt(archive, file, position, signal).catch(unlessDamaged);
-  if (archived !== null) await requireCommit(archive, log, archived.gtid, archived.commitUs);
+  return archived !== null && (await requireCommit(archive, log, archived.gtid, archived.commitUs));
+}
+
+/**
+ * A node may be behind the archive, but its cluster cannot be. `committed` returns the GTIDs of all commits until after
+ * `head` was read, or null if there is no majority to confirm them. @throws PhxError DIR_FOREIGN
+ */
+export async function requireArchiveCommitted(
+  { target }: Archive,
+  head: Pick<Head, 'gtidSet'>,
+  view: LogFacts,
+  committed: () => Promise<Pick<LogFacts, 'gtidSet'> | null>,
+): Promise<void> {
+  const archived = GtidSet.parse(head.gtidSet);
+  if (archived.isSubsetOf(GtidSet.parse(view.gtidSet)) || !ruleHolds('a-target-has-one-history')) return;
+  const lacking = archived.subtract(GtidSet.parse((await committed())?.gtidSet ?? head.gtidSet));
+  if (!lacking.isEmpty) throw anotherHistory(target.url, `its ${lacking} is not in this cluster`);
 }
 
 /**
@@ -69,12 +88,18 @@ export async function requireHistoryOfBackup(
   }
 }
 
-async function requireCommit({ target }: Archive, log: Log, gtid: Gtid, commitUs: number): Promise<void> {
+/** Returns false if the log has purged the transaction. */
+async function requireCommit({ target }: Archive, log: Log, gtid: Gtid, commitUs: number): Promise<boolean> {
   const isLogged = GtidSet.parse(log.view.gtidSet).contains(gtid);
-  const isSame = isLogged && ((await commitInLog(log, gtid)) ?? commitUs) === commitUs;
-  if (isSame || !ruleHolds('a-target-has-one-history')) return;
+  const loggedUs = await commitInLog(log, gtid);
+  const isSame = isLogged && (loggedUs ?? commitUs) === commitUs;
+  if (isSame || !ruleHolds('a-target-has-one-history')) return loggedUs !== null;
   const how = isLogged ? 'is another transaction in this cluster' : 'is not in this cluster';
-  throw new PhxError('DIR_FOREIGN', `${target.url} holds another history: its ${formatGtid(gtid)} ${how}.`, {
+  throw anotherHistory(target.url, `its ${formatGtid(gtid)} ${how}`);
+}
+
+export function anotherHistory(url: string, evidence: string): PhxError {
+  return new PhxError('DIR_FOREIGN', `${url} holds another history: ${evidence}.`, {
     hint: 'This cluster was copied or rolled back, or a copy of it writes there too. Give it a new directory or prefix, with `phxsql config set backup.target=NEW` or --to NEW.',
   });
 }

@@ -13,7 +13,12 @@ import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { archiveLog, logOf } from '../archive/archive-log.ts';
 import { claimTarget } from '../archive/head.ts';
-import { lastCommits, requireHistoryOfArchive, requireHistoryOfBackup } from '../archive/history.ts';
+import {
+  lastCommits,
+  requireArchiveCommitted,
+  requireHistoryOfArchive,
+  requireHistoryOfBackup,
+} from '../archive/history.ts';
 import { listBackups } from '../catalog.ts';
 import { type Manifest, newBackupId } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
@@ -63,6 +68,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   const log = logOf({ ...dumpPort, view: before }, signal);
   const head = await claimTarget({ target, key }, before);
   await requireHistoryOfArchive({ target, key }, head, log, signal);
+  await requireArchiveCommitted({ target, key }, head, before, () => client.barrier(ASK_MS).catch(() => null));
   await requireHistoryOfBackup({ target, key }, head, newest?.history?.commits ?? {}, log, isCurrent);
   const datadir = join(await makeScratchFolder(source, options.scratchDir), 'data');
   try {

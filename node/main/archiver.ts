@@ -1,12 +1,18 @@
 // The entry point of the archiver process, which a node runs only while [backup] names a target.
 
 import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { archiveLog, logOf } from '../../backup/archive/archive-log.ts';
 import { Archiver } from '../../backup/archive/archiver.ts';
 import type { Archive } from '../../backup/archive/files.ts';
 import { claimTarget } from '../../backup/archive/head.ts';
-import { requireHistoryOfArchive, requireHistoryOfBackup } from '../../backup/archive/history.ts';
+import {
+  requireArchiveCommitted,
+  requireHistoryOfArchive,
+  requireHistoryOfBackup,
+} from '../../backup/archive/history.ts';
+import { RememberedRefusal } from '../../backup/archive/refusal.ts';
 import { ScheduledBackups } from '../../backup/archive/scheduled-backups.ts';
 import { listBackups } from '../../backup/catalog.ts';
 import { scheduledRetention } from '../../backup/retention.ts';
@@ -83,6 +89,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
   // The key is read at each use, so that a missing file is reported in the status and can be put right.
   const archive = async (): Promise<Archive> => ({ target, key: keyFile === null ? null : await readKeyFile(keyFile) });
   const dumpPort = { host: local, port: self.dump, security };
+  const refusal = new RememberedRefusal(join(live.now.dataDir, 'run', 'refused-target'), target.url);
   let visitors: readonly number[] | undefined;
   const archiver = new Archiver({
     clock,
@@ -96,13 +103,20 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
     head: async (view, signal) => claimTarget(await archive(), view, signal),
     compare: async (view, head, signal) => {
       const log = logOf({ ...dumpPort, view }, signal);
-      await requireHistoryOfArchive(await archive(), head, log, signal);
-      // Once the archive has begun, it reaches as far as every backup.
-      const newest = head.lastFile === '' ? (await listBackups(target, signal)).complete.at(-1) : undefined;
-      await requireHistoryOfBackup(await archive(), head, newest?.history?.commits ?? {}, log, false);
+      await refusal.follow(async () => {
+        const isOurs = await requireHistoryOfArchive(await archive(), head, log, signal);
+        await requireArchiveCommitted(await archive(), head, view, () => own.barrier(ASK_MS).catch(() => null));
+        // Once the archive has begun, it reaches as far as every backup.
+        const newest = head.lastFile === '' ? (await listBackups(target, signal)).complete.at(-1) : undefined;
+        await requireHistoryOfBackup(await archive(), head, newest?.history?.commits ?? {}, log, false);
+        return isOurs || (head.lastFile === '' && newest === undefined);
+      });
       if (target instanceof DirectoryTarget) visitors = await visit(target, self.id, signal);
     },
-    archive: async (view, options) => archiveLog(await archive(), { ...dumpPort, view }, options),
+    archive: async (view, options) => {
+      await refusal.requireNone();
+      return archiveLog(await archive(), { ...dumpPort, view }, options);
+    },
     hold: async (view, gtidSet) => {
       await writeFile(holdMarkerOf(live.now), '');
       await changeHold(live.now, view, { gtidSet, release: false });

@@ -3,7 +3,7 @@
 import { type Archived, archiveLog, logOf } from '../../../backup/archive/archive-log.ts';
 import type { Archive } from '../../../backup/archive/files.ts';
 import { claimTarget } from '../../../backup/archive/head.ts';
-import { requireHistoryOfBackup } from '../../../backup/archive/history.ts';
+import { requireArchiveCommitted, requireHistoryOfBackup } from '../../../backup/archive/history.ts';
 import { listBackups } from '../../../backup/catalog.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { report, say } from '../../output.ts';
@@ -25,6 +25,11 @@ export async function bringUpToDate(archive: Archive, where: Where): Promise<Arc
 export async function archiveOnce(flags: ArchiveFlags): Promise<void> {
   using archive = await openChosenTarget(flags, 'to');
   const { files, transactions, bytes, lost, head } = await bringUpToDate(archive, flags);
+  // A cluster that was rolled back writes nothing while it is behind the archive, but its log is not archived either.
+  if (transactions === 0) {
+    const { view, isCurrent } = await nodeWithTheLog(flags);
+    await requireArchiveCommitted(archive, head, view, async () => (isCurrent ? view : null));
+  }
   const { url } = archive.target;
   await report(
     flags.json,

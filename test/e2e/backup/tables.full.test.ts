@@ -118,6 +118,8 @@ describe.runIf(FULL)('one target', () => {
     rmSync(cluster.dir, { recursive: true });
     renameSync(snapshot, cluster.dir);
     await resume();
+    for (const command of ['archive', 'create'])
+      expect(await cluster.refused('backup', command, '--to', target)).toMatch(/another history.*not in this cluster/);
     for (const id of [101, 102, 103]) await sql(`INSERT INTO past.t VALUES (${id})`);
     for (const command of ['archive', 'create']) {
       expect(await cluster.refused('backup', command, '--to', target)).toMatch(

@@ -1,24 +1,34 @@
 // Lets a log and a copy of it go separate ways under the same GTIDs, and gives both the same target.
 
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { archiveEvents } from '../../../../backup/archive/archive-log.ts';
 import { type Archive, listFiles } from '../../../../backup/archive/files.ts';
-import { type Log, lastCommits, requireHistoryOfBackup } from '../../../../backup/archive/history.ts';
+import { claimTarget } from '../../../../backup/archive/head.ts';
+import {
+  type Log,
+  lastCommits,
+  requireArchiveCommitted,
+  requireHistoryOfArchive,
+  requireHistoryOfBackup,
+} from '../../../../backup/archive/history.ts';
 import { type BackupFacts, planReplay } from '../../../../backup/archive/plan.ts';
+import { RememberedRefusal } from '../../../../backup/archive/refusal.ts';
 import { parseStopPoint } from '../../../../backup/archive/stop-point.ts';
 import { parseManifest } from '../../../../backup/manifest.ts';
-import { pruneArchive } from '../../../../backup/prune.ts';
+import { pruneArchive, pruneBackups } from '../../../../backup/prune.ts';
 import { openTarget } from '../../../../backup/target/open-target.ts';
+import { uploadBackup } from '../../../../backup/upload.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { EVENT_TYPE, eventCrc, isGtidEvent, parseGtidEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
 import { typeOfEvent } from '../../../../mysql/binlog/row-transaction.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { logFacts } from '../../../support/fixtures/archive-binlogs.ts';
+import { SAMPLE_FACTS } from '../../../support/fixtures/sample-backup.ts';
 
 const pathOf = (relative: string): string => fileURLToPath(new URL(`../../../../${relative}`, import.meta.url));
 const UUID = '11e79a41-e5a4-11f1-b90f-02fc00000001';
@@ -86,6 +96,35 @@ describe('a cluster that has forked', () => {
     expect((await store(await archiveOf(logOf(6)), logOf(8, 2))).transactions).toBe(2);
   });
 
+  it('is refused when it is behind an archive that no longer has its position', async () => {
+    const archive = await archiveOf(logOf(4), logOf(8));
+    await pruneArchive(archive, [`${upTo(6)}`]);
+    const { view } = logOf(3, 2);
+    const { head } = await store(archive, logOf(3, 2));
+    await expect(requireArchiveCommitted(archive, head, view, async () => view)).rejects.toThrow(
+      `its ${UUID}:4-8 is not in this cluster`,
+    );
+    // The node may only lag, or be cut off.
+    for (const committed of [logOf(8).view, null])
+      await expect(requireArchiveCommitted(archive, head, view, async () => committed)).resolves.toBeUndefined();
+  });
+
+  it('stays refused after its log has purged the difference, until the target shows its own history', async () => {
+    const archive = await archiveOf(logOf(6));
+    const compare = (log: Log, url = archive.dir) =>
+      new RememberedRefusal(join(archive.dir, 'refused'), url).follow(async () =>
+        requireHistoryOfArchive(archive, await claimTarget(archive, log.view), log),
+      );
+    const purged = logOf(8, 2, `${upTo(7)}`);
+    await expect(compare(logOf(8, 2))).rejects.toThrow('another transaction');
+    await expect(compare(purged)).rejects.toThrow('has found that earlier');
+    await expect(compare(purged, 'another target')).resolves.toBeUndefined();
+    const switchOn = switchOff('a-refused-target-stays-refused');
+    await compare(purged).finally(switchOn);
+    await compare(logOf(8));
+    await expect(compare(logOf(8, 8, `${upTo(7)}`))).resolves.toBeUndefined();
+  });
+
   it('is refused by a backup that reaches further than the archive', async () => {
     const archive = await archiveOf(logOf(2));
     const commits = (await backupOf(logOf(6))).history?.commits ?? {};
@@ -113,6 +152,49 @@ describe('a node of the same history', () => {
     writeFileSync(join(archive.dir, (await listFiles(archive))[0]?.name ?? ''), 'damaged');
     expect((await store(archive, logOf(6))).transactions).toBe(2);
     expect((await planReplay(archive, [await backupOf(logOf(4))], { kind: 'end' })).transactions).toBe(2);
+  });
+});
+
+describe('pruning', () => {
+  const OTHER_CLUSTER = { gtidSet: `${UUID.replace('1', '2')}:1-99` };
+
+  async function withBackups(logs: readonly Log[], backups: readonly Pick<BackupFacts, 'gtidSet' | 'history'>[]) {
+    const { target, dir } = await archiveOf(...logs);
+    const datadir = join(dir, 'data');
+    mkdirSync(datadir);
+    for (const [i, { gtidSet, history }] of backups.entries()) {
+      const id = `20260131T14000${i}Z-3fa9`;
+      const facts = { ...SAMPLE_FACTS, id, gtidSet, history: { version: 1 as const, commits: history?.commits ?? {} } };
+      await uploadBackup({ target, key: null, datadir, facts });
+    }
+    return target;
+  }
+
+  const archived = [logOf(2), logOf(4), logOf(8)];
+  it.each<[string, readonly Log[], readonly (Log | typeof OTHER_CLUSTER)[]]>([
+    ['another cluster', [], [logOf(4), OTHER_CLUSTER]],
+    ['another cluster beside an archive', archived, [logOf(4), OTHER_CLUSTER]],
+    ['a copy with the same GTIDs', [], [logOf(4), logOf(4, 2)]],
+    ['a copy that is ahead', archived, [logOf(4), logOf(6, 2)]],
+    ['a copy that is behind', archived, [logOf(3, 2), logOf(6)]],
+    ['a copy, and the archive of the original', archived, [logOf(6, 2)]],
+  ])('removes nothing from a target with the backup of %s', async (_, logs, sources) => {
+    const backups = await Promise.all(sources.map((each) => ('view' in each ? backupOf(each) : each)));
+    const target = await withBackups(logs, backups);
+    const before = await target.list('');
+    await expect(pruneBackups(target, null, { keep: 1 })).rejects.toThrow(/two histories.*Nothing was removed/);
+    expect(await target.list('')).toEqual(before);
+    onTestFinished(switchOff('pruning-needs-one-history'));
+    await pruneBackups(target, null, { keep: 1 });
+    expect(await target.list('')).not.toEqual(before);
+  });
+
+  it('removes the older backup and files of one history', async () => {
+    const target = await withBackups(archived, [await backupOf(logOf(3)), await backupOf(logOf(6))]);
+    expect(await pruneBackups(target, null, { keep: 1 })).toMatchObject({
+      removed: ['20260131T140000Z-3fa9'],
+      archiveFiles: 2,
+    });
   });
 });
 
