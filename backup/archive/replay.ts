@@ -12,19 +12,12 @@ import { countOf, durationText } from '../../base/text/wording.ts';
 import { FullTextTables } from '../../binlogsvr/dump/full-text-tables.ts';
 import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
 import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
-import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { RepairSearch } from '../../mysqld/applier/repair-search.ts';
 import { OfflineServer } from '../../mysqld/host/offline-server.ts';
-import {
-  EVENTS_SQL,
-  type EventState,
-  setEventState,
-  statesToPause,
-  statesToRestore,
-} from '../../mysqld/objects/event-states.ts';
-import { eventName, rememberStatements } from '../../mysqld/objects/paused-events.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import { pauseEvents, restoreDisabledEvents, rollBackPreparedXa } from '../pending-work.ts';
 import { FilteredXa } from './filtered-xa.ts';
 import type { ReplayPlan } from './plan.ts';
 import { readFiles } from './read-files.ts';
@@ -95,30 +88,12 @@ export async function replayInto(
   if (!executed.equals(plan.gtidSet)) {
     throw new PhxError('DIVERGED', `After the replay mysqld has executed ${executed} instead of ${plan.gtidSet}.`);
   }
-  // The new cluster's log does not hold their rows, so its replicas could never commit them.
-  const preparedXa = (await server.query('XA RECOVER CONVERT XID')).map(xidOfRow);
-  for (const xid of preparedXa) await server.query(`XA ROLLBACK ${xid}`);
-  const pausedEvents = await disableEvents(server, plan);
+  const query: Query = (sql) => server.query(sql);
+  const preparedXa = await rollBackPreparedXa(query);
+  await restoreDisabledEvents(query, plan.disabledEvents);
+  const pausedEvents = plan.stop.kind === 'end' ? [] : await pauseEvents(query);
   const { transactions, last } = plan;
   return { gtidSet: executed.toString(), transactions, lastCommitMs: last?.commitMs ?? null, preparedXa, pausedEvents };
-}
-
-/**
- * An applier gives all scheduled events the same state, and the first master would enable all of them. After a stop
- * point, those that would run are disabled too. Returns their names.
- */
-async function disableEvents(server: Pick<OfflineServer, 'query'>, plan: ReplayPlan): Promise<readonly string[]> {
-  const disable = async (events: readonly EventState[]): Promise<void> => {
-    for (const event of events.filter(({ state }) => state === 'DISABLE')) {
-      await setEventState(event, (sql) => server.query(sql));
-    }
-  };
-  await disable(statesToRestore(await server.query(EVENTS_SQL), plan.disabledEvents));
-  const running = plan.stop.kind === 'end' ? [] : statesToPause(await server.query(`${EVENTS_SQL} ORDER BY 1, 2`));
-  if (running.length === 0) return [];
-  for (const sql of rememberStatements(running.map(({ row }) => row))) await server.query(sql);
-  await disable(running);
-  return running.map(({ row }) => eventName(row));
 }
 
 /** The tables that are repaired after an error. The first relay log file of a retry has no batches. */
