@@ -9,6 +9,7 @@ import {
   isMissing,
   makePrivateDirectory,
   readIfThere,
+  removeDurably,
   syncDirectory,
   writeDurably,
 } from '../../base/system/durable-file.ts';
@@ -35,6 +36,8 @@ import { OfflineServer } from './offline-server.ts';
 
 /** The name of the binlog that mysqld writes during the adoption. It is removed afterwards. */
 const OWN_BINLOG = 'phxsql_adopt';
+/** This file names the history of the cluster that the data has belonged to. The new cluster would refuse it. */
+const HISTORY_FILE = 'phxsql_history';
 const ER_NONEXISTING_GRANT = 1141;
 
 export type AdoptOptions = Readonly<{
@@ -96,6 +99,7 @@ export async function adoptDatadir(options: AdoptOptions): Promise<Adopted> {
 async function move(file: AdoptedFile, { datadir, nodeDir, say }: AdoptOptions): Promise<Adopted> {
   const { gtidSet, serverUuid, version, binlogs } = file;
   await setBinlogsAside(binlogs, datadir, nodeDir, say);
+  await removeDurably(join(datadir, HISTORY_FILE));
   await rename(datadir, nodePaths(nodeDir).datadir);
   await syncDirectory(nodeDir);
   await syncDirectory(dirname(datadir));

@@ -106,7 +106,9 @@ describe('an existing server becomes node 1 of a cluster', () => {
       'SELECT @@gtid_executed AS gtids, @@server_uuid AS uuid',
     );
     await server.stop();
+    writeFileSync(join(server.datadir, 'phxsql_history'), 'of another cluster\n');
     const said = await adopt();
+    expect(existsSync(join(home, 'cluster', 'node-1', 'mysql', 'phxsql_history'))).toBe(false);
     expect(said).toMatch(/revoking from 'root'@'%' the privileges that could bypass the log: .*SUPER/);
     expect(existsSync(server.datadir)).toBe(false);
     expect(readdirSync(join(home, 'cluster', 'node-1', 'adopted-binlogs'))).toContain('binlog.index');
