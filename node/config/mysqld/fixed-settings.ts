@@ -42,21 +42,32 @@ export function fixedSettingFaults(
   datadir: string,
   lastGood: UserSettings | null,
 ): readonly string[] {
-  const dictionary = readHead(join(datadir, 'mysql.ibd'), DICTIONARY_HEAD_BYTES);
-  if (dictionary.length === 0) return [];
   const wanted = fixedSettingsOf(settings);
-  const before = lastGood === null ? null : fixedSettingsOf(lastGood);
-  const systemFile = basename((before ?? wanted).innodb_data_file_path.split(':')[0] ?? '');
-  const actual: Readonly<Record<FixedName, string | undefined>> = {
-    lower_case_table_names: /LCTN=(\d);/.exec(dictionary.toString('latin1'))?.[1] ?? before?.lower_case_table_names,
-    innodb_page_size: agreedPageSize(datadir, systemFile) ?? before?.innodb_page_size,
-    innodb_data_file_path: before?.innodb_data_file_path,
-  };
+  const actual = fixedSettingsIn(datadir, lastGood, wanted);
   return FIXED_NAMES.filter((name) => actual[name] !== undefined && actual[name] !== wanted[name]).map(
     (name) =>
       `mysqld.${name}: cannot change from ${actual[name]} to ${wanted[name]}, because MySQL fixes it when it creates ` +
       `the data directory. Keep ${name} = ${actual[name]}, or load a dump into a new cluster`,
   );
+}
+
+/** Returns the values that the data files or `lastGood` tell. Without `lastGood`, `assumed` names the system tablespace. */
+export function fixedSettingsIn(
+  datadir: string,
+  lastGood: UserSettings | null,
+  assumed: FixedSettings = DEFAULTS,
+): Partial<FixedSettings> {
+  const dictionary = readHead(join(datadir, 'mysql.ibd'), DICTIONARY_HEAD_BYTES);
+  if (dictionary.length === 0) return {};
+  const before = lastGood === null ? null : fixedSettingsOf(lastGood);
+  const systemFile = basename((before ?? assumed).innodb_data_file_path.split(':')[0] ?? '');
+  const lowerCase = /LCTN=(\d);/.exec(dictionary.toString('latin1'))?.[1];
+  const pageSize = agreedPageSize(datadir, systemFile);
+  return {
+    ...before,
+    ...(lowerCase === undefined ? {} : { lower_case_table_names: lowerCase }),
+    ...(pageSize === undefined ? {} : { innodb_page_size: pageSize }),
+  };
 }
 
 /** If the files disagree, one of them is damaged, and that is no fault of the settings. */
