@@ -1,6 +1,6 @@
 /** Starts a private mysqld on the copy that a backup or a restore works on. */
-import { readdir, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { extname, join } from 'node:path';
 import type { MysqlInstall } from '../base/mysql-install.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { initialiseArgs } from '../mysqld/host/datadir.ts';
@@ -42,6 +42,13 @@ export function startScratchServer(
     ...replayArgs(copy),
   ];
   return OfflineServer.start({ install, datadir, clock: systemClock, args, withGrantTables });
+}
+
+/** Makes the file `name` in `datadir` the binlog with which the next logged scratch server recovers from a crash. */
+export async function recoverWithBinlog(datadir: string, name: string): Promise<void> {
+  const own = `${OWN_LOGS}_binlog${extname(name)}`;
+  await rename(join(datadir, name), join(datadir, own));
+  await writeFile(join(datadir, `${OWN_LOGS}_binlog.index`), `./${own}\n`);
 }
 
 /** Removes the logs of a scratch server that has stopped. */

@@ -266,7 +266,7 @@ async function copyTree(from: string, to: string): Promise<void> {
 }
 
 /** Without this, a power cut could leave a renamed directory with empty files. */
-async function syncTree(path: string): Promise<void> {
+export async function syncTree(path: string): Promise<void> {
   for (const entry of await readdir(path, { withFileTypes: true })) {
     const child = join(path, entry.name);
     if (entry.isDirectory()) {

@@ -8,10 +8,11 @@ import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import { shellWord } from '../../../base/text/wording.ts';
+import { differingSettings } from '../../../migrate/copy/source-settings.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { ignoredInput } from '../../../node/config/ignored-input.ts';
-import { FIXED_NAMES, fixedSettingsOf } from '../../../node/config/mysqld/fixed-settings.ts';
+import { FIXED_NAMES, type FixedSettings, fixedSettingsOf } from '../../../node/config/mysqld/fixed-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
@@ -44,12 +45,14 @@ export type DestinationFlags = Readonly<{ dir?: string; config?: string; portOff
 export type GivenData<T> = Readonly<{
   /** It begins a sentence in messages. */
   name: string;
-  /** The settings that MySQL fixed when it created the data. */
+  /** The settings that MySQL fixed when it created the data. For one that is missing, the new node's value is tried. */
   fixedSettings: UserSettings;
+  /** Further [mysqld] settings that the data was written with. A configuration without them is only warned of. */
+  inheritedSettings?: Readonly<Record<string, string>>;
   /** Throws if this mysqld cannot open the data. */
-  requireMysql: (install: MysqlInstall) => void;
-  /** Puts the data into the node's directory. */
-  provide: (node: NewNode) => Promise<T>;
+  requireMysql: (install: MysqlInstall) => unknown;
+  /** Puts the data into the node's directory. `settings` are those that the node will run with. */
+  provide: (node: NewNode, settings: FixedSettings) => Promise<T>;
 }>;
 
 /** A place that has been checked and is free. `next` says how to go on after `fill`. */
@@ -81,8 +84,8 @@ async function inDirectory(flags: DestinationFlags, action: Action): Promise<Des
   await checkPorts(portsOf(cluster.nodes), say);
   const fill: Destination['fill'] = async (data) => {
     const install = await findMysqld({ env: process.env, progress: say });
-    data.requireMysql(install);
-    const needed = settingsNeeded(data.fixedSettings, given?.mysqld ?? {});
+    await data.requireMysql(install);
+    const needed = { ...data.inheritedSettings, ...settingsNeeded(data.fixedSettings, given?.mysqld ?? {}) };
     if (given !== null) requireNoFaults(await validateWithMysqld(install, given.mysqld), say);
     return removingAfterFailure(wanted, async () => {
       const dir = absoluteDir(wanted);
@@ -95,7 +98,8 @@ async function inDirectory(flags: DestinationFlags, action: Action): Promise<Des
       else writeSettings(dir, withNeededSettings(given?.settings ?? {}, { mysqld: needed }));
       const nodeDir = nodeDirOf(dir, 1);
       mkdirSync(nodeDir, { recursive: true, mode: 0o700 });
-      const provided = await data.provide({ nodeDir, install, clusterSecret, rootPassword });
+      const settings = fixedSettingsOf({ ...given?.mysqld, ...data.fixedSettings });
+      const provided = await data.provide({ nodeDir, install, clusterSecret, rootPassword }, settings);
       await provideAuthority(caDirOf(dir), cluster.name, systemClock.wall());
       await provideClusterCertificates(dir, cluster, systemClock.wall());
       ensureNodes(dir, cluster);
@@ -130,15 +134,21 @@ async function asConfigured(file: string, action: Action): Promise<Destination> 
         hint: `Set ${needed.map(([name, value]) => `${name} = "${value}"`).join(' and ')} for every node.`,
       });
     }
+    const differing = differingSettings(data.inheritedSettings ?? {}, config.mysqld).join(', ');
+    if (differing !== '') {
+      say(
+        `warning: generated columns, FULLTEXT searches or DDL may work differently, unless [mysqld] has ${differing}.`,
+      );
+    }
     const install =
       config.mysqlInstallFile === null
         ? await findMysqld({ env: process.env, progress: say })
         : readMysqlInstall(config);
-    data.requireMysql(install);
+    await data.requireMysql(install);
     return removingAfterFailure(nodeDir, async () => {
       await using _lock = await DirLock.take(nodeDir, () => readLivePids(nodeDir).supervisor);
       const { clusterSecret } = config.security;
-      return await data.provide({ nodeDir, install, clusterSecret, rootPassword });
+      return await data.provide({ nodeDir, install, clusterSecret, rootPassword }, fixedSettingsOf(config.mysqld));
     });
   };
   const next = [
@@ -169,7 +179,7 @@ async function removingAfterFailure<T>(dir: string, work: () => Promise<T>): Pro
 
 /** Returns those of the data's fixed settings that differ from what `settings` gives a node. */
 function settingsNeeded(fixed: UserSettings, settings: UserSettings): Readonly<Record<string, string>> {
-  const [needed, given] = [fixedSettingsOf(fixed), fixedSettingsOf(settings)];
+  const [needed, given] = [fixedSettingsOf({ ...settings, ...fixed }), fixedSettingsOf(settings)];
   return Object.fromEntries(
     FIXED_NAMES.flatMap((name) => (needed[name] === given[name] ? [] : [[name, needed[name]]])),
   );

@@ -40,8 +40,14 @@ export function addBackupCommands(program: Command): void {
 }
 
 function addSchedulerCommand(program: Command): void {
-  const scheduler = program.command('scheduler').description("control MySQL's scheduled events after a restore");
-  withWhere(scheduler.command('resume').description('enable the events that a restore to a stop point has paused'))
+  const scheduler = program
+    .command('scheduler')
+    .description("control MySQL's scheduled events after a restore or in a copy");
+  withWhere(
+    scheduler
+      .command('resume')
+      .description('enable the events that a restore to a stop point, or init --from-copy, has paused'),
+  )
     .addOption(new SetOption('--except <event>', 'leave SCHEMA.EVENT disabled'))
     .option('--json', 'print the result as JSON')
     .addHelpText(

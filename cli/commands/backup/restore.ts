@@ -28,7 +28,7 @@ export async function restore(flags: RestoreFlags): Promise<void> {
     const replayed = await destination.fill({
       name: `Backup ${id}`,
       fixedSettings: settings,
-      requireMysql: (install) => void requireMysqlFor(plan.replay, install),
+      requireMysql: (install) => requireMysqlFor(plan.replay, install),
       provide: (node) => restoreNode(plan, node, watched),
     });
     return { backup: id, replayed };

@@ -15,6 +15,7 @@ type Flags = Omit<InitOptions, 'datadir'> &
     hosts?: readonly string[];
     out?: string;
     follow?: string;
+    fromCopy?: string;
     passwordFile?: string;
     logical?: true;
     acceptDifferences?: true;
@@ -23,7 +24,9 @@ type Flags = Omit<InitOptions, 'datadir'> &
 export function addInitCommand(program: Command): void {
   program
     .command('init')
-    .description('prepare a cluster on several hosts, or begin one with the data of an existing MySQL server')
+    .description(
+      'prepare a cluster on several hosts, or begin one with the data of an existing MySQL server or of a snapshot',
+    )
     .addOption(
       new SetOption(
         '--hosts <list>',
@@ -56,9 +59,14 @@ export function addInitCommand(program: Command): void {
     )
     .option('--accept-differences', 'with --logical: use the copy even if it differs from the source')
     .option('--password-file <file>', "with --follow: a file with the account's password, or a PhxSQL source's secret")
-    .option('--dir <dir>', 'with --adopt or --follow: the cluster, on this machine', DEFAULT_DIR)
-    .option('--port-offset <n>', 'with --adopt or --follow: added to every port of a cluster in DIR', portOffset)
-    .option('--config <file>', 'with --adopt or --follow: or the configuration of the first node')
+    .option('--from-copy <dir>', 'make a cluster of its own from a snapshot of a node or of a cluster')
+    .option('--dir <dir>', 'with --adopt, --follow or --from-copy: the cluster, on this machine', DEFAULT_DIR)
+    .option(
+      '--port-offset <n>',
+      'with --adopt, --follow or --from-copy: added to every port of a cluster in DIR',
+      portOffset,
+    )
+    .option('--config <file>', 'with --adopt, --follow or --from-copy: or the configuration of the first node')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -82,18 +90,29 @@ A logical copy is compared with the snapshot that it was made from, so the sourc
 be compared, the command fails and keeps the copy. The same command with --accept-differences then uses that copy, as long
 as the source still has the binlog since. Without that flag it copies again. It opens nine connections to the source.
 
+--from-copy takes a snapshot of a node's data_dir, of its folder mysql or mysql.set-aside-*, or of a one-machine cluster's
+directory, of which it uses the node with the most transactions. It copies the data, and leaves the snapshot unchanged. The
+new cluster has its own secret and certificates, and its scheduled events are paused until phxsql scheduler resume. Further
+nodes join with phxsql member add.
+
 Examples:
   phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com
   phxsql init --adopt --datadir /var/lib/mysql --dir /var/lib/phxsql
   phxsql init --adopt --datadir /var/lib/mysql --config /etc/phxsql/node.toml
   phxsql init --follow mysql://mover@old --password-file mover.password
   phxsql init --follow mysql://mover@old --password-file mover.password --logical
+  phxsql init --from-copy ./snapshot --dir ./staging --port-offset 300
 `,
     )
     .action(async (flags: Flags, command: Command) => {
-      const { adopt, datadir, hosts, out, follow, passwordFile } = flags;
+      const { adopt, datadir, hosts, out, follow, fromCopy, passwordFile } = flags;
       if (flags.logical && follow === undefined) command.error('error: --logical needs --follow <url>');
-      if (follow !== undefined) {
+      if (fromCopy !== undefined) {
+        if (hosts !== undefined || adopt !== undefined || follow !== undefined)
+          command.error('error: --from-copy cannot be given with --hosts, --adopt or --follow');
+        else if (fromCopy === '') command.error('error: --from-copy needs a directory');
+        else await (await import('./init-copy.ts')).initFromCopy({ ...flags, fromCopy });
+      } else if (follow !== undefined) {
         if (hosts !== undefined || adopt !== undefined)
           command.error('error: give only one of --hosts, --adopt and --follow');
         else if (passwordFile === undefined) command.error('error: --follow needs --password-file <file>');
@@ -104,6 +123,6 @@ Examples:
       } else if (adopt !== undefined && hosts === undefined) {
         if (datadir === undefined) command.error('error: --adopt needs --datadir <dir>');
         else await (await import('./init.ts')).init({ ...flags, datadir });
-      } else command.error('error: give --hosts or --adopt or --follow');
+      } else command.error('error: give --hosts or --adopt or --follow or --from-copy');
     });
 }

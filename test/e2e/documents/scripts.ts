@@ -203,6 +203,11 @@ export const EXAMPLES: readonly Step[] = [
     phxsql cluster destroy --yes
     phxsql cluster start --nodes 5 --dir /var/tmp/five --port-offset 1000 --detach
     phxsql cluster stop --dir /var/tmp/five`),
+  aside('cp -a /var/tmp/five/node-1 snapshot'),
+  ...plain(`
+    phxsql init --from-copy ./snapshot --dir ./staging --port-offset 300
+    phxsql cluster start --detach --dir ./staging`),
+  aside('phxsql cluster destroy --yes --dir ./staging && rm -r snapshot'),
   aside('phxsql cluster destroy --yes --dir /var/tmp/five'),
   ...plain(`printf '[chaos]\\nallow = true\\n' > test.toml; phxsql cluster start --settings test.toml --detach`),
   until('phxsql chaos --minutes 10 --seed 7', /\d+ s: \d+ ok/),
