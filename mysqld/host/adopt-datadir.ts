@@ -36,8 +36,6 @@ import { OfflineServer } from './offline-server.ts';
 
 /** The name of the binlog that mysqld writes during the adoption. It is removed afterwards. */
 const OWN_BINLOG = 'phxsql_adopt';
-/** This file names the history of the cluster that the data has belonged to. The new cluster would refuse it. */
-const HISTORY_FILE = 'phxsql_history';
 const ER_NONEXISTING_GRANT = 1141;
 
 export type AdoptOptions = Readonly<{
@@ -99,7 +97,8 @@ export async function adoptDatadir(options: AdoptOptions): Promise<Adopted> {
 async function move(file: AdoptedFile, { datadir, nodeDir, say }: AdoptOptions): Promise<Adopted> {
   const { gtidSet, serverUuid, version, binlogs } = file;
   await setBinlogsAside(binlogs, datadir, nodeDir, say);
-  await removeDurably(join(datadir, HISTORY_FILE));
+  // The new cluster would refuse data whose note names another history.
+  await removeDurably(join(datadir, basename(nodePaths(nodeDir).history)));
   await rename(datadir, nodePaths(nodeDir).datadir);
   await syncDirectory(nodeDir);
   await syncDirectory(dirname(datadir));
