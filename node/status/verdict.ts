@@ -51,6 +51,8 @@ const LAG_MS_MAX = 10_000;
 const IN_CONTAINER = process.env['PHXSQL_IN_CONTAINER'] === '1';
 const CONTAINER_ADVICE = 'Start its container. If that runs already, read its log.';
 
+const LOST_LOG_ADVICE = 'If this cluster already had data, read "All nodes have lost the log" in docs/RECOVERY.md.';
+
 export const LOST_VOTERS_ADVICE =
   'If a host is gone but its disk is not, start that node on another host (docs/RECOVERY.md). Use `phxsql force-quorum` only if their data is lost for good.';
 
@@ -152,7 +154,7 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (hasHistoryProblem(status)) return '';
   if (lacksVotes(status)) {
     const nodes = nodeList(withoutVote(status));
-    return `No master can be elected while ${nodes} cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.`;
+    return `No master can be elected while ${nodes} cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.${status.epoch === 0 ? ` ${LOST_LOG_ADVICE}` : ''}`;
   }
   if (hasMajority(status) && status.pause !== undefined) {
     return `Automatic failover is paused. Bring the last master back, or run \`phxsql resume${where}\`.`;
@@ -161,7 +163,7 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
     return `Nodes have moved. Make sure that all of them run. ${ADDRESS_ADVICE}`;
   }
   if (hasMajority(status) && status.epoch === 0) {
-    return 'A new cluster elects its master when mysqld has started. If this cluster already had data, read "All nodes have lost the log" in docs/RECOVERY.md.';
+    return `A new cluster elects its master when mysqld has started. ${LOST_LOG_ADVICE}`;
   }
   if (hasMajority(status)) {
     return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
