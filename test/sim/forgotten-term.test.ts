@@ -71,10 +71,10 @@ class ForgetfulWorld extends ScriptedWorld {
 const started = (seed: number): Promise<ForgetfulWorld> => new ForgetfulWorld({ seed, nodes: 3 }).begin();
 
 test.each([false, true])('the next master has the acknowledged commit (binlog rotated: %s)', async (rotates) => {
-  expect(await (await started(1)).play(rotates)).toBe('acknowledged');
+  expect(await (await started(3)).play(rotates)).toBe('acknowledged');
 });
 
 test('without promotion-begins-its-epoch a master lacks the acknowledged commit', async () => {
   without('promotion-begins-its-epoch');
-  expect(await (await started(1)).play(false)).toBeUndefined();
+  expect(await (await started(3)).play(false)).toBeUndefined();
 });

@@ -188,6 +188,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql events --kind check
     phxsql events --kind session
     phxsql events --kind applier
+    phxsql events --kind member
     phxsql repair --from 1
     phxsql repair 1 --from 2
     phxsql upgrade finalize`),
@@ -418,6 +419,7 @@ export const DEVELOPERS: readonly Step[] = [
     npm run manual
     npm run proto
     npm run sim -- --seeds 1000
+    npm run sim -- --world history --seeds 4
     npm run sim -- --seed 4711 --trace
     npm run sim -- --seed 4711 --shrink`),
   until('npm run sim -- --canary', /^caught /m),
