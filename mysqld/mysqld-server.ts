@@ -121,13 +121,16 @@ export interface LastCommitNote {
   warning(): Promise<string>;
 }
 
+/** `mayBeStale` is set if release 0.4.0 or older wrote the note, which kept it when the master became a replica. */
+export type FromLog = Readonly<{ gtids: GtidSet; mayBeStale: boolean }>;
+
 /** What the master of a standby cluster needs (standby/follower.ts). */
 export interface StandbyHost {
   seal(password: string): string;
   /** `isCurrent` is false if it was sealed with a secret that is being replaced. Throws CONFIG_INVALID. */
   unseal(sealed: string): Readonly<{ password: string; isCurrent: boolean }>;
   /** The durable note of what mysqld had executed before it began to follow the source (recovery/source-tail.ts). */
-  fromLog(): Promise<GtidSet | null>;
+  fromLog(): Promise<FromLog | null>;
   noteFromLog(gtids: string): Promise<void>;
   forgetFromLog(): Promise<void>;
   /** Returns the newest file of the source's relay log, or null if files were deleted. */

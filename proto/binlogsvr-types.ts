@@ -278,6 +278,7 @@ export type NodeStatus = Message<
     peers: readonly PeerStatus[];
     purge: PurgeStatus | null;
     space?: DiskReport | null;
+    directory?: Message<Wire.Directory> | null;
     flow?: FlowStatus | null;
     settings?: ClusterSettings | null;
     certificates?: readonly CertificateStatus[];
@@ -303,7 +304,7 @@ export type CertificateStatus = Message<
  * A transaction of a local binlog. If it is `replicated`, it came from the log, so its GTID identifies its content
  * although this server wrote different bytes for it.
  */
-export type TailTransaction = Message<Wire.TailTransaction, 'replicated'>;
+export type TailTransaction = Message<Wire.TailTransaction, 'replicated' | 'content'>;
 /** How many leading transactions the store holds, why it lacks the next one, and its position when it compared. */
 export type TailReply = Message<Wire.CompareReply>;
 

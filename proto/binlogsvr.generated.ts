@@ -329,6 +329,11 @@ export interface DefinedTable {
   'name': (string);
 }
 
+export interface Directory {
+  'path': (string);
+  'id': (string);
+}
+
 export interface DisconnectReply {
   'dumps': (number);
 }
@@ -846,6 +851,10 @@ export interface NodeStatus {
    * The Unix time in seconds of the log's newest transaction, or 0 if that is not known.
    */
   'lastCommitAt': (number);
+  /**
+   * The node's data_dir. Older builds omit this.
+   */
+  'directory': (Directory | null);
 }
 
 export interface NoteVerifyReply {
@@ -1267,6 +1276,7 @@ export interface TailTransaction {
   'gtid': (string);
   'crc': (number);
   'replicated': (boolean);
+  'content': (number);
 }
 
 export interface TailTransactions {

@@ -136,7 +136,7 @@ export interface Hello {
    */
   'address': (Address | null);
   /**
-   * The history of the sender's log, and that of its data while the log is behind it. Older builds omit these four.
+   * The history of the sender's log, and that of its data while a new store is behind it. Older builds omit these four.
    */
   'lineages': (Lineage)[];
   'extent': (Extent | null);

@@ -7,14 +7,18 @@
  * to follow, it notes what it has executed, and everything beyond that is compared by checksum like its own commits.
  */
 import { ruleHolds } from '../../base/rules.ts';
-import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { FromLog } from '../../mysqld/mysqld-server.ts';
 import type { TailTransaction } from '../../proto/binlogsvr-types.ts';
 
-/** `fromLog` is that note, or null if this mysqld has not followed a source since its binlog was last compared. */
+/** `fromLog` is that note, or null if this mysqld has not followed a source since it was last a replica. */
 export function withOrigins(
   transactions: Iterable<TailTransaction>,
-  fromLog: GtidSet | null,
+  fromLog: FromLog | null,
 ): Iterable<TailTransaction> {
   if (fromLog === null || !ruleHolds('source-tail-is-compared')) return transactions;
-  return Array.from(transactions, (each) => (fromLog.contains(each.gtid) ? each : { gtid: each.gtid, crc: each.crc }));
+  return Array.from(transactions, (each) => {
+    if (!each.replicated || fromLog.gtids.contains(each.gtid)) return each;
+    // Beyond a stale note there may be transactions that came from the log. They have its sizes, but other bytes.
+    return { gtid: each.gtid, crc: each.crc, content: fromLog.mayBeStale ? 0 : (each.content ?? 0) };
+  });
 }

@@ -60,6 +60,8 @@ export async function follow(context: AgentContext): Promise<void> {
     throw new MysqldUnsafeError(`mysqld has executed transactions that this node has not stored: ${extra}`);
   // A master's set has no holes. If this agent adopted the master, nothing has said so yet.
   watch.holesJudged(probe.gtidExecuted);
+  // All that it took from a source was acknowledged, and what it logs from now on comes from the log.
+  await server.standby.forgetFromLog();
   await attach(context);
   context.become('replica', "replicating from this node's log");
 }

@@ -1,20 +1,22 @@
 // Finds out how much of the end of a mysqld's binlog is also in the replicated log.
 
+import { crc32c } from '@node-rs/crc32';
 import { type InstanceId, instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { TailReply } from '../../proto/binlogsvr-types.ts';
+import type { TailReply, TailTransaction } from '../../proto/binlogsvr-types.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { apply } from '../state/state-machine.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import type { Applied, ReplicatedState } from '../state/state-types.ts';
 
 /** The number of bytes read from the log at a time. */
 const READ_BYTES = 4 * 1024 * 1024;
 /** The most log transactions that may be passed over in the search for one transaction of the local binlog. */
 const PASSED_MAX = 1_000_000;
 
-export type LocalTransaction = Readonly<{ gtid: string; crc: number; replicated?: boolean }>;
+/** See ScannedTransaction. `content` is 0 if the start of the transaction was purged. */
+type Checksums = Readonly<{ crc: number; content: number }>;
 
 /**
  * Compares a local binlog with the log, transaction by transaction. Equal GTIDs do not prove equal content, so the
@@ -31,7 +33,9 @@ export class TailComparison {
   readonly #source: LogSource;
   /** A transaction that is reported as missing is missing up to this position. More may have been applied since. */
   readonly #since: InstanceId;
-  readonly #passed = new Map<string, number>();
+  readonly #passed = new Map<string, Checksums>();
+  /** The CRC-32C of the chunks that the walk has passed of an unfinished transaction. */
+  #unfinished: number | null = null;
   #begun: GtidSet | null = null;
   #walk: ReplicatedState | null = null;
   #matching = 0;
@@ -47,7 +51,7 @@ export class TailComparison {
   }
 
   /** Compares the next transaction. Returns false once one is not in the log, and the rest need not be compared. */
-  async next(local: LocalTransaction): Promise<boolean> {
+  async next(local: TailTransaction): Promise<boolean> {
     if (this.#ended !== null) return false;
     const reason = await this.#differs(local);
     if (reason === null) this.#matching += 1;
@@ -55,7 +59,7 @@ export class TailComparison {
     return reason === null;
   }
 
-  async #differs({ gtid, crc, replicated }: LocalTransaction): Promise<string | null> {
+  async #differs({ gtid, crc, content = 0, replicated }: TailTransaction): Promise<string | null> {
     const now = this.#source.state;
     if (!now.gtidSet.contains(gtid)) return `${gtid} is not in the log`;
     if (replicated) return null;
@@ -70,13 +74,14 @@ export class TailComparison {
     if (this.#begun?.contains(gtid)) return null;
     const logged = this.#passed.get(gtid) ?? (await this.#find(gtid));
     this.#passed.delete(gtid);
-    return logged === crc || !ruleHolds('number-is-not-content')
+    const [here, there] = content === 0 || logged.content === 0 ? [crc, logged.crc] : [content, logged.content];
+    return (crc === logged.crc && here === there) || !ruleHolds('number-is-not-content')
       ? null
-      : `${gtid} has checksum ${hex(crc)} here and ${hex(logged)} in the log`;
+      : `${gtid} has checksum ${hex(here)} here and ${hex(there)} in the log`;
   }
 
-  /** Reads on until it finds `gtid`, which the log is known to hold, and returns its checksum. */
-  async #find(gtid: string): Promise<number> {
+  /** Reads on until it finds `gtid`, which the log is known to hold, and returns its checksums. */
+  async #find(gtid: string): Promise<Checksums> {
     for (;;) {
       const walk = this.#walk as ReplicatedState;
       const from: InstanceId = instanceId(walk.appliedIndex + 1);
@@ -88,7 +93,7 @@ export class TailComparison {
       for (const { instance, value } of entries) {
         const step = apply(state, instance, value);
         state = step.state;
-        for (const { gtid: passed, crc } of step.applied.transactions) this.#passed.set(passed, crc);
+        this.#pass(step.applied);
       }
       this.#walk = state;
       const found = this.#passed.get(gtid);
@@ -96,6 +101,17 @@ export class TailComparison {
       if (this.#passed.size > PASSED_MAX) {
         throw new PhxError('TOO_LARGE', `compare binlog tail: ${gtid} not found within ${PASSED_MAX} transactions`);
       }
+    }
+  }
+
+  #pass({ value, accepted }: Applied): void {
+    if (!accepted || value.kind !== 'append') return;
+    for (const item of value.items) {
+      if (item.kind !== 'part') continue;
+      const before = item.first ? 0 : this.#unfinished;
+      const content = before === null ? null : crc32c(item.events, before);
+      this.#unfinished = item.last ? null : content;
+      if (item.last) this.#passed.set(item.gtid, { crc: item.crc, content: content ?? 0 });
     }
   }
 }

@@ -1,6 +1,7 @@
 // This file scans a binlog file for its complete transactions, and finds an incomplete or damaged tail.
 
 import { crc32 } from 'node:zlib';
+import { crc32c } from '@node-rs/crc32';
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer } from '../byte-reader.ts';
 import { formatGtid } from '../gtid/gtid.ts';
@@ -27,6 +28,8 @@ export const BINLOG_FILE_BYTES_MAX = 128 * 1024 * 1024;
 
 /**
  * A complete transaction in a binlog file. It occupies the bytes [startOffset, endOffset), and `crc` is their CRC-32.
+ * Each event ends with its own CRC-32, so that of a whole transaction depends only on the sizes of its events. `content`
+ * is a CRC-32C, which tells two transactions of the same shape apart.
  * `replicated` is set if another server committed it first, so these are not its original bytes. It is absent if the
  * transaction originated on this server.
  */
@@ -35,6 +38,7 @@ export type ScannedTransaction = Readonly<{
   startOffset: number;
   endOffset: number;
   crc: number;
+  content: number;
   replicated?: true;
 }>;
 
@@ -62,6 +66,7 @@ type Open = {
   readonly replicated: boolean;
   bytesLeft: number;
   crc: number;
+  content: number;
 };
 
 /**
@@ -251,7 +256,10 @@ export class BinlogFileScanner {
 
   /** Consumes bytes of an event that is not decoded, and verifies the checksum in its last four bytes. */
   #pass(piece: Buffer, done: ScannedTransaction[]): void {
-    if (this.#open !== null) this.#open.crc = crc32(piece, this.#open.crc);
+    if (this.#open !== null) {
+      this.#open.crc = crc32(piece, this.#open.crc);
+      this.#open.content = crc32c(piece, this.#open.content);
+    }
     const covered = Math.min(piece.length, Math.max(0, this.#eventLeft - EVENT_CRC_BYTES));
     this.#eventCrc = crc32(piece.subarray(0, covered), this.#eventCrc);
     piece.copy(this.#tail, EVENT_CRC_BYTES - Math.min(EVENT_CRC_BYTES, this.#eventLeft - covered), covered);
@@ -302,6 +310,7 @@ export class BinlogFileScanner {
       replicated: originalCommitUs !== immediateCommitUs,
       bytesLeft: transactionLength,
       crc: crc32(event),
+      content: crc32c(event),
     };
   }
 
@@ -314,8 +323,8 @@ export class BinlogFileScanner {
       }
       open.bytesLeft -= size;
       if (open.bytesLeft === 0) {
-        const { gtid, startOffset, crc, replicated } = open;
-        done.push({ gtid, startOffset, endOffset: this.#offset, crc, ...(replicated ? { replicated } : {}) });
+        const { gtid, startOffset, crc, content, replicated } = open;
+        done.push({ gtid, startOffset, endOffset: this.#offset, crc, content, ...(replicated ? { replicated } : {}) });
         this.#open = null;
       }
     }

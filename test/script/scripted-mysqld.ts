@@ -17,9 +17,10 @@ import { NO_DELETIONS } from '../support/fakes/no-deletions.ts';
 const FILE = readFileSync(join(fileURLToPath(new URL('../../mysql/testdata', import.meta.url)), 'binlog.000001'));
 const scanner = new BinlogFileScanner();
 /** Transactions of a real binlog, in order: what scripts call T1, T2 ... */
-export const TRANSACTIONS = scanner.push(FILE).map(({ gtid, crc, startOffset, endOffset }) => ({
+export const TRANSACTIONS = scanner.push(FILE).map(({ gtid, crc, content, startOffset, endOffset }) => ({
   gtid,
   crc,
+  content,
   startOffset,
   endOffset,
   bytes: new Uint8Array(FILE.subarray(startOffset, endOffset)),

@@ -10,17 +10,20 @@ import type { StandbyHost } from '../../../mysqld/mysqld-server.ts';
 import { relayLogInspector } from '../datadir/relay-log-files.ts';
 import { copyRelayLog, RELAY_NAME } from './relay-log-copy.ts';
 
+/** Older releases write one line break, and read over the second. */
+const NOTE_END = '\n\n';
+
 export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security: Security): StandbyHost {
   return {
     seal: (password) => sealPassword(password, security.clusterSecret),
     unseal: (sealed) => unsealPassword(sealed, security),
     fromLog: async () => {
       const text = await readIfThere(noteFile);
-      return text === null ? null : GtidSet.parse(text.trim());
+      return text === null ? null : { gtids: GtidSet.parse(text.trim()), mayBeStale: !text.endsWith(NOTE_END) };
     },
     copyRelayLog: (wanted, edit) => copyRelayLog(datadir, wanted, edit),
     inspectRelayLog: relayLogInspector(join(datadir, `${RELAY_NAME}.index`)),
-    noteFromLog: (gtids) => writeDurably(noteFile, `${gtids}\n`),
+    noteFromLog: (gtids) => writeDurably(noteFile, gtids + NOTE_END),
     forgetFromLog: async () => {
       if (await exists(noteFile)) await removeDurably(noteFile);
     },

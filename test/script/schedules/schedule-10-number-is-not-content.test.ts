@@ -1,12 +1,53 @@
+import { crc32, crc32c } from '@node-rs/crc32';
 import { expect, test } from 'vitest';
 import { becomeReplica, recover } from '../../../agent/recovery/recovery.ts';
-import { crcOf } from '../../unit/binlogsvr/log-world.ts';
 import { agentOf } from '../scripted-agent.ts';
 import { FIRST_UUID, logged, T } from '../scripted-mysqld.ts';
 import { mastered, takeOver, without } from '../steps.ts';
 
-/** Y is a different transaction with the GTID of T3. */
-const Y = { ...T(3), bytes: new Uint8Array(T(3).bytes.length), crc: crcOf(new Uint8Array(T(3).bytes.length)) };
+const XID_EVENT_BYTES = 31;
+/** Y has the GTID of T3 and events of the same sizes, as the next row of the same application has. Its XID differs. */
+const Y = (() => {
+  const bytes = Buffer.from(T(3).bytes);
+  const last = bytes.subarray(-XID_EVENT_BYTES);
+  last.writeUInt8(1, last.length - 5);
+  last.writeUInt32LE(crc32(last.subarray(0, -4)), last.length - 4);
+  return { ...T(3), bytes: new Uint8Array(bytes), crc: crc32(bytes), content: crc32c(bytes) };
+})();
+
+test('the CRC-32 of a transaction does not tell Y from T3', () => {
+  expect(Y.bytes).not.toEqual(T(3).bytes);
+  expect(Y.crc).toBe(T(3).crc);
+});
+
+test.each([
+  { local: Y, matching: 1 },
+  { local: T(3), matching: 0 },
+  { local: { ...Y, content: 0 }, matching: 1 },
+])(
+  'a transaction that the log has in chunks, after a start that was given up, is compared whole: %#',
+  async ({ local, matching }) => {
+    const world = await mastered();
+    const chunk = (events: Uint8Array, first: boolean, last: boolean) => ({
+      ...logged(Y),
+      events,
+      first,
+      last,
+      crc: last ? Y.crc : 0,
+    });
+    for (const item of [
+      chunk(T(3).bytes.slice(0, 50), true, false),
+      chunk(Y.bytes.slice(0, 7), true, false),
+      chunk(Y.bytes.slice(7, 100), false, false),
+      chunk(Y.bytes.slice(100), false, true),
+    ]) {
+      const { epoch, appendSeq: follows } = world.at(1).state;
+      await world.done(world.at(1).propose({ kind: 'append', epoch, follows, items: [item] }, 'data', 1000));
+    }
+    const { compareTail } = agentOf(world, 1).context.options.client;
+    expect(await world.done(compareTail([local], 1000))).toMatchObject({ matching });
+  },
+);
 
 /** The log holds T1, T2 and Y. The binlog of node 1 ends with another transaction, X, under the same GTID as Y. */
 async function sameNumberOtherContent() {

@@ -1,5 +1,6 @@
 // Checks that all nodes agree on the replicated log.
 
+import { crc32c } from '@node-rs/crc32';
 import { stateToJson } from '../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
 import type { LogValue } from '../../../binlogsvr/state/values.ts';
@@ -108,12 +109,13 @@ export class LogChecker {
       this.#gtidSet = state.gtidSet;
       if (state.epoch > 0 && !this.#elections.has(state.epoch)) this.#elections.set(state.epoch, instance);
       if (accepted) this.#collectParts(value);
-      for (const { gtid, crc } of transactions) {
+      for (const { gtid } of transactions) {
         check(!this.#order.has(gtid), () => `transaction ${gtid} is in the log twice`);
         this.#checkAscending(gtid);
         const place = this.#transactions.length;
         this.#order.set(gtid, place);
-        const writes = this.#decode(Buffer.concat(this.#parts.get(gtid) ?? []));
+        const events = Buffer.concat(this.#parts.get(gtid) ?? []);
+        const [writes, crc] = [this.#decode(events), crc32c(events)];
         this.#parts.delete(gtid);
         for (const written of Object.values(writes)) this.#values.set(written, place);
         this.#transactions.push({ gtid, crc, instance, writes });

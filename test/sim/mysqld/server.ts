@@ -264,7 +264,7 @@ function takenBy({ keep, length, drop }: TruncationPlan, disk: MysqldDisk): read
     const found = new BinlogFileScanner().push(bytes);
     return found
       .filter(({ startOffset }) => startOffset >= from)
-      .map(({ startOffset, endOffset, crc }) => ({
+      .map(({ startOffset, endOffset, content: crc }) => ({
         ...decodeTransaction(new EventSplitter().push(Buffer.from(bytes.subarray(startOffset, endOffset)))),
         crc,
       }));
