@@ -147,6 +147,7 @@ export const RULES = {
   'suspect-must-be-named': 'a switchover goes to a node with suspect data only if an operator has named it',
   'histories-do-not-mix': 'nodes compare their histories, and refuse each other if neither is a prefix of the other',
   'other-history-is-kept': "the agent leaves data alone that has another history than its node's log",
+  'data-waits-for-its-log': 'data whose note is ahead of the log is not attached to it, whatever its GTIDs are',
   'founding-needs-empty-data': 'a node whose data directory has been in a cluster helps to found no other',
   'copy-stands-still': 'a node whose original still runs talks to no peer, and routes no client',
   'only-a-member-is-believed': 'a node gives up its store only on the word of a member with the same history',

@@ -6,6 +6,7 @@ import { Server } from '@grpc/grpc-js';
 import { STORE_START_BYTES } from '../base/disk-budget.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
+import { directoryId } from '../base/system/directory-id.ts';
 import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
 import type { NodeStatus, View } from '../proto/binlogsvr-types.ts';
@@ -123,6 +124,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     },
     {
       pid: process.pid,
+      directory: { path: options.dataDir, id: directoryId(options.dataDir) },
       address: { ...self, split: self.split ?? 0 },
       version: options.version ?? '',
       configChecksum: Buffer.from(options.configChecksum).toString('hex'),

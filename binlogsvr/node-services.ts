@@ -65,6 +65,7 @@ export type ProcessFacts = Readonly<{
   /** The checksum in hexadecimal. */
   configChecksum?: string;
   address?: NodeStatus['address'];
+  directory?: NodeStatus['directory'];
   certificates?: () => readonly CertificateStatus[];
   /** `[check] repair` is "auto" on this node. */
   repairsItself?: (() => boolean) | undefined;
@@ -372,6 +373,7 @@ export class NodeServices {
       turns: this.#received?.turns ?? [],
       peers: this.replicatedLog.peers(),
       address: this.#process.address ?? null,
+      directory: this.#process.directory ?? null,
       pid: this.#process.pid,
       pidsJson: this.#pidsJson,
       backupJson: this.#backupJson,

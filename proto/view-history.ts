@@ -1,6 +1,6 @@
 // Reads from a node's view which history it has.
 
-import { type Lineage, NO_HISTORY, type Standing, storesOf } from '../base/history/lineage.ts';
+import { type Lineage, NO_HISTORY, type Standing, standingOf, storesOf } from '../base/history/lineage.ts';
 import type { View } from './binlogsvr-types.ts';
 
 export function lineageIn({ history, appliedIndex }: View): Lineage {
@@ -11,6 +11,5 @@ export function lineageIn({ history, appliedIndex }: View): Lineage {
 
 export function standingIn(view: View): Standing {
   const { history, members = [] } = view;
-  const lineages = history?.awaits ? [lineageIn(view), history.awaits] : [lineageIn(view)];
-  return { lineages, stores: storesOf(history?.storeId ?? '', members) };
+  return standingOf(lineageIn(view), history?.awaits ?? null, storesOf(history?.storeId ?? '', members));
 }

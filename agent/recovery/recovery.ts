@@ -290,6 +290,7 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);
   });
+  view = await awaitHistory(context, view, reason);
   if (await checkLastCommit(context, probe, view)) return await becomeReplica(context, reason);
   let { relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view));
   if (relation === 'extra' && ruleHolds('extra-behind-barrier')) {
@@ -326,6 +327,25 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
   context.become('replica', "replicating from this node's log");
   log.info('attached as replica', { gtidExecuted: probe.gtidExecuted, reason });
   await watch.probeNow();
+}
+
+/**
+ * Two histories can use the same GTIDs. So data whose note is ahead of the log is attached only after a barrier, when
+ * the log has either reached the note or is known to differ.
+ */
+async function awaitHistory(context: AgentContext, view: View, reason: string): Promise<View> {
+  let judged = view;
+  if (view.history?.awaits && ruleHolds('data-waits-for-its-log')) {
+    context.become('recovering', reason);
+    judged = await context.options.client.barrier(BARRIER_MS_MAX).catch((error: unknown) => {
+      requireLog(view);
+      throw new RetryLaterError(
+        `mysqld's data is ahead of this node's log; waiting for a majority: ${reasonOf(error)}`,
+      );
+    });
+  }
+  requireOwnHistory(judged);
+  return judged;
 }
 
 /**

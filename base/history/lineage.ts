@@ -28,8 +28,8 @@ export type Extent = Readonly<{ transactions: number; lastCommitAt: number }>;
 export type Lineage = History & Readonly<{ index: number }>;
 
 /**
- * What a node is committed to. It has the lineage of its log, and that of its data while the log is behind the data.
- * `stores` are the ids of its cluster's stores, and the list is empty unless its own is among them.
+ * What a node is committed to. `stores` are the ids of its cluster's stores, and the list is empty unless its own is
+ * among them.
  */
 export type Standing = Readonly<{ lineages: readonly Lineage[]; stores: readonly string[] }>;
 
@@ -62,4 +62,12 @@ const isNamed = ({ lineages }: Standing): boolean => lineages.some(({ id }) => i
 export function storesOf(own: string, members: readonly Readonly<{ storeId: string }>[]): readonly string[] {
   const stores = members.map(({ storeId }) => storeId);
   return stores.includes(own) ? stores : [];
+}
+
+/**
+ * A member's store speaks for itself, whatever data lies beside it. Any other store has yet to fetch its log, and must
+ * take that from the history that its data awaits.
+ */
+export function standingOf(log: Lineage, awaited: Lineage | null, stores: readonly string[]): Standing {
+  return { lineages: awaited === null || stores.length > 0 ? [log] : [log, awaited], stores };
 }

@@ -1,7 +1,14 @@
 // Keeps this node apart from other histories and from its own original (docs/SAFETY.md, I10).
 
 import type { MonoMs, NodeId } from '../../base/brands.ts';
-import { conflict, type Extent, type History, type Standing, storesOf } from '../../base/history/lineage.ts';
+import {
+  conflict,
+  type Extent,
+  type History,
+  type Standing,
+  standingOf,
+  storesOf,
+} from '../../base/history/lineage.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { nodeList } from '../../base/text/wording.ts';
@@ -45,7 +52,7 @@ export type HistoryPort = TwinsPort &
 
 export type LoadedHistory = Readonly<{ others: OtherHistories; copy: CopyCheck }>;
 
-function standingOf({ storeId, lineages = [], members = [], founders, founded }: PeerHello): Standing {
+function standingInHello({ storeId, lineages = [], members = [], founders, founded }: PeerHello): Standing {
   return { lineages, stores: storesOf(storeId, members.length === 0 && founded ? founders : members) };
 }
 
@@ -91,8 +98,8 @@ export class HistoryGuard {
   get hello(): Required<Pick<PeerHello, 'lineages' | 'extent' | 'hasMoved'>> {
     const state = this.#port.state();
     const awaited = this.data.awaited(state);
-    const lineages = awaited === null ? [lineageOf(state)] : [lineageOf(state), awaited];
-    return { lineages, extent: awaited ?? this.extent, hasMoved: this.#copy.hasMoved(state) };
+    const { lineages } = standingOf(lineageOf(state), awaited, storesOf(this.#port.self.storeId, state.members));
+    return { lineages, extent: (lineages.length > 1 && awaited) || this.extent, hasMoved: this.#copy.hasMoved(state) };
   }
 
   get extent(): Extent {
@@ -109,7 +116,7 @@ export class HistoryGuard {
     // A node that is behind a fork fits both sides, and must follow only one.
     const rival = this.#port
       .hellos()
-      .find((each) => each.node !== node && conflict(standingOf(each), standingOf(hello)));
+      .find((each) => each.node !== node && conflict(standingInHello(each), standingInHello(hello)));
     if (rival !== undefined) return `node ${node} has another history than node ${rival.node}, which this node follows`;
     this.#parted.delete(node);
     this.#others.admitted(node);
@@ -125,7 +132,7 @@ export class HistoryGuard {
   refusedBy(peer: PeerHello, { seen, removed, twin }: Refusal): Pick<Refusal, 'seen' | 'removed'> {
     const state = this.#port.state();
     const differs = this.#meets(peer);
-    const isMember = standingOf(peer).stores.length > 0 && !wasRemoved(state, peer.node, peer.storeId);
+    const isMember = standingInHello(peer).stores.length > 0 && !wasRemoved(state, peer.node, peer.storeId);
     if (twin) this.#becomeCopy(`node ${peer.node} is connected to the original node ${this.#port.self.node}`);
     else if (seen !== null && !differs && this.#copy.hasMoved(state))
       this.#becomeCopy(`the original node ${this.#port.self.node} has run since this data was copied`);
@@ -198,7 +205,7 @@ export class HistoryGuard {
     const { self, state, founders, changed, failed } = this.#port;
     const { members, baseline, removed } = state();
     const stores = storesOf(self.storeId, baseline === null ? founders() : [...members, ...removed]);
-    if (!conflict({ lineages: this.hello.lineages, stores }, standingOf(hello))) return false;
+    if (!conflict({ lineages: this.hello.lineages, stores }, standingInHello(hello))) return false;
     const { node, storeId, lineages = [], extent = { transactions: 0, lastCommitAt: 0 } } = hello;
     if (wasRemoved(state(), node, storeId) && hello.members?.some((member) => member.storeId === self.storeId))
       return true;
@@ -206,7 +213,7 @@ export class HistoryGuard {
     if (!this.#others.present(clock.now()).includes(node)) {
       log.event('store', `node ${node} has another history, so the two nodes refuse each other`, {
         peer: node,
-        ...extent,
+        transactions: extent.transactions,
       });
       this.wantsMark = true;
     }

@@ -1,7 +1,8 @@
 import { countOf, durationText } from '../../base/text/wording.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import { haveOtherHistories } from '../../node/status/history-groups.ts';
 import { LOST_VOTERS_ADVICE } from '../../node/status/verdict.ts';
-import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
+import type { MemberStatus, NodeStatus, View } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 
 /**
@@ -46,7 +47,7 @@ function judgeNode(answer: Answer, answers: readonly Answer[]): readonly Finding
   if (wallMs > 0) findings.push(judgeClock(node, wallMs, askedAt, answeredAt));
   for (const { node: peer, connected, reason } of peers) {
     // A peer that is down is reported as such. The link is to blame only if both ends are up.
-    if (connected || !isUp(answers, peer)) continue;
+    if (connected || !isUp(answers, peer) || isAboutHistory(reply.status.view, answers, peer)) continue;
     // A peer that has moved has a finding of its own.
     if (
       hasMoved(
@@ -128,4 +129,11 @@ function judgeVoters(answers: readonly Answer[], members: readonly MemberStatus[
     findings.push(warning('voters', 0, what, 'Run `phxsql member add --kind witness`, or remove a voter.'));
   }
   return findings;
+}
+
+/** Such nodes refuse each other on purpose, which has a finding of its own. */
+function isAboutHistory(own: View, answers: readonly Answer[], peer: number): boolean {
+  const reply = answers.find(({ node }) => node === peer)?.reply;
+  const views = [own, ...(reply !== undefined && 'status' in reply ? [reply.status.view] : [])];
+  return views.some((view) => view.history?.trouble === 'copy' || haveOtherHistories(own, view));
 }

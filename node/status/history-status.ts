@@ -99,5 +99,6 @@ export function historyAdvice(
 }
 
 export const COPY_ADVICE =
-  'Stop the copy, and make a cluster of its own from it with `phxsql init --from-copy`, as "Make a copy for staging" ' +
-  'in docs/RECOVERY.md says. If the node was meant to move, stop its original, and start it with an empty data_dir.';
+  'Stop the copy. To make a cluster of its own from it, run `phxsql init --from-copy` with its directory, and with a new ' +
+  '--dir and --port-offset ("Make a copy for staging" in docs/RECOVERY.md). If a node was meant to move, stop its ' +
+  'original, and start it with an empty data_dir.';

@@ -3,8 +3,10 @@ import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { NodePids } from '../../base/messages/ipc.ts';
 import type { Clock } from '../../base/ports.ts';
-import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
+import { directoryId } from '../../base/system/directory-id.ts';
+import { isLoopback, type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../pids/pids-file.ts';
 import { atOwnAddresses, withOwnSplitPort } from './address-status.ts';
@@ -153,13 +155,24 @@ export class StatusCollector {
       try {
         client ??= this.#clientOf(node);
         // The call has its own deadline. This one is for a connection that does not get as far as the call.
-        return { status: await withDeadline(this.#clock, ms + 100, 'status', client.status(ms)) };
+        return this.#unlessOfOriginal(node, await withDeadline(this.#clock, ms + 100, 'status', client.status(ms)));
       } catch (error) {
         const timedOut = error instanceof PhxError && error.code === 'TIMEOUT';
         ms = timedOut && client ? Math.floor(Math.min(timeoutMs, STATUS_TIMEOUT_MS) - client.msSinceProgress) : 0;
         if (ms < ROUND_MS_MIN || steps === CONNECT_STEPS) return failedReply(error);
       }
     }
+  }
+
+  /** A copy of a cluster on this machine has its original's ports and secret, so a command would reach the original. */
+  #unlessOfOriginal({ id, host }: NodeAddress, status: NodeStatus): Reply {
+    const { self, nodeDirs } = this.#source;
+    const { directory } = status;
+    const own = self === undefined && isLoopback(host) ? directoryId(nodeDirs.get(id) ?? '') : '';
+    // The path shows that the node's directory is on this machine, and not in a container or behind a tunnel.
+    if (!directory || own === '' || own === directory.id || directoryId(directory.path) !== directory.id)
+      return { status };
+    return { error: `its ports belong to the node in ${directory.path}, of which this one is a copy` };
   }
 
   #clientOf(address: NodeAddress): Client {

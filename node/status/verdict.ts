@@ -261,7 +261,7 @@ function noteProblems(
   status: ClusterStatus,
   where: string,
 ): readonly Problem[] {
-  if (about === 'ddl') return [];
+  if (about === 'ddl' || ((about === 'address' || about === 'vote') && hasHistoryProblem(status))) return [];
   const next: Readonly<Record<typeof about, string>> = {
     master: `If this lasts, read \`phxsql logs --node ${id}${where}\`.`,
     election: '',

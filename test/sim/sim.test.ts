@@ -119,6 +119,7 @@ it(
 const RULES_OF_HISTORY: readonly Rule[] = [
   'histories-do-not-mix',
   'other-history-is-kept',
+  'data-waits-for-its-log',
   'founding-needs-empty-data',
   'copy-stands-still',
   'only-a-member-is-believed',

@@ -58,7 +58,9 @@ function keptView(views: readonly View[], keep: number): View {
   if (older) refuse(`node ${older.node} runs an older release`, 'Upgrade that node first.');
   const copy = views.find(({ history }) => history?.trouble === 'copy');
   if (copy) refuse(`node ${copy.node} is a copy of a node that runs elsewhere`, COPY_ADVICE);
-  const kept = views.find(({ node }) => node === keep) ?? refuse(`node ${keep} does not answer`);
+  const kept =
+    views.find(({ node }) => node === keep) ??
+    refuse(`node ${keep} does not answer`, 'Start it, or name another node.');
   if (!kept.baseline) refuse(`node ${keep} has no log`, kept.history?.awaits ? FROM_DATA : undefined);
   if (kept.history?.trouble === 'data') {
     refuse(

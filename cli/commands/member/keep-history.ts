@@ -11,7 +11,7 @@ import type { ClusterStatus } from '../../../node/status/status.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { printJson, say } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
+import { requireNode, sourceOf } from '../../status-source.ts';
 import { chooseHistory, type HistoryChoice } from './history-choice.ts';
 
 export type KeepOptions = Readonly<{ yes?: true; json?: true; timeout: number; dir: string; config?: string }>;
@@ -40,6 +40,7 @@ export async function keepHistory(keep: number, flags: KeepOptions): Promise<voi
     });
   };
   const first = await look();
+  requireNode(first.status.nodes, keep);
   const choice = chooseHistory(first.views, keep);
   if (first.status.histories === undefined && choice.orders.size + choice.lost.length === 0) {
     say('The nodes that answer have one history, so there is nothing to do.');
@@ -50,6 +51,7 @@ export async function keepHistory(keep: number, flags: KeepOptions): Promise<voi
         hint: 'If you accept all of that, repeat the command with --yes.',
       });
     }
+    say('If this command is interrupted, repeat it.');
     await carryOut(source, choice, keep, until);
   }
   if (flags.json)
@@ -118,4 +120,5 @@ async function carryOut(
   }
   const { status } = await until('No master was elected', (seen) => seen.status.master !== null);
   say(`Node ${status.master} is the master. The other nodes catch up by themselves, as \`phxsql status\` shows.`);
+  if (orders.size > 0) say('Take a new backup when they have.');
 }

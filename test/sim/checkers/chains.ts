@@ -1,6 +1,8 @@
 // Follows the transactions that each log applies, in a world where there may be several histories.
 
+import { crc32c } from '@node-rs/crc32';
 import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
+import { decodeEvents } from '../mysqld/storage/binlog-bytes.ts';
 import type { LogWatcher } from '../node.ts';
 import { type Check, checkOf } from './check.ts';
 
@@ -18,6 +20,7 @@ const nameOf = ({ appliedIndex, digest, epoch, members, gtidSet }: ReplicatedSta
 export class Chains implements LogWatcher {
   readonly highest = 0;
   readonly #byTransaction = new Map<string, Link>();
+  readonly #byRow = new Map<string, Link>();
   readonly #byState = new Map<string, Link>();
   readonly #byLife = new Map<string, Link>();
 
@@ -29,16 +32,20 @@ export class Chains implements LogWatcher {
     this.#byLife.set(life, this.#linkOf(state));
   }
 
-  applied(life: string, { transactions }: Applied, state: ReplicatedState): void {
+  applied(life: string, { transactions, value }: Applied, state: ReplicatedState): void {
     let last = this.#byLife.get(life) ?? START;
-    for (const { gtid, crc } of transactions) {
-      const name = `${gtid} (${crc})`;
+    for (const { gtid } of transactions) {
+      const part =
+        value.kind === 'append' ? value.items.find((item) => item.kind === 'part' && item.gtid === gtid) : undefined;
+      const events = part?.kind === 'part' ? part.events : new Uint8Array();
+      const name = `${gtid} (${crc32c(events)})`;
       const link = this.#byTransaction.get(name) ?? { before: last, length: last.length + 1, name };
       check(
         link.before === last,
         () => `${life} applies ${name} after ${last.name}, and others after ${link.before?.name}`,
       );
       this.#byTransaction.set(name, link);
+      for (const key of Object.keys(decodeEvents(events))) this.#byRow.set(key, link);
       last = link;
     }
     this.#byLife.set(life, last);
@@ -51,6 +58,14 @@ export class Chains implements LogWatcher {
     let link = longer;
     while (link.length > shorter.length) link = link.before as Link;
     return link !== shorter;
+  }
+
+  /** Checks that one history has all those of these rows that any log has had. */
+  checkRows(who: string, keys: Iterable<string>): void {
+    const links = new Set([...keys].flatMap((key) => this.#byRow.get(key) ?? []));
+    const last = [...links].reduce((a, b) => (b.length > a.length ? b : a), START);
+    for (let link: Link | null = last; link !== null; link = link.before) links.delete(link);
+    check(links.size === 0, () => `${who} has ${last.name} of one history, and ${[...links][0]?.name} of another`);
   }
 
   /** Ballots and barriers mean nothing across histories. The other worlds check them. */

@@ -97,7 +97,7 @@ export class HistoryWorld {
       hosts: () => this.#hosts,
       divergedData: random.pick(['set-aside', 'erase'] as const),
       cloneMs: random.pick([300, 6_000]),
-      syncMaster: random.chance(1, 3),
+      syncMaster: random.chance(1, 3) || storyOf(seed)?.includes('newer data') === true,
     };
     kernel.trace(
       'world',
@@ -173,6 +173,11 @@ export class HistoryWorld {
       master: () =>
         members().find(({ status }) => status?.view.agent?.servingWrites && status.view.leaseRemainingMs > 0),
       pass: (ms) => this.#pass(ms),
+      rest: async (ms) => {
+        this.#clientsRest = true;
+        await this.#pass(ms);
+        this.#clientsRest = false;
+      },
       say: (text, what) => {
         this.kernel.trace('operator', () => text);
         this.#tally.add(what);
@@ -341,6 +346,8 @@ export class HistoryWorld {
   #look(): void {
     const { members, originals, ledger, hurts } = this.#stage;
     if (hurts === 0) ledger.checkTwoHosts(originals());
+    for (const { id, mysqld } of members())
+      this.#chains.checkRows(`the data of node ${id}`, mysqld?.disk.engine.rows.keys() ?? []);
     const { now } = this.kernel;
     const met = members().flatMap((host) => {
       const { server } = host;

@@ -61,6 +61,25 @@ export const STORIES: Readonly<Record<string, (operator: Mistakes) => Promise<vo
     await operator.do('stop the appliers');
     await operator.stage.pass(14_000);
   },
+  'newer data returns to a cluster that was taken back': async (operator) => {
+    const { members, master, pass, rest, random } = operator.stage;
+    const old = new Map(members().map((host) => [host, host.volume]));
+    const others = members().filter((host) => host !== master());
+    const one = others.length === 0 ? undefined : random.pick(others);
+    // The old master is elected after each boot, so both histories give the same GTIDs to their transactions.
+    const boot = async (volumeOf: (host: Host) => Volume | undefined, ms: number): Promise<void> => {
+      operator.replace(members(), 'both', volumeOf);
+      await pass(1_502);
+      for (const { node } of others) node.processes.get('agent')?.freeze(1_500);
+      await pass(ms);
+    };
+    // Renewals of the lease put the newer data far ahead in the log, though it has few transactions more.
+    await rest(30_000);
+    await boot((host) => host.volume, 3_000);
+    const newer = one?.volume;
+    await boot((host) => old.get(host), 5_000);
+    if (one !== undefined) operator.replace([one], 'data', () => newer);
+  },
   'a copy starts beside its original': (operator) => operator.do('start a copy'),
 };
 

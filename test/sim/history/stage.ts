@@ -18,6 +18,8 @@ export type Stage = {
   readonly master: () => Host | undefined;
   /** Lets that much time pass, while the checkers watch. */
   readonly pass: (ms: number) => Promise<void>;
+  /** Does the same while no client writes. */
+  readonly rest: (ms: number) => Promise<void>;
   /** Writes to the trace, and counts `what`. */
   readonly say: (text: string, what: string) => void;
   readonly repair: (host: Host, from: Host | undefined) => void;
