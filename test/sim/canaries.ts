@@ -67,7 +67,7 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'suspect-must-be-named', by: 'trust', world: 'trust', seeds: 200 },
   { rule: 'differing-data-is-kept', by: 'trust', world: 'trust', seeds: 100 },
   { rule: 'histories-do-not-mix', by: 'together', world: 'history', seeds: 6, among: tells('not mounted') },
-  { rule: 'data-waits-for-its-log', by: 'together', world: 'history', seeds: 10, among: tells('newer data') },
+  { rule: 'data-waits-for-its-log', by: 'together', world: 'history', seeds: 3, among: tells('newer data') },
   { rule: 'copy-stands-still', by: 'together', world: 'history', seeds: 6, among: tells('a copy') },
   { rule: 'clone-is-no-copy-yet', by: 'ledger', world: 'history', seeds: 10, among: tells('at its cap') },
 ];

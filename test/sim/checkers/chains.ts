@@ -45,7 +45,8 @@ export class Chains implements LogWatcher {
         () => `${life} applies ${name} after ${last.name}, and others after ${link.before?.name}`,
       );
       this.#byTransaction.set(name, link);
-      for (const key of Object.keys(decodeEvents(events))) this.#byRow.set(key, link);
+      // Every founding writes the same accounts, whereas a client writes each row once.
+      for (const key of Object.keys(decodeEvents(events))) if (key.startsWith('row ')) this.#byRow.set(key, link);
       last = link;
     }
     this.#byLife.set(life, last);

@@ -102,8 +102,14 @@ async function keepHistory(stage: Stage, { orders, survivors, lost }: HistoryCho
 /** A node that is no member of the chosen history returns as RECOVERY.md says: with an empty data_dir and [join]. */
 function addAgain(stage: Stage, host: Host, master: Host): void {
   const view = host.status?.view;
-  const isMember = master.status?.members?.some(({ node }) => node === host.id);
-  if (view === undefined || isMember) return;
+  const member = master.status?.members?.find(({ node }) => node === host.id);
+  const { server } = master;
+  // A witness that has joined a new founding is a learner, until it is added as it was at first.
+  if (member?.kind === 'learner' && host.mysqld === null) {
+    const change = { change: 'add', node: host.id, kind: 'witness', election: 'neutral' } as const;
+    server?.process.deliver(() => void server.services.changeMember(change, CALL_MS).catch(() => {}));
+  }
+  if (view === undefined || member !== undefined) return;
   stage.say(`node ${host.id} is taken out of use`, 'node taken out of use');
   host.node.takeOut();
 }
