@@ -96,6 +96,7 @@ export const LONGEST: readonly string[] = [
   'test/e2e/cluster/upgrade.test.ts',
   'test/e2e/cluster/repaired-rows.test.ts',
   'test/e2e/failures/mistakes.test.ts',
+  'test/e2e/history/one-history.test.ts',
   'test/e2e/accounts/unlogged-writes.test.ts',
   'test/e2e/failures/fresh-reads.test.ts',
   'test/e2e/cluster/open-work.test.ts',
