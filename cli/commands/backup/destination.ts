@@ -1,6 +1,6 @@
 /** Checks the place for a new cluster that begins with the data of another one, and creates its files there. */
 
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Action, type NewNode, requireEmptyNode } from '../../../backup/restore/first-node.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
@@ -159,8 +159,11 @@ async function asConfigured(file: string, action: Action): Promise<Destination> 
   return { fill, next: process.env['PHXSQL_COMPOSE'] === 'setup' ? underCompose : next };
 }
 
+/** What a run adds to the directory of a cluster or a node. It may take hours, in which others put files there too. */
+const OWN_NAMES: ReadonlySet<string> = new Set([...BEGUN, 'cluster.json', 'node-1', 'mysql', 'adopted.json', 'tmp']);
+
 /** Creates `dir` if necessary. If `work` fails, what it has added there is removed, unless the directory is another's. */
-async function removingAfterFailure<T>(dir: string, work: () => Promise<T>): Promise<T> {
+export async function removingAfterFailure<T>(dir: string, work: () => Promise<T>): Promise<T> {
   const before = existsSync(dir) ? readdirSync(dir) : null;
   try {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
@@ -171,8 +174,11 @@ async function removingAfterFailure<T>(dir: string, work: () => Promise<T>): Pro
     return await work();
   } catch (error) {
     if (error instanceof PhxError && ['DIR_IN_USE', 'DIR_FOREIGN'].includes(error.code)) throw error;
-    const added = before === null ? ['.'] : readdirSync(dir).filter((name) => !before.includes(name));
+    const added = readdirSync(dir).filter(
+      (name) => !before?.includes(name) && OWN_NAMES.has(name.replace(/\.tmp$/, '')),
+    );
     for (const name of added) rmSync(join(dir, name), { recursive: true, force: true });
+    if (before === null && readdirSync(dir).length === 0) rmdirSync(dir);
     throw error;
   }
 }
