@@ -3,6 +3,7 @@
 import { delay, untilSilent } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
+import { haveSameMark } from '../../base/history/data-note.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { AGENT_BEAT_MS, VIEW_AGE_MS_MAX } from '../../base/timing.ts';
 import type { AgentReport, BinlogsvrClient, View } from '../../proto/binlogsvr-types.ts';
@@ -221,10 +222,14 @@ export class ViewKeeper {
   }
 }
 
-/** True if two reports differ at most in their executed GTIDs. */
+/** True if two reports differ at most in their executed GTIDs, and in a note's progress, which binlogsvr has dictated. */
 function saysTheSame(a: AgentReport, b: AgentReport): boolean {
   return (Object.keys(a) as (keyof AgentReport)[]).every(
-    (key) => a[key] === b[key] || key === 'gtidExecuted' || JSON.stringify(a[key]) === JSON.stringify(b[key]),
+    (key) =>
+      a[key] === b[key] ||
+      key === 'gtidExecuted' ||
+      (key === 'historyNote' && haveSameMark(a[key], b[key])) ||
+      JSON.stringify(a[key]) === JSON.stringify(b[key]),
   );
 }
 

@@ -24,6 +24,11 @@ export function noteToText({ id, since, marks, index, transactions, lastCommitAt
   return JSON.stringify({ format: 1, id, since, marks, index, transactions, lastCommitAt });
 }
 
+/** Returns true if the two texts differ at most in how far they reach beyond their mark. */
+export function haveSameMark(a = '', b = ''): boolean {
+  return a.split(',"index":')[0] === b.split(',"index":')[0];
+}
+
 /** Returns null for '', which stands for data without a note. */
 export function noteFromText(text: string): DataNote | null {
   if (text === '') return null;
