@@ -40,7 +40,7 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'nobody-waits-for-all', by: 'liveness', world: 'log', seeds: 20, among: loses },
   { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500, besides: ['code'] },
   { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500, besides: ['code'] },
-  { rule: 'part-covers-only-itself', by: 'log', world: 'log', seeds: 300, among: sendsParts },
+  { rule: 'part-covers-only-itself', by: 'log', world: 'log', seeds: 300, among: sendsParts, besides: ['code'] },
   { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
   {
     rule: 'majority',
