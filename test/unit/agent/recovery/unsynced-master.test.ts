@@ -65,6 +65,7 @@ describe('the upkeep of an idle master', () => {
         checkedVersion: { isCurrent: async () => true, save: async () => {} },
         certificateStamp: async () => '',
         disks: async () => [],
+        history: { text: '' },
         binlog: { syncNewest: async () => void done.push('sync') },
         note: async (gtids: string) => void done.push(`note ${gtids}`),
         processes: { current: () => null },

@@ -38,6 +38,7 @@ beforeEach(() => {
     watch: { probe, pid: 5, condemn: () => told.push('condemned') },
     server: {
       binlog: { deletions: NO_DELETIONS, index: async () => ({ lines: [newest] }) },
+      history: { text: '' },
       processes: { current: () => null },
     },
     admin: {
