@@ -49,7 +49,8 @@ export async function placeData<T extends Readonly<{ adopted: Adopted }>>(
   const datadir = `${paths.datadir}.restoring`;
   await rm(datadir, { recursive: true, force: true });
   try {
-    const built = await build(datadir);
+    // The build may take hours. If data has appeared meanwhile, this refusal also keeps the caller from cleaning up.
+    const built = await build(datadir).finally(() => requireEmptyNode(nodeDir, action));
     signal?.throwIfAborted();
     const file: AdoptedFile = { format: 1, ...built.adopted, binlogs: { path: paths.binlogIndex, lines: [] } };
     await writeDurably(adoptedFileOf(nodeDir), `${JSON.stringify(file, null, 2)}\n`);

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { placeData } from '../../../../../backup/restore/first-node.ts';
 import { removingAfterFailure } from '../../../../../cli/commands/backup/destination.ts';
 
 test.each([[[]], [['notes.sql']]])(
@@ -19,3 +20,24 @@ test.each([[[]], [['notes.sql']]])(
     expect(existsSync(dir) ? readdirSync(dir) : null).toEqual(others.length === 0 ? null : others);
   },
 );
+
+test.each([
+  ['.', 'fails'],
+  ['.', 'succeeds'],
+  ['node-1', 'fails'],
+  ['node-1', 'succeeds'],
+])('data that is moved into %s during a restore that then %s is kept', async (folder, end) => {
+  const dir = mkdtempSync(join(tmpdir(), 'phxsql-destination-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const nodeDir = join(dir, folder);
+  const restore = removingAfterFailure(dir, () =>
+    placeData(nodeDir, 'restore', async (datadir) => {
+      for (const each of [datadir, join(nodeDir, 'mysql')]) mkdirSync(each, { recursive: true });
+      writeFileSync(join(nodeDir, 'mysql', 'ibdata1'), 'rows');
+      if (end === 'fails') throw new Error('the archive is damaged');
+      return { adopted: { gtidSet: '', serverUuid: '', version: '9.7.4' } };
+    }),
+  );
+  await expect(restore).rejects.toThrow(/Cannot restore into .*mysql exists/);
+  expect(readdirSync(nodeDir, { recursive: true })).toEqual(['mysql', 'mysql/ibdata1']);
+});
