@@ -67,5 +67,5 @@ export function reasonOf(error: unknown): string {
 /** Returns the message, followed by the hint if the error has one. */
 export function adviceOf(error: unknown): string {
   const hint = error instanceof PhxError ? error.hint : undefined;
-  return hint === undefined ? reasonOf(error) : `${reasonOf(error)}; ${hint}`;
+  return hint === undefined ? reasonOf(error) : `${reasonOf(error)}${reasonOf(error).endsWith('.') ? '' : ';'} ${hint}`;
 }

@@ -79,6 +79,7 @@ export async function archiveEvents(
     gtidSet: start.toString(),
     skipped: skipped.toString(),
     resumedAt: start.equals(archived) ? found.resumedAt : start.count(),
+    ...(view.history?.note && { note: view.history.note }),
   };
   const store = async (head: Head): Promise<void> => {
     await writeHead(archive, head, signal);

@@ -29,12 +29,14 @@ const headSchema = z.object({
   skipped: z.string(),
   /** The position at which the archive began, or went on after its last gap. An older backup cannot reach its end. */
   resumedAt: z.int().nonnegative(),
+  /** Names the history as a data directory does (base/history/data-note.ts). Releases up to 0.4.0 leave it out. */
+  note: z.string().optional(),
 });
 
 export type Head = Readonly<z.infer<typeof headSchema>>;
 
 /** What the archive needs to know of a node's log. */
-export type LogFacts = Pick<View, 'gtidSet' | 'purged' | 'skipped' | 'members'>;
+export type LogFacts = Pick<View, 'gtidSet' | 'purged' | 'skipped' | 'members' | 'history' | 'appliedIndex'>;
 
 /** Returns null if the target has no archive. @throws PhxError STORE_CORRUPT, STORE_FORMAT, UNAVAILABLE */
 export async function readHead({ target, key }: Archive, signal?: AbortSignal): Promise<Head | null> {

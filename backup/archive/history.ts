@@ -5,11 +5,14 @@
  * have parted, so they are the same up to a position if they have the same transaction there.
  */
 import { PhxError } from '../../base/errors.ts';
+import { noteFromText } from '../../base/history/data-note.ts';
+import { diverge } from '../../base/history/lineage.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { isGtidEvent, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { formatGtid, type Gtid, parseGtid, sidOf } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { lineageIn } from '../../proto/view-history.ts';
 import { type Archive, type ArchiveFile, fileNamed, listFiles, withoutDuplicates } from './files.ts';
 import type { Head, LogFacts } from './head.ts';
 import { readFiles } from './read-files.ts';
@@ -33,8 +36,8 @@ export async function lastCommits(log: Log, held: GtidSet): Promise<Commits> {
 }
 
 /**
- * Compares the last transaction that both the archive and the log reach. Returns false if one of them no longer has it.
- * @throws PhxError DIR_FOREIGN
+ * Compares the last transaction that both the archive and the log reach. If one of them no longer has it, this compares
+ * the head's note with the log's marks, and returns false. @throws PhxError DIR_FOREIGN
  */
 export async function requireHistoryOfArchive(
   archive: Archive,
@@ -42,6 +45,13 @@ export async function requireHistoryOfArchive(
   log: Log,
   signal?: AbortSignal,
 ): Promise<boolean> {
+  if (await requireLastTransaction(archive, head, log, signal)) return true;
+  const note = noteFromText(head.note ?? '');
+  if (note === null || !diverge(note, lineageIn(log.view)) || !ruleHolds('a-target-has-one-history')) return false;
+  throw anotherHistory(archive.target.url, 'it was written by a cluster with other changes of master');
+}
+
+async function requireLastTransaction(archive: Archive, head: Head, log: Log, signal?: AbortSignal): Promise<boolean> {
   const logged = GtidSet.parse(log.view.gtidSet);
   const position = Math.min(GtidSet.parse(head.gtidSet).count(), logged.count());
   const newest = fileNamed(head.lastFile);

@@ -22,11 +22,13 @@ import { parseManifest } from '../../../../backup/manifest.ts';
 import { pruneArchive, pruneBackups } from '../../../../backup/prune.ts';
 import { openTarget } from '../../../../backup/target/open-target.ts';
 import { uploadBackup } from '../../../../backup/upload.ts';
+import { noteToText } from '../../../../base/history/data-note.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { EVENT_TYPE, eventCrc, isGtidEvent, parseGtidEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
 import { typeOfEvent } from '../../../../mysql/binlog/row-transaction.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import type { HistoryView } from '../../../../proto/binlogsvr-types.ts';
 import { logFacts } from '../../../support/fixtures/archive-binlogs.ts';
 import { SAMPLE_FACTS } from '../../../support/fixtures/sample-backup.ts';
 
@@ -54,6 +56,13 @@ function logOf(length: number, forkAfter = length, purged = ''): Log {
         });
     },
   };
+}
+
+/** Gives a log marks at these instances. Its last transaction is at instance 100. */
+function marked(log: Log, ...instances: number[]): Log {
+  const lineage = { id: 'c1', since: 1, marks: instances.map((instance) => ({ instance, digest: instance })) };
+  const note = noteToText({ ...lineage, marks: lineage.marks.slice(-1), index: 100, transactions: 0, lastCommitAt: 0 });
+  return { ...log, view: { ...log.view, appliedIndex: 200, history: { ...lineage, note } as unknown as HistoryView } };
 }
 
 const store = (archive: Archive, { view, eventsAfter }: Log) => archiveEvents(archive, view, eventsAfter);
@@ -123,6 +132,14 @@ describe('a cluster that has forked', () => {
     await compare(purged).finally(switchOn);
     await compare(logOf(8));
     await expect(compare(logOf(8, 8, `${upTo(7)}`))).resolves.toBeUndefined();
+  });
+
+  it('is refused by its marks if its log had purged the difference before it first met the target', async () => {
+    const archive = await archiveOf(marked(logOf(6), 1, 40));
+    const purged = logOf(8, 2, `${upTo(7)}`);
+    for (const marks of [[1], [1, 30], [1, 40, 90]])
+      await expect(store(archive, marked(purged, ...marks))).rejects.toThrow('holds another history');
+    expect((await store(archive, marked(logOf(8, 8, `${upTo(7)}`), 1, 40, 150))).transactions).toBe(1);
   });
 
   it('is refused by a backup that reaches further than the archive', async () => {
