@@ -290,21 +290,14 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);
   });
-  view = await awaitHistory(context, view, reason);
+  // Two histories can have the same GTIDs, so only the log that a majority has can vouch for data that is ahead.
+  if (view.history?.awaits && ruleHolds('data-waits-for-its-log'))
+    view = await askMajority(context, view, reason, "mysqld's data is ahead of this node's log");
+  requireOwnHistory(view);
   if (await checkLastCommit(context, probe, view)) return await becomeReplica(context, reason);
   let { relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view));
   if (relation === 'extra' && ruleHolds('extra-behind-barrier')) {
-    // A node in doubt does not serve.
-    context.become('recovering', reason);
-    context.say(`mysqld has executed ${extra}, which is not in this node's log yet; checking with a majority of nodes`);
-    try {
-      view = await options.client.barrier(BARRIER_MS_MAX);
-    } catch (error) {
-      requireLog(view);
-      throw new RetryLaterError(
-        `mysqld has executed ${extra}, which is not in this node's log; waiting for a majority: ${reasonOf(error)}`,
-      );
-    }
+    view = await askMajority(context, view, reason, `mysqld has executed ${extra}, which is not in this node's log`);
     ({ relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view)));
   }
   requireOwnHistory(view);
@@ -329,23 +322,16 @@ export async function becomeReplica(context: AgentContext, reason: string): Prom
   await watch.probeNow();
 }
 
-/**
- * Two histories can use the same GTIDs. So data whose note is ahead of the log is attached only after a barrier, when
- * the log has either reached the note or is known to differ.
- */
-async function awaitHistory(context: AgentContext, view: View, reason: string): Promise<View> {
-  let judged = view;
-  if (view.history?.awaits && ruleHolds('data-waits-for-its-log')) {
-    context.become('recovering', reason);
-    judged = await context.options.client.barrier(BARRIER_MS_MAX).catch((error: unknown) => {
-      requireLog(view);
-      throw new RetryLaterError(
-        `mysqld's data is ahead of this node's log; waiting for a majority: ${reasonOf(error)}`,
-      );
-    });
+/** Returns the view after a read barrier. A node in doubt does not serve. */
+async function askMajority(context: AgentContext, view: View, reason: string, doubt: string): Promise<View> {
+  context.become('recovering', reason);
+  context.say(`${doubt}; checking with a majority of nodes`);
+  try {
+    return await context.options.client.barrier(BARRIER_MS_MAX);
+  } catch (error) {
+    requireLog(view);
+    throw new RetryLaterError(`${doubt}; waiting for a majority: ${reasonOf(error)}`);
   }
-  requireOwnHistory(judged);
-  return judged;
 }
 
 /**
