@@ -433,6 +433,7 @@ export class NodeServices {
       node: this.#node,
       epoch: this.replicatedLog.state.epoch,
       remainingMs: this.replicatedLog.leaseRemainingMs,
+      mark: this.replicatedLog.state.history.marks.at(-1)?.digest ?? 0,
     };
   }
 

@@ -225,7 +225,7 @@ export type Pause = Message<Wire.Pause>;
 export type PauseRequest = Message<Wire.PauseRequest>;
 export type CommandNote = Message<Wire.CommandNote>;
 
-export type LeaseReply = Message<Wire.LeaseReply>;
+export type LeaseReply = Message<Wire.LeaseReply, 'mark'>;
 
 export type PeerStatus = Message<Wire.Peer, 'roundTripMs'>;
 

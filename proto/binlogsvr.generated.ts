@@ -590,6 +590,10 @@ export interface LeaseReply {
   'node': (number);
   'epoch': (number);
   'remainingMs': (number);
+  /**
+   * The digest at the last mark of this node's history, or 0 if it has none.
+   */
+  'mark': (number);
 }
 
 export interface LeaseRequest {

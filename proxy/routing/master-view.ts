@@ -165,9 +165,17 @@ function learnLease(known: ClusterKnown, askedAt: MonoMs, askedWall: number, rep
   if (reply.node !== known.elected && ruleHolds('only-the-holder-states-its-lease')) return known;
   // Answers may overtake each other. The newest request counts, even if its lease is shorter because it was released.
   if (known.lease !== null && askedAt < known.lease.askedAt) return known;
+  if (mayHaveForked(known, askedAt, reply)) return known;
   const leftMs = Math.max(0, reply.remainingMs - known.times.leaseMarginMs);
   const lease = { askedAt, until: (askedAt + leftMs) as MonoMs, untilWall: askedWall + leftMs };
   return { ...known, lease };
+}
+
+/** A holder that is out of sight may have the same epoch in another history by now. Its next view will tell. */
+function mayHaveForked({ nodes, times, lease }: ClusterKnown, askedAt: MonoMs, reply: LeaseReply): boolean {
+  const holder = nodes.find(({ address }) => address.id === reply.node);
+  if (holder === undefined || isFresh(times, holder, askedAt) || askedAt <= (lease?.until ?? 0)) return false;
+  return (reply.mark ?? 0) !== (holder.view?.history?.marks.at(-1)?.digest ?? 0);
 }
 
 function replaceNode(known: ClusterKnown, id: number, change: (node: NodeKnown) => NodeKnown): ClusterKnown {

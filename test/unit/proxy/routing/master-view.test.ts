@@ -24,7 +24,7 @@ type Phase = Readonly<{
   events?: readonly Readonly<{
     view?: Partial<View> & { node: number };
     lost?: number;
-    lease?: Readonly<{ node: number; epoch: number; remainingMs: number; askedAt: number }>;
+    lease?: Readonly<{ node: number; epoch: number; remainingMs: number; askedAt: number; mark?: number }>;
   }>[];
   expect: Readonly<Record<string, unknown>>;
 }>;
