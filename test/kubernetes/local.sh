@@ -178,8 +178,10 @@ END
   wait -n # The node ends with the first of its daemons.
 }
 
+# By PHXSQL_TEST_RECORD, an interrupted run of CI finds and ends these processes.
 start() { # NAME ARGUMENTS...
-  env -i PATH="$PATH" HOME="$STATE" setsid unshare --net --mount --uts --ipc --pid --fork --kill-child --mount-proc \
+  env -i PATH="$PATH" HOME="$STATE" PHXSQL_TEST_RECORD="${PHXSQL_TEST_RECORD:-}" setsid \
+    unshare --net --mount --uts --ipc --pid --fork --kill-child --mount-proc \
     "$SELF" "$DIR" "${@:2}" < /dev/null &> "$STATE/log/$1" &
   echo $! > "$STATE/$1.pid"
 }
