@@ -19,7 +19,7 @@ import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { installComponents } from '../../mysqld/objects/server-objects.ts';
-import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
+import { ddlArgs } from '../../mysqld/settings/statement-settings.ts';
 import { AGENT_SQL_MODE, sqlText } from '../../mysqld/sql-text.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
 import { requireNoFaults } from '../../node/config/mysqld/validate.ts';

@@ -1,8 +1,8 @@
 /** Collects the rows of the grant tables from a dump of schema mysql, which is never run. */
 
+import { elementsOf } from '../../mysql/sql/shown-table.ts';
 import { splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf } from '../../mysql/sql/tokenizer.ts';
-import { elementsOf } from '../shared/columns.ts';
 
 export const MYSQL_GRANT_TABLES = [
   ...['user', 'global_grants', 'db', 'tables_priv', 'columns_priv'],

@@ -13,7 +13,7 @@ import type { Fault } from '../../mysqld/datadir/adoption.ts';
 import { type InitialiseOptions, initialiseArgs, initialiseDatadir } from '../../mysqld/host/datadir.ts';
 import { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { installComponents, NO_SERVER_SETTINGS } from '../../mysqld/objects/server-objects.ts';
-import { ddlArgs } from '../../mysqld/settings/my-cnf.ts';
+import { ddlArgs } from '../../mysqld/settings/statement-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { copyAccountsExactly } from '../accounts/server-accounts.ts';
 import { LogicalProof } from '../proof/logical-proof.ts';

@@ -12,7 +12,8 @@ import { restoreRoot } from '../../mysqld/accounts/accounts.ts';
 import { initialiseArgs, initialiseDatadir } from '../../mysqld/host/datadir.ts';
 import { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { installComponents, NO_SERVER_SETTINGS, type ServerSettings } from '../../mysqld/objects/server-objects.ts';
-import { ddlArgs, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
+import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
+import { ddlArgs } from '../../mysqld/settings/statement-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 
 import type { NodeConfig } from '../../node/config/config.ts';

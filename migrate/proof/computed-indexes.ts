@@ -6,10 +6,9 @@
 
 import { fullName, keyOf, keyText, keyTexts, type Table } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { elementsOf, SHOWN_MODE } from '../../mysql/sql/shown-table.ts';
 import { utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { elementsOf } from '../shared/columns.ts';
-import { SHOWN_MODE } from '../shared/definitions.ts';
 import type { Finding } from './first-difference.ts';
 import { onBoth, type Pair } from './proof-reader.ts';
 

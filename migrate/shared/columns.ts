@@ -1,6 +1,7 @@
 /** Rewrites the columns and rows of a MariaDB table, where MySQL has another syntax for the same thing. */
 
-import { closingIndex, type Edit, splitAtCommas } from '../../mysql/sql/token-edits.ts';
+import { elementsOf } from '../../mysql/sql/shown-table.ts';
+import { closingIndex, type Edit } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
 
 const NOT_A_COLUMN = /^(PRIMARY|KEY|INDEX|UNIQUE|FULLTEXT|SPATIAL|CONSTRAINT|FOREIGN|CHECK|LIKE)$/;
@@ -10,12 +11,6 @@ const NOW = /^(CURRENT_TIMESTAMP|NOW|LOCALTIME|LOCALTIMESTAMP)$/;
 
 export type Column = Readonly<{ name: string; isGenerated: boolean }>;
 export type FittedColumns = Readonly<{ columns: readonly Column[]; uuids: readonly string[]; edits: readonly Edit[] }>;
-
-/** Returns the definitions of the columns, keys and constraints of a CREATE TABLE. */
-export function elementsOf(tokens: readonly Token[]): readonly (readonly Token[])[] {
-  const open = tokens.findIndex(({ key }) => key === '(');
-  return open < 0 ? [] : splitAtCommas(tokens.slice(open + 1, closingIndex(tokens, open)));
-}
 
 /** `tokens` are those of a CREATE TABLE. */
 export function fitColumns(sql: Buffer, tokens: readonly Token[], mode: TextMode): FittedColumns {

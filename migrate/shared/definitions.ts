@@ -1,8 +1,9 @@
 /** Reads the definitions of a server's objects, and creates them on another server. Each character is one byte. */
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { SHOWN_MODE } from '../../mysql/sql/shown-table.ts';
 import { edited, utf8Of } from '../../mysql/sql/token-edits.ts';
-import { type TextMode, tokensOf } from '../../mysql/sql/tokenizer.ts';
+import { tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type ByteSession, type Refusal, refusalIn } from './byte-session.ts';
 import { withExactFloats } from './float-defaults.ts';
@@ -24,8 +25,6 @@ export type ObjectName = Pick<Definition, 'kind' | 'schema' | 'name'>;
 
 export type Failure = Readonly<{ definition: Definition; refusal: Refusal }>;
 
-/** The mode of what SHOW CREATE TABLE says after PLAIN_SESSION. */
-export const SHOWN_MODE: TextMode = { charset: 'utf8mb4', backslashEscapes: true, ansiQuotes: false };
 /**
  * A definition shows a TIMESTAMP default in the session's time zone, so it is read and created in the same one. Without
  * explicit_defaults_for_timestamp, such a column would gain ON UPDATE CURRENT_TIMESTAMP.

@@ -1,10 +1,10 @@
 /** Rewrites what SHOW CREATE TABLE says for a copy of the table under another name. */
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
+import { elementsOf, SHOWN_MODE } from '../../mysql/sql/shown-table.ts';
 import { bytesOf, type Edit, edited, utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { elementsOf } from './columns.ts';
-import { qualified, SHOWN_MODE } from './definitions.ts';
+import { qualified } from './definitions.ts';
 import type { TableName } from './rows.ts';
 import type { Move } from './table-choice.ts';
 

@@ -6,11 +6,10 @@
  * That zone is used as the fixed offset that it had at the row's time, because an hour occurs twice in autumn.
  */
 
+import { elementsOf, SHOWN_MODE } from '../../mysql/sql/shown-table.ts';
 import { closingIndex, splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type Token, tokensOf } from '../../mysql/sql/tokenizer.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import { elementsOf } from './columns.ts';
-import { SHOWN_MODE } from './definitions.ts';
 
 /**
  * Returns an expression for a row's offset from UTC in minutes, for a session in UTC. Returns null if no expression in

@@ -12,7 +12,8 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import type { Query } from '../accounts/accounts.ts';
 import { installComponents, type ServerSettings } from '../objects/server-objects.ts';
 import { findUnreadable, isOfTheVersion, type Unreadable } from '../objects/unreadable-objects.ts';
-import { ddlArgs, type UserSettings } from '../settings/my-cnf.ts';
+import type { UserSettings } from '../settings/my-cnf.ts';
+import { ddlArgs } from '../settings/statement-settings.ts';
 import { initialiseArgs } from './datadir.ts';
 import { OfflineServer } from './offline-server.ts';
 
