@@ -1,16 +1,16 @@
 /**
  * Compares what the indexes on expressions and on virtual columns find. Their entries were computed by the session that
  * wrote each row, so they can differ although the rows and the definitions are equal. SQL cannot read those entries.
- * So both servers look up the values of a sample of the rows.
+ * So all servers look up the values of a sample of the rows.
  */
 
-import { fullName, keyOf, keyText, keyTexts, type Table } from '../../compare/table.ts';
-import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import { elementsOf, SHOWN_MODE } from '../../mysql/sql/shown-table.ts';
-import { utf8Of } from '../../mysql/sql/token-edits.ts';
-import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import type { Finding } from './first-difference.ts';
-import { onBoth, type Pair } from './proof-reader.ts';
+import { quotedName } from '../mysql/sql/quoted-name.ts';
+import { elementsOf, SHOWN_MODE } from '../mysql/sql/shown-table.ts';
+import { utf8Of } from '../mysql/sql/token-edits.ts';
+import { type Token, textOf, tokensOf } from '../mysql/sql/tokenizer.ts';
+import type { Row } from './dictionary.ts';
+import type { NodeReader } from './node-reader.ts';
+import { fullName, keyTexts, type Table } from './table.ts';
 
 const SAMPLE_ROWS = 200;
 /** No index holds more of a value. */
@@ -46,34 +46,41 @@ export function computedIndexes(createTable: string): readonly ComputedIndex[] {
   });
 }
 
-/** `rows` is the table's number of rows. The result is 'unused' if MySQL uses the index for none of the lookups. */
-export async function compareIndex(
-  pair: Pair,
+/** A row of the sample, and the number of rows that each reader finds for its value. */
+export type UnequalLookup = Readonly<{ row: Row; counts: readonly number[] }>;
+
+/**
+ * Returns the first lookup whose results differ, or 'unused' if MySQL uses the index for none of them. The sample comes
+ * from the first reader. `rows` is the table's number of rows.
+ */
+export async function compareLookups(
+  readers: readonly [NodeReader, ...NodeReader[]],
   table: Table,
-  { name, columns, parts }: ComputedIndex,
+  { name, parts }: ComputedIndex,
   rows: number,
-): Promise<Finding | 'equal' | 'unused'> {
-  const [sample = []] = await pair[0].read(table, [sampleSql(table, parts, rows)]);
+): Promise<UnequalLookup | 'equal' | 'unused'> {
+  // All are waited for even if one fails, so that no statement is still running afterwards.
+  const onAll = async (statements: readonly string[]) => {
+    const results = readers.map((reader) => reader.read(table, statements));
+    await Promise.allSettled(results);
+    return await Promise.all(results);
+  };
+  const [sample = []] = await readers[0].read(table, [sampleSql(table, parts, rows)]);
   const count = `SELECT COUNT(*) AS n FROM ${fullName(table)} FORCE INDEX (${quotedName(name)})`;
   const rowsByLookup = Map.groupBy(
     sample,
     (row) => `${count} WHERE ${parts.map((part, i) => conditionOf(part, String(row[`part${i}`]))).join(' AND ')}`,
   );
   const all = [...rowsByLookup.keys()];
-  const explained = all.map((sql) => `EXPLAIN FORMAT=TRADITIONAL ${sql}`);
-  const plans = await onBoth(pair, (reader) => reader.read(table, explained));
+  const plans = await onAll(all.map((sql) => `EXPLAIN FORMAT=TRADITIONAL ${sql}`));
   const lookups = all.filter((_, i) => plans.every((plan) => usesAllParts(plan[i]?.[0] ?? {}, parts)));
   if (lookups.length === 0) return all.length === 0 ? 'equal' : 'unused';
-  const [expected, found] = await onBoth(pair, async (reader) =>
-    (await reader.read(table, lookups)).map(([row]) => Number(row?.['n'])),
-  );
-  const at = expected.findIndex((n, i) => n !== found[i]);
-  if (at < 0) return 'equal';
-  const [row = {}] = rowsByLookup.get(lookups[at] as string) ?? [];
-  const key = table.key.length === 0 ? null : keyText(table, keyOf(table, row));
-  const index = `index ${quotedName(name)} on ${columns.map(quotedName).join(', ')}`;
-  const value = key === null ? "one row's value" : `the value at key ${key}`;
-  return { what: `${index} finds ${found[at]} rows instead of ${expected[at]} for ${value}`, columns, key };
+  const results = await onAll(lookups);
+  for (const [i, sql] of lookups.entries()) {
+    const counts = results.map((found) => Number(found[i]?.[0]?.['n']));
+    if (new Set(counts).size > 1) return { row: rowsByLookup.get(sql)?.[0] ?? {}, counts };
+  }
+  return 'equal';
 }
 
 /** Any other plan says nothing about the computed entries, and hundreds of its scans would take very long. */
