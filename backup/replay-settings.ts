@@ -1,64 +1,51 @@
 /**
- * The settings that change what a replayed transaction does, and that the binlog does not record. A backup notes their
- * values, so that a restore builds the same tables and indexes as the cluster did.
+ * Stores the settings that change what a replayed transaction does, and that the binlog does not record. A backup notes
+ * their values, and the archive's head notes when they have changed.
  */
+import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
-import type { Row } from '../mysqld/mysqld-admin.ts';
+import { FULL_TEXT, type SettingsAt, type UnloggedSettings } from '../mysqld/settings/statement-settings.ts';
 
-/** These decide which words go into a FULLTEXT index. */
-const FULL_TEXT = [
-  'innodb_ft_min_token_size',
-  'innodb_ft_max_token_size',
-  'innodb_ft_enable_stopword',
-  'innodb_ft_server_stopword_table',
-  'ngram_token_size',
-] as const;
+/** The head keeps this many changes. */
+const CHANGES_MAX = 256;
 
-/** These decide what DDL builds, or the value of an expression in a generated column, an index or a constraint. */
-const DDL = [
-  'block_encryption_mode',
-  'default_week_format',
-  'div_precision_increment',
-  'innodb_default_row_format',
-  'innodb_file_per_table',
-  'innodb_ft_user_stopword_table',
-  'max_allowed_packet',
-  'regexp_stack_limit',
-  'regexp_time_limit',
-] as const;
-
-/** The fields of a manifest. */
+/** The fields of a manifest. Older releases refuse other names in `fullText`. */
 export const replaySettingsShape = {
   fullText: z.partialRecord(z.enum(FULL_TEXT), z.string()).optional(),
   ddl: z.record(z.string(), z.string()).optional(),
 };
 export type ReplaySettings = z.infer<z.ZodObject<typeof replaySettingsShape>>;
 
-export const REPLAY_COLUMNS = [...FULL_TEXT, ...DDL].map((name) => `@@GLOBAL.${name} AS ${name}`).join(', ');
+export const changesSchema = z.array(z.object({ position: z.int(), values: z.record(z.string(), z.string()) }));
 
-function pick(values: Row, names: readonly string[]): Record<string, string> {
-  return Object.fromEntries(names.filter((name) => values[name] != null).map((name) => [name, String(values[name])]));
+export function replaySettingsOf(values: UnloggedSettings): ReplaySettings {
+  const set = Object.entries(values).filter(([, value]) => value !== '');
+  const { fullText = [], ddl = [] } = Object.groupBy(set, ([name]) =>
+    FULL_TEXT.some((each) => each === name) ? 'fullText' : 'ddl',
+  );
+  return { fullText: Object.fromEntries(fullText), ddl: Object.fromEntries(ddl) };
 }
 
-/** `row` has the columns REPLAY_COLUMNS. */
-export function replaySettingsIn(row: Row = {}): ReplaySettings {
-  return { fullText: pick(row, FULL_TEXT), ddl: pick(row, DDL) };
-}
+export const valuesIn = ({ fullText, ddl }: ReplaySettings): UnloggedSettings => ({ ...fullText, ...ddl });
 
 /**
- * Only known names become options, because a manifest must not be able to make mysqld load code. The ngram parser is a
- * plugin, so mysqld does not know its variable in every mode.
+ * Adds a node's changes to those of the archive. The nodes make the same change at slightly different positions, and
+ * the first one that is archived counts.
  */
-export function replayArgs({ fullText = {}, ddl = {} }: ReplaySettings): readonly string[] {
-  return Object.entries({ ...fullText, ...pick(ddl, DDL) }).map(([name, value]) => `--loose-${name}=${value}`);
+export function withChanges(archived: readonly SettingsAt[], ofNode: readonly SettingsAt[]): SettingsAt[] {
+  const all = [...archived];
+  for (const change of ofNode) {
+    const last = all.at(-1);
+    if (change.position < (last?.position ?? 0) || isDeepStrictEqual(change.values, last?.values)) continue;
+    if (change.position === last?.position) all.pop();
+    all.push(change);
+  }
+  return all.slice(-CHANGES_MAX);
 }
 
 /** The tables that InnoDB reads when it opens a FULLTEXT index. */
-export function stopwordTables({
-  fullText = {},
-  ddl = {},
-}: ReplaySettings): readonly Readonly<{ schema: string; table: string }>[] {
-  return [fullText.innodb_ft_server_stopword_table, ddl['innodb_ft_user_stopword_table']].flatMap((name = '') => {
+export function stopwordTables(values: UnloggedSettings): readonly Readonly<{ schema: string; table: string }>[] {
+  return [values['innodb_ft_server_stopword_table'], values['innodb_ft_user_stopword_table']].flatMap((name = '') => {
     const [schema = '', table] = name.split('/');
     return table === undefined ? [] : { schema, table };
   });

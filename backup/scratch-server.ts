@@ -5,12 +5,19 @@ import type { MysqlInstall } from '../base/mysql-install.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { initialiseArgs } from '../mysqld/host/datadir.ts';
 import { OfflineServer } from '../mysqld/host/offline-server.ts';
+import { applierArgs } from '../mysqld/settings/statement-settings.ts';
 import type { Manifest } from './manifest.ts';
-import { type ReplaySettings, replayArgs } from './replay-settings.ts';
+import { type ReplaySettings, valuesIn } from './replay-settings.ts';
 
 /** With the replay's settings, virtual columns and FULLTEXT searches give what they gave in the cluster. */
 export type DataCopy = Readonly<{ install: MysqlInstall; datadir: string; settings: Manifest['settings'] }> &
   ReplaySettings;
+
+/** The options with which a mysqld opens this data, and treats statements as the cluster did. */
+export const dataArgs = (data: Pick<DataCopy, 'settings'> & ReplaySettings): readonly string[] => [
+  ...initialiseArgs(data.settings),
+  ...applierArgs(valuesIn(data)),
+];
 
 /** The names of its binlog and relay log begin with this. */
 const OWN_LOGS = 'phxsql_scratch';
@@ -21,7 +28,7 @@ export function startScratchServer(
   logged: 'logged' | 'unlogged',
   withGrantTables = false,
 ): Promise<OfflineServer> {
-  const { install, datadir, settings } = copy;
+  const { install, datadir } = copy;
   const args = [
     logged === 'logged' ? `--log-bin=${OWN_LOGS}_binlog` : '--skip-log-bin',
     `--relay-log=${OWN_LOGS}_relay`,
@@ -38,8 +45,7 @@ export function startScratchServer(
     '--auto-generate-certs=OFF',
     '--loose-caching-sha2-password-auto-generate-rsa-keys=OFF',
     '--loose-sha256-password-auto-generate-rsa-keys=OFF',
-    ...initialiseArgs(settings),
-    ...replayArgs(copy),
+    ...dataArgs(copy),
   ];
   return OfflineServer.start({ install, datadir, clock: systemClock, args, withGrantTables });
 }

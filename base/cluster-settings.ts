@@ -24,6 +24,8 @@ export type SettingsReport = Readonly<{
   overridden?: readonly Readonly<{ name: string; reason: string }>[];
   /** Why mysqld does not start with the configured settings, while it runs with the last good ones. Else ''. */
   rollback: string;
+  /** When this node changed settings that the binlog does not record, as JSON. It is left out if it never has. */
+  unloggedChanges?: string;
 }>;
 
 /** From binlogsvr to the supervisor, when binlogsvr starts and after each change. */

@@ -1126,6 +1126,10 @@ export interface SettingsReport {
   'failures': (SettingFailure)[];
   'rollback': (string);
   'overridden': (SettingFailure)[];
+  /**
+   * JSON, or ''.
+   */
+  'unloggedChanges': (string);
 }
 
 export interface SignOfLife {

@@ -47,7 +47,8 @@ export class SourceRepair {
     const repairs = error.gtid === this.#exhausted ? null : await this.#repairsFor(error, query);
     if (repairs === null) return false;
     await query(STOP_FOLLOWING);
-    const input = new ApplierInput(repairs);
+    const [own] = await query('SELECT @@GLOBAL.explicit_defaults_for_timestamp AS value');
+    const input = new ApplierInput(repairs, { hasExplicitDefaults: () => own?.['value'] !== 0 });
     const plugins = (await query(PLUGINS_SQL)).map((row) => row['name']);
     const lockedOut = new Set<string>();
     const file = await host.copyRelayLog(received.subtract(await executedBy(query)), (events) =>

@@ -12,6 +12,7 @@ import {
 } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { changesSchema, withChanges } from '../replay-settings.ts';
 import { putPacked } from '../target/packed.ts';
 import type { Bytes } from '../target/target.ts';
 import { type DumpPort, dumpEvents } from './dump-client.ts';
@@ -73,6 +74,8 @@ export async function archiveEvents(
   const start = archived.union(GtidSet.parse(view.purged ?? ''));
   const lost = archived.isEmpty ? GtidSet.EMPTY : start.subtract(archived);
   const skipped = GtidSet.parse(found.skipped).union(GtidSet.parse(view.skipped ?? ''));
+  const ofNode = changesSchema.parse(JSON.parse(view.agent?.settings?.unloggedChanges || '[]'));
+  const settings = withChanges(found.settings ?? [], ofNode);
   const base: Head = {
     ...found,
     stores: storesOf(view),
@@ -80,6 +83,7 @@ export async function archiveEvents(
     skipped: skipped.toString(),
     resumedAt: start.equals(archived) ? found.resumedAt : start.count(),
     ...(view.history?.note && { note: view.history.note }),
+    ...(settings.length > 0 && { settings }),
   };
   const store = async (head: Head): Promise<void> => {
     await writeHead(archive, head, signal);

@@ -3,11 +3,13 @@
  * written after the files that it names, so a reader can tell when the newest files are missing. A slow writer may set
  * it back, which only makes the next writer archive some transactions a second time.
  */
+
 import * as z from 'zod';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { changesSchema } from '../replay-settings.ts';
 import { getPacked, putPacked } from '../target/packed.ts';
 import { isMissingObject } from '../target/target.ts';
 import { ARCHIVE_FOLDER, type Archive } from './files.ts';
@@ -31,12 +33,15 @@ const headSchema = z.object({
   resumedAt: z.int().nonnegative(),
   /** Names the history as a data directory does (base/history/data-note.ts). Releases up to 0.4.0 leave it out. */
   note: z.string().optional(),
+  /** The changes of the settings that the binlog does not record. Releases up to 0.4.0 leave them out. */
+  settings: changesSchema.optional(),
 });
 
 export type Head = Readonly<z.infer<typeof headSchema>>;
 
 /** What the archive needs to know of a node's log. */
-export type LogFacts = Pick<View, 'gtidSet' | 'purged' | 'skipped' | 'members' | 'history' | 'appliedIndex'>;
+export type LogFacts = Pick<View, 'gtidSet' | 'purged' | 'skipped' | 'members' | 'history' | 'appliedIndex'> &
+  Partial<Pick<View, 'agent'>>;
 
 /** Returns null if the target has no archive. @throws PhxError STORE_CORRUPT, STORE_FORMAT, UNAVAILABLE */
 export async function readHead({ target, key }: Archive, signal?: AbortSignal): Promise<Head | null> {

@@ -9,6 +9,8 @@ import { xaStepOf } from '../../mysql/binlog/xa.ts';
 import { formatGtid, type Gtid, sidOf } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { seriesOf } from '../../mysql/series.ts';
+import type { SettingsAt } from '../../mysqld/settings/statement-settings.ts';
+import type { ReplaySettings } from '../replay-settings.ts';
 import { type Archive, type ArchiveFile, listFiles, namePrefix, withoutDuplicates } from './files.ts';
 import { type Head, readHead } from './head.ts';
 import type { Commits } from './history.ts';
@@ -30,7 +32,8 @@ export type BackupFacts = Readonly<{
   disabledEventsAt?: string | undefined;
   skipped?: string | undefined;
   history?: Readonly<{ commits: Commits }> | undefined;
-}>;
+}> &
+  ReplaySettings;
 
 /** Whether the backup holds the changes of a transaction that an operator skipped after the copy began. */
 export function holdsSkippedChanges({ gtidSet, skipped = '' }: BackupFacts, head: Head | null): boolean {
@@ -57,6 +60,8 @@ export type ReplayPlan<Backup extends BackupFacts = BackupFacts> = Readonly<{
   /** The DDL among the replayed transactions. */
   statements: Pick<LoggedStatements, 'doubtAbout'>;
   skipped: string;
+  /** The changes of settings between the backup and the stop point. */
+  settings: readonly SettingsAt[];
   /** The scheduled events that were disabled at the stop point. */
   disabledEvents: DisabledEvents;
   /** Sentences for the operator. */
@@ -97,7 +102,7 @@ export async function planReplay<Backup extends BackupFacts>(
 }
 
 function isClearlyAfter({ gtidSet, finishedAt }: BackupFacts, stop: StopPoint): boolean {
-  if (stop.kind === 'end') return false;
+  if (stop.kind === 'end' || stop.kind === 'backup') return false;
   if (stop.kind === 'time') return Date.parse(finishedAt) > stop.ms;
   return GtidSet.parse(gtidSet).has(sidOf(stop.gtid), stop.gtid.gno + (stop.kind === 'to-gtid' ? 1 : 0));
 }
@@ -173,6 +178,9 @@ class Planner<Backup extends BackupFacts> {
       stretches: this.#stretches,
       statements: this.#statements,
       skipped: this.#head?.skipped ?? '',
+      settings: (this.#head?.settings ?? []).filter(
+        ({ position }) => position >= this.#held.count() && position < (this.#last?.position ?? 0),
+      ),
       disabledEvents: this.#disabledEvents,
       notes: this.#notes(),
     };
@@ -212,7 +220,10 @@ class Planner<Backup extends BackupFacts> {
     if (first) {
       this.#stopped =
         (stop.kind === 'time' && transaction.commitMs > stop.ms) ||
-        (stop.kind === 'before-gtid' && sameGtid(gtid, stop.gtid));
+        (stop.kind === 'before-gtid' && sameGtid(gtid, stop.gtid)) ||
+        (stop.kind === 'backup' &&
+          !stop.gtids.contains(gtid) &&
+          stop.gtids.isSubsetOf(this.#reached.union(this.#held)));
       if (this.#stopped) return;
     }
     const isReplayed = !this.#held.contains(gtid);
@@ -250,6 +261,10 @@ class Planner<Backup extends BackupFacts> {
       throw this.#missing(archived, `at its end, whose newest file should be ${head.lastFile || 'a later one'}`);
     }
     if (stop.kind === 'end' || stop.kind === 'time') return;
+    if (stop.kind === 'backup') {
+      if (stop.gtids.isSubsetOf(this.#reached.union(this.#held))) return;
+      throw new PhxError('CONFIG_INVALID', 'The archive does not reach that far.');
+    }
     throw new PhxError('CONFIG_INVALID', `The archive does not hold ${formatGtid(stop.gtid)}.`, {
       hint: 'If the cluster still runs, `phxsql backup archive` brings the archive up to date.',
     });

@@ -14,7 +14,14 @@ import { parseApplierError } from '../../mysqld/applier/applier-errors.ts';
 import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
 import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
+import {
+  knownSettings,
+  UNLOGGED_SETTINGS_SQL,
+  type UnloggedSettings,
+  unloggedSettingsIn,
+} from '../../mysqld/settings/statement-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import type { RelayFile } from './relay-files.ts';
@@ -22,7 +29,7 @@ import type { RelayFile } from './relay-files.ts';
 /** Every file that the replay puts into the data directory has a name that begins with this. */
 export const RELAY_NAME = 'phxsql-replay';
 
-/** The options with which the mysqld must be started. */
+/** The options with which the mysqld must be started, beside those of statement-settings.ts. */
 export const APPLIER_OPTIONS: readonly string[] = [
   '--skip-log-bin',
   '--gtid-mode=ON',
@@ -37,16 +44,13 @@ export const APPLIER_OPTIONS: readonly string[] = [
   '--replica-exec-mode=STRICT',
   // A transaction that waits for a prepared XA transaction never gets its lock, and MySQL tries it ten more times.
   '--innodb-lock-wait-timeout=5',
-  // Without it, a rebuild of a table fails on a row without a parent. Each rows event says how its cascades are run.
-  '--loose-innodb-native-foreign-keys=ON',
-  '--loose-log-bin-trust-function-creators=ON',
-  '--loose-mysql-native-password=ON',
   '--event-scheduler=OFF',
   // An interrupted restore starts again from the backup, and a clean shutdown flushes everything.
   '--innodb-flush-log-at-trx-commit=0',
 ];
 
 const POLL_SECONDS = 0.2;
+const ER_READ_ONLY_VARIABLE = 1238;
 
 const ERRORS_SQL = `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, 0 AS place
     FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER NOT IN (0, 1756, 3030)
@@ -73,6 +77,21 @@ export class RelayApplier {
   async markExecuted(gtids: GtidSet): Promise<void> {
     const added = gtids.subtract(await this.executed());
     if (!added.isEmpty) await this.#server.query(`SET GLOBAL gtid_purged = ${sqlText(`+${added}`)}`);
+  }
+
+  /** Gives the next file's applier these settings. Returns those that MySQL takes only at its start. */
+  async useSettings(values: UnloggedSettings): Promise<readonly string[]> {
+    const running = unloggedSettingsIn(await this.#server.query(UNLOGGED_SETTINGS_SQL));
+    const refused: string[] = [];
+    for (const [name, value] of knownSettings(values)) {
+      if ((running[name] ?? value) === value) continue;
+      const literal = value === '' ? 'NULL' : /^\d+$/.test(value) ? value : sqlText(value);
+      await this.#server.query(`SET GLOBAL ${name} = ${literal}`).catch((error: unknown) => {
+        if (sqlErrno(error) !== ER_READ_ONLY_VARIABLE) throw error;
+        refused.push(name);
+      });
+    }
+    return refused;
   }
 
   /** Returns the error at which the applier has stopped, or null. Either way gtid_executed is exact afterwards. */

@@ -2,6 +2,7 @@
  * Replays the archive into a restored data directory. The transactions are written into relay log files of bounded
  * size, and a private mysqld applies one file while the next one is written.
  */
+
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
@@ -16,8 +17,10 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { RepairSearch } from '../../mysqld/applier/repair-search.ts';
 import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { EXPLICIT_DEFAULTS, isOff, type SettingsAt } from '../../mysqld/settings/statement-settings.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { pauseEvents, restoreDisabledEvents, rollBackPreparedXa } from '../pending-work.ts';
+import { valuesIn } from '../replay-settings.ts';
 import { FilteredXa } from './filtered-xa.ts';
 import type { ReplayPlan } from './plan.ts';
 import { readFiles } from './read-files.ts';
@@ -109,6 +112,7 @@ class Replay {
   /** Everything up to this position has been applied. */
   #position = 0;
   #bytes = 0;
+  #settings: SettingsAt | undefined;
 
   constructor(
     server: Pick<OfflineServer, 'query'>,
@@ -151,6 +155,7 @@ class Replay {
         if (done) return null;
         next = files.next();
         next.catch(() => {}); // The error is thrown in the next round.
+        await this.#useSettingsFor(file);
         const error = await this.#applier.apply(file, this.#options.signal);
         if (error !== null) return error;
         this.#position = file.last.position;
@@ -161,11 +166,29 @@ class Replay {
     }
   }
 
+  /** Returns the last change of the settings before the transaction at this position. */
+  #settingsAt(position: number): SettingsAt | undefined {
+    return this.#plan.settings.findLast((change) => change.position < position);
+  }
+
+  /** A file ends where the settings change. */
+  async #useSettingsFor({ last }: RelayFile): Promise<void> {
+    const change = this.#settingsAt(last.position);
+    if (change === undefined || change === this.#settings) return;
+    this.#settings = change;
+    const refused = await this.#applier.useSettings(change.values);
+    if (refused.length === 0) return;
+    this.#options.say?.(
+      `warning: the cluster changed ${refused.join(' and ')} after the backup. Rebuild the restored tables that have a FULLTEXT index with ALTER TABLE … FORCE.`,
+    );
+  }
+
   async *#relayFiles(executed: GtidSet, retry: Retry | null): AsyncGenerator<RelayFile, void> {
     const { archive, files, last, skipped } = this.#plan;
     const { datadir, signal, onlyTables, relayBytes = RELAY_BYTES } = this.#options;
     if (last === null) return;
-    const input = new ApplierInput(retry ?? []);
+    let values = valuesIn(this.#plan.backup);
+    const input = new ApplierInput(retry ?? [], { hasExplicitDefaults: () => !isOff(values[EXPLICIT_DEFAULTS]) });
     const filteredXa = onlyTables === undefined ? null : new FilteredXa(onlyTables);
     const ask = async (sql: string) => (await this.#server.query(sql)).map(Object.values);
     const fullText = new FullTextTables(executed, ask, systemClock, silentLogger);
@@ -177,11 +200,13 @@ class Replay {
       for (const part of parts) {
         const { transaction } = part;
         if (executed.contains(transaction.gtid)) continue;
-        if (writer !== null && part.first && !writer.takes(transaction)) {
+        const next = this.#settingsAt(transaction.position)?.values ?? values;
+        if (writer !== null && part.first && (next !== values || !writer.takes(transaction))) {
           yield await writer.finish();
           writer = null;
           written += 1;
         }
+        values = next;
         writer ??= new RelayWriter(join(datadir, `${RELAY_NAME}-next-${written % 2}`), transaction, {
           batches: retry === null || written > 0,
           skipped,

@@ -9,6 +9,7 @@ import { exactTime, parseTime } from './typed-time.ts';
 export type StopPoint =
   | Readonly<{ kind: 'end' }>
   | Readonly<{ kind: 'time'; ms: number }>
+  | Readonly<{ kind: 'backup'; gtids: GtidSet }>
   | Readonly<{ kind: 'to-gtid' | 'before-gtid'; gtid: Gtid }>;
 
 export type StopFlags = Readonly<{
@@ -37,6 +38,7 @@ export function parseStopPoint(
 
 export function stopText(stop: StopPoint): string {
   if (stop.kind === 'end') return 'at the end of the archive';
+  if (stop.kind === 'backup') return 'where a later backup begins';
   if (stop.kind === 'time') return `at ${exactTime(stop.ms)}`;
   return `${stop.kind === 'to-gtid' ? 'after' : 'before'} ${formatGtid(stop.gtid)}`;
 }

@@ -18,10 +18,11 @@ import { progressOf } from '../../mysqld/host/local-clone.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { encryptedText, findEncrypted, KEYRING_ADVICE } from '../../mysqld/objects/encrypted-tables.ts';
+import { UNLOGGED_SETTINGS_SQL, unloggedSettingsIn } from '../../mysqld/settings/statement-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
-import { REPLAY_COLUMNS, type ReplaySettings, replaySettingsIn } from '../replay-settings.ts';
+import { type ReplaySettings, replaySettingsOf } from '../replay-settings.ts';
 import { connectBoth } from './room.ts';
 
 const STATEMENT_MS_MAX = 30_000;
@@ -34,7 +35,7 @@ const KILL_POLL_MS = 50;
 const RESERVE_BYTES = 1024 * 1024 * 1024;
 
 const SETTINGS_SQL = `SELECT @@lower_case_table_names AS names, @@innodb_page_size AS page,
-  @@innodb_data_file_path AS files, @@clone_max_data_bandwidth AS bandwidth, ${REPLAY_COLUMNS}`;
+  @@innodb_data_file_path AS files, @@clone_max_data_bandwidth AS bandwidth`;
 const PROGRESS_SQL = `SELECT STAGE AS stage, STATE AS state, ESTIMATE AS estimate, DATA AS data
   FROM performance_schema.clone_progress`;
 /** The agent's own CLONE replaces the node's data, so it names no directory. */
@@ -85,6 +86,7 @@ export async function cloneData(
     const encrypted = await findEncrypted(async (sql) => (await watch.run([sql], STALLED_MS_MAX)).flat());
     if (encrypted.length > 0) say?.(`warning: the cluster has ${encryptedText(encrypted)}. ${KEYRING_ADVICE}`);
     [before] = await ask(SETTINGS_SQL);
+    const unlogged = unloggedSettingsIn(await ask(UNLOGGED_SETTINGS_SQL));
     await ask(`SET GLOBAL clone_max_data_bandwidth = ${Math.ceil(maxMiBPerS)}`);
     signal?.throwIfAborted();
     await follow(runClone(work, options), ask, dataBytes, options);
@@ -93,7 +95,7 @@ export async function cloneData(
       innodb_page_size: String(before?.['page']),
       innodb_data_file_path: String(before?.['files']),
     };
-    return { settings, needsKeyring: encrypted.length > 0, ...replaySettingsIn(before) };
+    return { settings, needsKeyring: encrypted.length > 0, ...replaySettingsOf(unlogged) };
   } catch (error) {
     await endCopies(ask).catch(() => {});
     if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;

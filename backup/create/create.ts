@@ -79,7 +79,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
     const { disabledEvents = [], gtidSet: disabledEventsAt } = await readView();
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
-      { install, datadir, settings },
+      { install, datadir, settings, ...replaySettings },
       {
         // Without a majority there is no barrier, and what this node has applied will do.
         committed: async () => GtidSet.parse((await client.barrier(ASK_MS).catch(readView)).gtidSet),

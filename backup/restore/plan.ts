@@ -1,4 +1,5 @@
 /** Decides what a restore will read, and refuses what cannot work. It writes nothing. */
+
 import { existsSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
@@ -9,6 +10,7 @@ import { type BackupEntry, listBackups } from '../catalog.ts';
 import { type OpenBackup, openBackup } from '../download.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
+import { type ReplaySettings, replaySettingsOf, valuesIn } from '../replay-settings.ts';
 import { type BackupKey, requireKey } from '../target/encryption.ts';
 import type { Target } from '../target/target.ts';
 
@@ -45,6 +47,17 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   } catch (error) {
     throw backupId === undefined ? withOtherBackupHint(error) : error;
   }
+}
+
+/** The settings that the cluster had at the stop point, as a manifest holds them. */
+export function restoredSettings({
+  backup: { manifest },
+  replay,
+}: RestorePlan): Pick<Manifest, 'settings'> & ReplaySettings {
+  return {
+    settings: manifest.settings,
+    ...replaySettingsOf({ ...valuesIn(manifest), ...replay.settings.at(-1)?.values }),
+  };
 }
 
 /** @throws PhxError CONFIG_INVALID unless the replay has all transactions of `skip` */

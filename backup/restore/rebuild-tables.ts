@@ -5,14 +5,13 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { countOf, sentence, sizeText } from '../../base/text/wording.ts';
-import { initialiseArgs } from '../../mysqld/host/datadir.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { quotedTable, type TableName } from '../archive/table-names.ts';
 import { bytesIn, downloadFiles } from '../download.ts';
 import type { Watched } from '../progress.ts';
-import { replayArgs, stopwordTables } from '../replay-settings.ts';
-import { type DataCopy, startScratchServer } from '../scratch-server.ts';
+import { stopwordTables, valuesIn } from '../replay-settings.ts';
+import { type DataCopy, dataArgs, startScratchServer } from '../scratch-server.ts';
 import { findNeeded, isSystemFile, type Needed } from './needed-files.ts';
 import { requireMysqlFor } from './needed-mysql.ts';
 import { type RestorePlan, withOtherBackupHint } from './plan.ts';
@@ -31,7 +30,7 @@ export async function rebuildTables(
 ): Promise<RebuiltTables> {
   requireMysqlFor(plan.replay, install);
   try {
-    const copy = { install, datadir, settings: plan.backup.manifest.settings };
+    const copy = { ...plan.backup.manifest, install, datadir };
     return { ...(await rebuildOnly(plan, wanted, copy, watched)), wholeBackupReason: null };
   } catch (error) {
     // The whole backup needs a damaged file too.
@@ -60,7 +59,10 @@ async function rebuildOnly(
     const doubt = replay.statements.doubtAbout(tables);
     if (doubt !== null) throw new PhxError('CONFIG_INVALID', doubt);
   };
-  const named = [...wanted, ...stopwordTables(manifest)];
+  const named = [
+    ...wanted,
+    ...[valuesIn(manifest), ...replay.settings.map(({ values }) => values)].flatMap(stopwordTables),
+  ];
   requireOnlyRows(named);
 
   const system = contents.files.filter(({ path }) => isSystemFile(path));
@@ -84,7 +86,7 @@ async function rebuildOnly(
     for (const table of tables) await server.query(`SELECT 1 FROM ${quotedTable(table)} LIMIT 1`);
   };
   for (const note of replay.notes) say(note);
-  const args = [...initialiseArgs(manifest.settings), ...replayArgs(manifest)];
+  const args = dataArgs(manifest);
   // If a name was mistyped, no table was found, and an empty filter would let everything through.
   const onlyTables = tables.length > 0 ? tables : wanted;
   return await replayArchive(replay, { install, datadir, args, say, signal, beforeReplay, onlyTables });

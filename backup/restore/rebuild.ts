@@ -4,26 +4,28 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { sizeText } from '../../base/text/wording.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
-import { initialiseArgs } from '../../mysqld/host/datadir.ts';
 import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import { installComponents, NO_SERVER_SETTINGS } from '../../mysqld/objects/server-objects.ts';
 import { findUnreadable, isOfTheVersion } from '../../mysqld/objects/unreadable-objects.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { downloadBackup } from '../download.ts';
 import type { Watched } from '../progress.ts';
-import { replayArgs } from '../replay-settings.ts';
+import { dataArgs } from '../scratch-server.ts';
 import { reachOfOldMysql, requireMysqlFor } from './needed-mysql.ts';
 import { type RestorePlan, withOtherBackupHint } from './plan.ts';
 
 /** Redo, undo and relay logs grow during the replay. */
 export const WORKING_BYTES = 512 * 1024 * 1024;
 
+/** `readBackup` sees the backup's data before anything is replayed. */
+export type RebuildOptions = Watched & Readonly<{ readBackup?: (server: OfflineServer) => Promise<void> }>;
+
 /** Creates `datadir`, which the caller has to remove after a failure. No mysqld has it open afterwards. */
 export async function rebuildData(
   { backup, replay }: RestorePlan,
   install: MysqlInstall,
   datadir: string,
-  watched: Watched,
+  watched: RebuildOptions,
 ): Promise<Replayed> {
   const { manifest } = backup;
   const { signal, say = () => {} } = watched;
@@ -32,7 +34,6 @@ export async function rebuildData(
   for (const note of replay.notes) say(note);
   say(`Unpacking backup ${manifest.id} (${sizeText(manifest.dataBytes)}).`);
   await downloadBackup(backup, datadir, watched).catch((error: unknown) => Promise.reject(withOtherBackupHint(error)));
-  const args = [...initialiseArgs(manifest.settings), ...replayArgs(manifest)];
   if (upgrades) say(`Upgrading it from MySQL ${manifest.mysqlVersion} to ${install.version}, as the cluster was.`);
   const finishUpgrade = async (server: OfflineServer): Promise<void> => {
     const query: Query = (sql) => server.query(sql);
@@ -46,9 +47,12 @@ export async function rebuildData(
   return replayArchive(replay, {
     install,
     datadir,
-    args,
+    args: dataArgs(manifest),
     say,
     signal,
-    beforeReplay: upgrades ? finishUpgrade : undefined,
+    beforeReplay: async (server) => {
+      if (upgrades) await finishUpgrade(server);
+      await watched.readBackup?.(server);
+    },
   });
 }

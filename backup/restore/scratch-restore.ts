@@ -8,8 +8,8 @@ import type { Replayed } from '../archive/replay.ts';
 import type { TableName } from '../archive/table-names.ts';
 import type { Watched } from '../progress.ts';
 import { startScratchServer } from '../scratch-server.ts';
-import type { RestorePlan } from './plan.ts';
-import { rebuildData } from './rebuild.ts';
+import { type RestorePlan, restoredSettings } from './plan.ts';
+import { type RebuildOptions, rebuildData } from './rebuild.ts';
 import { type RebuiltTables, rebuildTables } from './rebuild-tables.ts';
 
 /** `work` gets a private server with the restored data, which is removed afterwards. */
@@ -17,7 +17,7 @@ export async function withScratchRestore<T>(
   plan: RestorePlan,
   install: MysqlInstall,
   scratchDir: string,
-  watched: Watched,
+  watched: RebuildOptions,
   work: (server: OfflineServer, replayed: Replayed) => Promise<T>,
 ): Promise<T> {
   const rebuild = (datadir: string): Promise<Replayed> => rebuildData(plan, install, datadir, watched);
@@ -52,7 +52,7 @@ async function withScratchServer<Rebuilt, T>(
   try {
     const datadir = join(scratch, 'data');
     const rebuilt = await rebuild(datadir);
-    const server = await startScratchServer({ ...plan.backup.manifest, install, datadir }, 'unlogged', true);
+    const server = await startScratchServer({ ...restoredSettings(plan), install, datadir }, 'unlogged', true);
     return await work(server, rebuilt).finally(() => server.kill());
   } finally {
     await rm(scratch, { recursive: true, force: true });

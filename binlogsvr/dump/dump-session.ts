@@ -72,6 +72,8 @@ export type DumpServerOptions = Readonly<{
   isCurrent?: () => boolean;
   /** Without it, the node's own mysqld is sent no batches, and no rows are repaired for it. */
   applier?: OwnApplier;
+  /** Returns the cluster's explicit_defaults_for_timestamp. */
+  hasExplicitDefaults?: () => boolean;
   /** Lists the clients other than the node's own mysqld. */
   consumers?: Pick<Consumers, 'attach'>;
   clock: Clock;
@@ -442,6 +444,7 @@ export class DumpSession {
         crc: checksum.toUpperCase() === 'CRC32',
         ...(own && applier !== undefined ? { repaired: applier.repaired, relay: applier.relay } : {}),
         ...(own && applier !== undefined && this.#user === BATCH_USER ? { batches: applier } : {}),
+        hasExplicitDefaults: this.#options.hasExplicitDefaults,
         outsideReplica: !own && this.#replicaUuid !== '',
         // Tools that imitate a replica set only @slave_uuid.
         followsByGtid: asked.kind === 'gtid' && this.#variables.has('replica_uuid'),

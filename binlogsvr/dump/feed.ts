@@ -3,7 +3,7 @@
 import { delay } from '../../base/async.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
+import { ApplierInput, type InputOptions } from '../../mysql/binlog/applier/applier-input.ts';
 import { eventSizeAt, eventsOf } from '../../mysql/binlog/event-splitter.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -87,6 +87,7 @@ export type FeedOptions = DumpStreamOptions &
      * the log is read only every FEED_EVERY_MS, so that a commit does not pay for waking each client.
      */
     consumer?: boolean;
+    hasExplicitDefaults?: InputOptions['hasExplicitDefaults'];
     clock: Clock;
     log: Logger;
   }>;
@@ -122,7 +123,10 @@ export class DumpFeed {
     this.#options = options;
     this.#backlog = options.relay === undefined ? null : new RelayBacklog(options.relay);
     const repairs = options.repaired?.tables ?? [];
-    this.#input = new ApplierInput(repairs, () => options.repaired?.forget(repairs));
+    this.#input = new ApplierInput(repairs, {
+      onDdl: () => options.repaired?.forget(repairs),
+      hasExplicitDefaults: options.hasExplicitDefaults,
+    });
     const ask = options.batches?.askApplier;
     this.#fullText = ask === undefined ? null : new FullTextTables(has, ask, options.clock, options.log);
     this.#seed = new BatchedSeed(holes, options.outsideReplica === true, (members) =>

@@ -25,7 +25,7 @@ type Variables = Readonly<Record<string, string>>;
 
 /** Returns those that do not have their default among the source's global `variables`. */
 export const unusualSettings = (variables: Variables): readonly [string, string][] =>
-  Object.entries(variables).filter(([name, value]) => (USUAL[name] ?? value) !== value);
+  Object.entries(variables).filter(([name, value]) => comparable(USUAL[name] ?? value) !== comparable(value));
 
 const comparable = (value: unknown): string =>
   String(value)

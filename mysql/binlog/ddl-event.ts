@@ -8,7 +8,7 @@ import { typeOfEvent } from './row-transaction.ts';
  *   header | thread u32 | seconds u32 | database length u8 | error u16 | status length u16 | status | database 00 | SQL
  */
 const DATABASE_LENGTH_AT = EVENT_HEADER_BYTES + 8;
-const STATUS_LENGTH_AT = DATABASE_LENGTH_AT + 3;
+export const STATUS_LENGTH_AT = DATABASE_LENGTH_AT + 3;
 export const STATUS_AT = STATUS_LENGTH_AT + 2;
 
 export const TRANSACTION_CONTROL = /^(BEGIN$|COMMIT$|ROLLBACK\b|SAVEPOINT |XA )/;

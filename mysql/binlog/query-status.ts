@@ -2,17 +2,19 @@
 import { ByteReader } from '../byte-reader.ts';
 import { EVENT_HEADER_BYTES } from './binlog-event.ts';
 
-const CODE = {
+export const STATUS_CODE = {
   SQL_MODE: 1,
   CHARSET: 4,
   TIME_ZONE: 5,
   CATALOG: 6,
   INVOKER: 11,
   UPDATED_SCHEMAS: 12,
+  EXPLICIT_DEFAULTS: 16,
   DDL_XID: 17,
+  REQUIRE_PRIMARY_KEY: 19,
 } as const;
 /** The size in bytes, by code, of the other variables that have a fixed one and can come before DDL_XID. */
-const FIXED_BYTES: Readonly<Record<number, number>> = { 0: 4, 3: 4, 7: 2, 8: 2, 9: 8, 10: 4, 13: 3, 16: 1 };
+const FIXED_BYTES: Readonly<Record<number, number>> = { 0: 4, 3: 4, 7: 2, 8: 2, 9: 8, 10: 4, 13: 3, 19: 1 };
 /** As the number of updated schemas, this means that their names are left out. */
 const TOO_MANY_SCHEMAS = 254;
 
@@ -23,6 +25,10 @@ export type QueryStatus = {
   clientCollation: number;
   /** Where among the status variables that id stands. The id of collation_connection follows it. */
   collationsAt?: number;
+  /** Where the value of explicit_defaults_for_timestamp stands, if it was logged. */
+  explicitDefaultsAt?: number;
+  /** Where DDL_XID or the first unknown variable stands, or else the end of the variables. */
+  endOfEarlyVariables: number;
   /** The schemas that the statement changed, as the data dictionary spells them. */
   updatedSchemas: string[];
   /**
@@ -44,8 +50,14 @@ export function readQueryWithStatus(event: Uint8Array): QueryWithStatus {
   const schemaBytes = body.u8();
   body.skip(2); // This is the error code.
   const variables = new ByteReader(body.bytes(body.u16()), 'status variables');
-  const status: QueryStatus = { sqlMode: 0n, clientCollation: 0, updatedSchemas: [], hasDdlXid: false };
-  while (variables.remaining > 0 && readVariable(variables, status));
+  const status: QueryStatus = {
+    sqlMode: 0n,
+    clientCollation: 0,
+    updatedSchemas: [],
+    hasDdlXid: false,
+    endOfEarlyVariables: 0,
+  };
+  while (variables.remaining > 0 && readVariable(variables, status)) status.endOfEarlyVariables = variables.offset;
   const schema = body.text(schemaBytes);
   body.skip(1);
   return { ...status, schema, statement: body.bytes(body.remaining) };
@@ -55,28 +67,32 @@ export function readQueryWithStatus(event: Uint8Array): QueryWithStatus {
 function readVariable(variables: ByteReader, status: QueryStatus): boolean {
   const code = variables.u8();
   switch (code) {
-    case CODE.SQL_MODE:
+    case STATUS_CODE.SQL_MODE:
       status.sqlMode = variables.u64big();
       return true;
-    case CODE.CHARSET:
+    case STATUS_CODE.CHARSET:
       status.collationsAt = variables.offset;
       status.clientCollation = variables.u16();
       variables.skip(4);
       return true;
-    case CODE.TIME_ZONE:
-    case CODE.CATALOG:
+    case STATUS_CODE.EXPLICIT_DEFAULTS:
+      status.explicitDefaultsAt = variables.offset;
+      variables.skip(1);
+      return true;
+    case STATUS_CODE.TIME_ZONE:
+    case STATUS_CODE.CATALOG:
       variables.skip(variables.u8());
       return true;
-    case CODE.INVOKER:
+    case STATUS_CODE.INVOKER:
       variables.skip(variables.u8());
       variables.skip(variables.u8());
       return true;
-    case CODE.UPDATED_SCHEMAS: {
+    case STATUS_CODE.UPDATED_SCHEMAS: {
       const count = variables.u8();
       status.updatedSchemas = Array.from({ length: count === TOO_MANY_SCHEMAS ? 0 : count }, () => variables.cstring());
       return true;
     }
-    case CODE.DDL_XID:
+    case STATUS_CODE.DDL_XID:
       status.hasDdlXid = true;
       return false;
     default: {

@@ -117,6 +117,7 @@ export function logsCascades(variables: Readonly<Record<string, string | undefin
 
 export const DEFAULTS: readonly Setting[] = [
   // Without it the server logs the rows of cascades, sometimes so that replicas get other rows. Oracle means to remove it.
+  // A restore always has it, because a rebuild of a table would fail on a row without a parent.
   { name: NATIVE_FOREIGN_KEYS, value: 'ON', loose: true, since: NATIVE_FOREIGN_KEYS_SINCE },
   { name: 'binlog_row_image', value: 'FULL' },
   // Older transactions are read from binlogsvr. The agent purges sooner if space runs out (base/disk-budget.ts).

@@ -1,23 +1,95 @@
-/** The settings that change what a statement does. */
+/**
+ * The settings that change what a statement does. A node has them in its my.cnf. Every private mysqld that runs
+ * statements or applies the log gets them from here.
+ */
+import type { Row } from '../mysqld-admin.ts';
+import { sqlText } from '../sql-text.ts';
 import { type UserSettings, valuesOf } from './my-cnf.ts';
 import { DEFAULTS, normaliseSettingName, PINNED } from './mysql-settings.ts';
 
-/** The options that decide whether MySQL accepts DDL, what that builds, and what a table's expressions compute. */
-const OF_DDL = new RegExp(
-  `^(${[
-    'character_set_server|collation_server|sql_mode|explicit_defaults_for_timestamp|max_allowed_packet',
-    'sql_require_primary_key|sql_generate_invisible_primary_key|restrict_fk_on_non_standard_key|plugin_load_add',
-    'innodb_(strict_mode|default_row_format|native_foreign_keys|ft_m.._token_size)|ngram_token_size',
-    'innodb_(file_per_table|ft_enable_stopword|ft_(server|user)_stopword_table)|regexp_(stack|time)_limit',
-    'block_encryption_mode|default_week_format|div_precision_increment|lc_time_names',
-    'log_bin_trust_function_creators|disabled_storage_engines|mysql_native_password|authentication_policy',
-  ].join('|')})$`,
-);
+/** These decide which words go into a FULLTEXT index. */
+export const FULL_TEXT = [
+  'innodb_ft_min_token_size',
+  'innodb_ft_max_token_size',
+  'innodb_ft_enable_stopword',
+  'innodb_ft_server_stopword_table',
+  'ngram_token_size',
+] as const;
 
-/** Returns those options as a node with this [mysqld] section has them, for the command line of a private server. */
+export const EXPLICIT_DEFAULTS = 'explicit_defaults_for_timestamp';
+
+/** The binlog does not record these, or not always, so an applier uses its own server's values. */
+const UNLOGGED: readonly string[] = [
+  ...FULL_TEXT,
+  'automatic_sp_privileges',
+  'block_encryption_mode',
+  'default_week_format',
+  'div_precision_increment',
+  EXPLICIT_DEFAULTS,
+  'innodb_default_row_format',
+  'innodb_file_per_table',
+  'innodb_ft_user_stopword_table',
+  'max_allowed_packet',
+  'regexp_stack_limit',
+  'regexp_time_limit',
+  'restrict_fk_on_non_standard_key',
+  'time_zone',
+];
+
+/** These are logged with each statement, are the same in every cluster, or matter only to a client's session. */
+const OTHERS: readonly string[] = [
+  'authentication_policy',
+  'character_set_server',
+  'collation_server',
+  'disabled_storage_engines',
+  'innodb_native_foreign_keys',
+  'innodb_strict_mode',
+  'lc_time_names',
+  'log_bin_trust_function_creators',
+  'mysql_native_password',
+  'plugin_load_add',
+  'sql_generate_invisible_primary_key',
+  'sql_mode',
+  'sql_require_primary_key',
+];
+
+/** Returns these options as a node with this [mysqld] section has them, for the command line of a private server. */
 export function ddlArgs(settings: UserSettings): readonly string[] {
   const ours = [...DEFAULTS, ...PINNED].map(({ name, value }) => [name, value] as const);
   return [...ours, ...Object.entries(settings)]
-    .filter(([name]) => OF_DDL.test(normaliseSettingName(name)))
+    .filter(([name]) => [...UNLOGGED, ...OTHERS].includes(normaliseSettingName(name)))
     .flatMap(([name, value]) => valuesOf(value).map((text) => `--loose-${name.replace(/^loose[-_]/, '')}=${text}`));
+}
+
+/** A server's values of the unlogged variables. NULL is ''. */
+export type UnloggedSettings = Readonly<Record<string, string>>;
+
+/** A node has run with `values` since it had executed `position` transactions. */
+export type SettingsAt = Readonly<{ position: number; values: UnloggedSettings }>;
+
+export const UNLOGGED_SETTINGS_SQL = `SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value
+  FROM performance_schema.global_variables WHERE VARIABLE_NAME IN (${UNLOGGED.map(sqlText).join(', ')})`;
+
+export const unloggedSettingsIn = (rows: readonly Row[]): UnloggedSettings =>
+  Object.fromEntries(rows.map(({ name, value }) => [String(name), String(value ?? '')]));
+
+/** Only known names are used, because a backup must not be able to make mysqld load code. */
+export const knownSettings = (values: UnloggedSettings): readonly (readonly [name: string, value: string])[] =>
+  Object.entries(values).filter(([name]) => UNLOGGED.includes(name));
+
+/** Returns the options of a private server that applies the log of a cluster with these values, or reads its data. */
+export function applierArgs(values: UnloggedSettings): readonly string[] {
+  const recorded = knownSettings(values)
+    .filter(([, value]) => value !== '')
+    .map(([name, value]) => `--loose-${name === 'time_zone' ? 'default_time_zone' : name}=${value}`);
+  return [...ddlArgs({}), ...recorded];
+}
+
+export const isOff = (value: unknown): boolean => /^(?:0|off|false)$/i.test(String(value));
+
+/** Whether a [mysqld] section leaves this switch on, which is MySQL's default for it. */
+export function leavesOn(settings: UserSettings, variable: string): boolean {
+  const [name = '', value = true] =
+    Object.entries(settings).findLast(([each]) => normaliseSettingName(each) === variable) ?? [];
+  return isOff(value) === /skip|disable/i.test(name);
 }

@@ -20,6 +20,7 @@ import { readAdopted } from '../../mysqld/host/adopted-file.ts';
 import { BinlogGuard } from '../../mysqld/host/binlog-guard.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { normaliseSettingName } from '../../mysqld/settings/mysql-settings.ts';
+import { EXPLICIT_DEFAULTS, leavesOn } from '../../mysqld/settings/statement-settings.ts';
 import { certificateStatus, mysqlCertificateFiles } from '../../proto/tls-files.ts';
 import { NO_VIEW, type ToProxy } from '../../proxy/routing/view.ts';
 import { AppendGate } from '../../sync/append-gate.ts';
@@ -308,6 +309,7 @@ function openDumpPort(own: Process, services: NodeServices, source: DumpSource, 
       relay: () => services.relayFacts,
       repaired: services.repairedTables,
     },
+    hasExplicitDefaults: () => leavesOn({ ...live.now.mysqld, ...live.now.clusterWide.mysqld }, EXPLICIT_DEFAULTS),
     consumers: replicatedLog.retention.consumers,
     clock,
     log,

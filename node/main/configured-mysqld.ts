@@ -5,9 +5,16 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import { CALM_BEAT_MS } from '../../base/timing.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
 import { IS_DECIDED_SQL } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
+import {
+  type SettingsAt,
+  UNLOGGED_SETTINGS_SQL,
+  unloggedSettingsIn,
+} from '../../mysqld/settings/statement-settings.ts';
 import type { LiveConfig } from '../config/live-config.ts';
 import { SettingsKeeper } from '../config/mysqld/settings-keeper.ts';
 import { requireUnchangedSeries } from '../install/series-guard.ts';
@@ -31,6 +38,7 @@ export class ConfiguredMysqld extends LocalMysqld {
       config: () => live.now,
       isRunning: host.current() !== null,
       execute: (statement) => this.#connection.run([statement], STATEMENT_MS_MAX),
+      readUnlogged: () => this.#readUnlogged(),
       whyNotStarted: (tried) => this.#whyNotStarted(tried),
       log,
     });
@@ -73,6 +81,13 @@ export class ConfiguredMysqld extends LocalMysqld {
         });
       this.#connection.destroy();
     }
+  }
+
+  async #readUnlogged(): Promise<SettingsAt> {
+    const statements = [UNLOGGED_SETTINGS_SQL, 'SELECT @@GLOBAL.gtid_executed AS gtids'];
+    const [rows = [], [executed] = []] = await this.#connection.run(statements, STATEMENT_MS_MAX);
+    const listed = GtidSet.parse(String(executed?.['gtids'] ?? '').replaceAll(/\s/g, ''));
+    return { position: listed.count() + batchHoles(listed).count(), values: unloggedSettingsIn(rows) };
   }
 
   /** A new replica gets the marker of the default sql_mode after its start, and `config unset` restores MySQL's own. */

@@ -1,10 +1,12 @@
 /** Runs `phxsql restore`: checks the destination, and gives it the first node of a new cluster. */
 
 import { parseSkipped, parseStopPoint, type StopFlags } from '../../../backup/archive/stop-point.ts';
+import { valuesIn } from '../../../backup/replay-settings.ts';
 import { requireMysqlFor } from '../../../backup/restore/needed-mysql.ts';
-import { planRestore } from '../../../backup/restore/plan.ts';
+import { planRestore, restoredSettings } from '../../../backup/restore/plan.ts';
 import { restoreNode } from '../../../backup/restore/restore.ts';
 import { countOf } from '../../../base/text/wording.ts';
+import { unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import { RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
 import { report, say } from '../../output.ts';
 import { whereFlag } from '../../status-source.ts';
@@ -28,6 +30,7 @@ export async function restore(flags: RestoreFlags): Promise<void> {
     const replayed = await destination.fill({
       name: `Backup ${id}`,
       fixedSettings: settings,
+      inheritedSettings: Object.fromEntries(unusualSettings(valuesIn(restoredSettings(plan)))),
       requireMysql: (install) => requireMysqlFor(plan.replay, install),
       provide: (node) => restoreNode(plan, node, watched),
     });

@@ -12,13 +12,21 @@ import { asComposed } from './composed-statement.ts';
 import { LoggedCascades } from './logged-cascades.ts';
 import { withoutChains } from './row-chains.ts';
 import { REPAIR_BYTES_MAX, RowRepair } from './row-repair.ts';
+import { withSessionDefaults } from './session-defaults.ts';
 import type { TableRepair } from './stale-rows.ts';
+
+export type InputOptions = Readonly<{
+  onDdl?: () => void;
+  /** Returns the master's global explicit_defaults_for_timestamp. */
+  hasExplicitDefaults?: (() => boolean) | undefined;
+}>;
 
 /**
  * The events for every MySQL replica of the dump port, for a restore and for a standby that is stuck pass through this.
  *
  *      unpack ──► RowRepair (after an error) ──► split chains ──► LoggedCascades ──► StatementFlags
  *      a statement that MySQL composed ──► make its text agree with its character set and sql_mode
+ *      a statement about a table ──► add the session settings that MySQL has left out
  *      an account statement ──► escape what MySQL did not
  *      OPTIMIZE or REPAIR ──► an empty transaction (after the applier had to be cancelled in it)
  *
@@ -31,15 +39,20 @@ export class ApplierInput {
   readonly #flags = new StatementFlags();
   readonly #cascades = new LoggedCascades();
   readonly #onDdl: () => void;
+  readonly #hasExplicitDefaults: () => boolean;
   #repair: RowRepair | null;
   #skipsMaintenance: boolean;
   #addedBytes = 0;
 
   /** `repairs` describe the tables as they are at the first event, so they end at the first DDL, with `onDdl`. */
-  constructor(repairs: readonly TableRepair[], onDdl: () => void = () => {}) {
+  constructor(
+    repairs: readonly TableRepair[],
+    { onDdl = () => {}, hasExplicitDefaults = () => true }: InputOptions = {},
+  ) {
     this.#repair = repairs.length === 0 ? null : new RowRepair(repairs);
     this.#skipsMaintenance = repairs.some((repair) => repair.skipsMaintenance);
     this.#onDdl = onDdl;
+    this.#hasExplicitDefaults = hasExplicitDefaults;
   }
 
   /** The events since the last Rotate event have grown by at most this many bytes. */
@@ -109,7 +122,7 @@ export class ApplierInput {
     }
     if (isSkipped) return [withDdl(event, 'BEGIN'), withDdl(event, 'COMMIT')];
     const escaped = withEscapedRequirements(sql, hasBackslashEscapes(event));
-    return [escaped === sql ? event : withDdl(event, escaped)];
+    return [withSessionDefaults(escaped === sql ? event : withDdl(event, escaped), this.#hasExplicitDefaults)];
   }
 }
 

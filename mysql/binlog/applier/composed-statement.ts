@@ -32,10 +32,15 @@ export function asComposed(event: Buffer): Buffer {
   const sql = sqlIn(event) ?? '';
   const query = CAN_BE_MISREAD.test(sql) ? readable(event) : null;
   if (query === null) return event;
-  if (isComposedTable(sql, query)) return withBackslashEscapes(labelledAsUtf8(event, query));
+  if (composesTable(sql, query)) return withBackslashEscapes(labelledAsUtf8(event, query));
   if (hasComposedNames(sql, query)) return labelledAsUtf8(event, query);
   const corrected = STORED_OBJECT.test(sql) ? storedObject(query).toString('latin1') : sql;
   return corrected === sql ? event : withDdl(event, corrected);
+}
+
+export function isComposedTable(event: Buffer): boolean {
+  const query = readable(event);
+  return query !== null && composesTable(sqlIn(event) ?? '', query);
 }
 
 /** An event that cannot be read is left for the applier to judge. */
@@ -52,7 +57,7 @@ function readable(event: Buffer): FlaggedQuery | null {
  * MySQL composes a CREATE TABLE that has a SELECT, is LIKE a temporary table, or gets a generated primary key. People
  * also paste the output of SHOW CREATE TABLE, which looks the same, but always names the engine and the character set.
  */
-function isComposedTable(sql: string, { sqlMode, flags }: FlaggedQuery): boolean {
+function composesTable(sql: string, { sqlMode, flags }: FlaggedQuery): boolean {
   if (!sql.startsWith('CREATE TABLE ') || !sql.includes(' (\n  ')) return false;
   if (sql.includes('\n) START TRANSACTION')) return true;
   const options = sql.slice(sql.lastIndexOf('\n)'));

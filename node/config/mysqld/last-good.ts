@@ -1,8 +1,10 @@
 /** The record of the settings that a node's mysqld last served with, and of those that it runs with now. */
+
 import { readFileSync, watchFile } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../../base/system/durable-file.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
+import type { SettingsAt } from '../../../mysqld/settings/statement-settings.ts';
 
 export type SettingsRecord = Readonly<{
   /** What mysqld was started with the last time that it went on to serve, and its version then. */
@@ -19,6 +21,8 @@ export type SettingsRecord = Readonly<{
   ignored?: readonly string[];
   /** See foreign-key-mode.ts. Earlier releases omit this. */
   keepsLoggedCascades?: boolean;
+  /** The values that the binlog does not record, oldest first. Each entry after the first is a change. */
+  unlogged?: readonly SettingsAt[];
 }>;
 
 const EMPTY: SettingsRecord = { good: null, started: null, running: {}, fromCluster: [], rollback: '' };

@@ -8,6 +8,7 @@
  * - An unsafe value is left out, wherever it comes from (unsafe-settings.ts).
  * - A cluster-wide setting that changes while mysqld runs is applied with SET GLOBAL.
  */
+
 import { statfsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { SettingsReport } from '../../../base/cluster-settings.ts';
@@ -19,6 +20,7 @@ import type { MysqldExit } from '../../../mysqld/mysqld-host.ts';
 import { memorySettings, missingSizes } from '../../../mysqld/settings/memory-sizing.ts';
 import type { UserSettings, UserSettingValue } from '../../../mysqld/settings/my-cnf.ts';
 import { DEFAULTS, NATIVE_FOREIGN_KEYS } from '../../../mysqld/settings/mysql-settings.ts';
+import type { SettingsAt } from '../../../mysqld/settings/statement-settings.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';
 import type { NodeConfig } from '../config.ts';
 import { parseSize } from '../input/units.ts';
@@ -36,6 +38,8 @@ export type KeeperOptions = Readonly<{
   isRunning: boolean;
   /** Rejects with mysqld's error if it refuses the statement. */
   execute: (statement: string) => Promise<unknown>;
+  /** Asks mysqld for the settings that the binlog does not record, and for how far it has come. */
+  readUnlogged?: () => Promise<SettingsAt>;
   /** Why mysqld has just failed to start with these settings. */
   whyNotStarted: (settings: UserSettings) => Promise<string>;
   log: Logger;
@@ -45,6 +49,7 @@ const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 const ER_WRONG_TYPE_FOR_VAR = 1232;
 const ER_READ_ONLY_VARIABLE = 1238;
 
+const UNLOGGED_CHANGES_MAX = 8;
 const CLONE_PACKET_BYTES_MIN = 2 * 1024 * 1024;
 
 /** Options whose variable has another name. */
@@ -192,7 +197,10 @@ export class SettingsKeeper {
       if (reason === '') this.#took(variable, value);
       else this.#refused.set(variable, { value, reason });
     }
+    await this.#noteUnlogged();
+    if (start !== this.#starts) return;
     this.#applied = config;
+    const changes = this.#record.unlogged?.slice(1) ?? [];
     const refused = [...this.#refused].map(([variable, { reason }]) => ({
       name: `${MYSQLD_PREFIX}${variable}`,
       reason,
@@ -210,7 +218,18 @@ export class SettingsKeeper {
         ...refused.flatMap(({ name, reason }) => (reason === null ? [] : [{ name, reason }])),
       ],
       rollback: isDeepStrictEqual(wanted, byVariable(this.#record.running)) ? '' : this.#record.rollback,
+      ...(changes.length > 0 && { unloggedChanges: JSON.stringify(changes) }),
     };
+  }
+
+  /** The archive takes these changes from the report, so that a restore makes them at the same place. */
+  async #noteUnlogged(): Promise<void> {
+    const now = await this.#options.readUnlogged?.();
+    const { unlogged = [] } = this.#record;
+    if (now === undefined || isDeepStrictEqual(now.values, unlogged.at(-1)?.values)) return;
+    const [first, ...changes] = unlogged;
+    const earlier = changes.filter(({ position }) => position < now.position).slice(1 - UNLOGGED_CHANGES_MAX);
+    this.#save({ unlogged: first === undefined ? [now] : [first, ...earlier, now] });
   }
 
   #wanted(): UserSettings {

@@ -6,6 +6,7 @@
  * Both servers have the same settings, with no binlog and no flush at commit, which is the best case for the pipe. Our
  * time includes checking and unpacking the archive. Neither time includes the start of mysqld.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdtempDisposableSync, rmSync, statSync } from 'node:fs';
@@ -17,6 +18,7 @@ import { APPLIER_OPTIONS } from '../../../backup/archive/relay-applier.ts';
 import { replayInto } from '../../../backup/archive/replay.ts';
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { shellWord } from '../../../base/text/wording.ts';
+import { applierArgs } from '../../../mysqld/settings/statement-settings.ts';
 import { archiveBinlogs, binlogsIn, LIKE_A_MASTER, logFacts } from '../../support/fixtures/archive-binlogs.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
@@ -105,7 +107,7 @@ async function measure(mib: number, workload: Workload): Promise<string> {
     const server = PlainServer.at(join(home.path, name));
     servers.defer(() => server.kill());
     cpSync(base, server.datadir, { recursive: true });
-    await server.start([...APPLIER_OPTIONS, ...SETTINGS]);
+    await server.start([...applierArgs({}), ...APPLIER_OPTIONS, ...SETTINGS]);
     const took = await seconds(() => replay(server));
     if (!isDeepStrictEqual(await server.query(CHECKSUM), expected)) throw new Error(`${name} gave other data.`);
     await server.kill();

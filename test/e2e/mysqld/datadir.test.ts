@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { REPLAY_COLUMNS } from '../../../backup/replay-settings.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { INITIAL_VARIABLES } from '../../../mysql/protocol/session-track.ts';
@@ -17,6 +16,7 @@ import {
   pinnedProbeSql,
 } from '../../../mysqld/settings/mysql-settings.ts';
 import { PinnedProbe } from '../../../mysqld/settings/pinned-probe.ts';
+import { UNLOGGED_SETTINGS_SQL } from '../../../mysqld/settings/statement-settings.ts';
 import {
   startTestMysqld,
   TEST_AGENT_PASSWORD,
@@ -124,7 +124,8 @@ test('the cluster can do without every variable that this MySQL calls deprecated
   const names = [...needed.map(({ name }) => name), ...INITIAL_VARIABLES].filter((name) => known.includes(name));
   const warningsOf = (columns: string) => server.query(`SELECT ${columns}; SHOW WARNINGS`);
   expect(await warningsOf('@@GLOBAL.max_delayed_threads')).toHaveLength(1);
-  expect(await warningsOf([REPLAY_COLUMNS, ...names.map((name) => `@@GLOBAL.${name}`)].join())).toEqual([]);
+  expect(await warningsOf(names.map((name) => `@@GLOBAL.${name}`).join())).toEqual([]);
+  expect(await server.query(`${UNLOGGED_SETTINGS_SQL}; SHOW WARNINGS`)).toEqual([]);
 
   const deviations = async (loose: boolean): Promise<readonly string[]> => {
     const probe = new PinnedProbe([...PINNED_VARIABLES, { name: 'removed_variable', expected: 'ON', loose }]);

@@ -14,6 +14,7 @@ const query = (sql: string | Buffer, more: Partial<QueryWithStatus> = {}): Query
   sqlMode: 0n,
   clientCollation: 255,
   updatedSchemas: [],
+  endOfEarlyVariables: 0,
   hasDdlXid: true,
   ...more,
 });
