@@ -1,5 +1,6 @@
 // Collects from the agent's parts the facts that it reports to binlogsvr.
 
+import type { SettingsReport } from '../base/cluster-settings.ts';
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import type { AgentParts } from './parts.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
@@ -47,7 +48,7 @@ export class Reporter {
         ...tasks.housekeeping.warnings,
         ...(settings?.warnings ?? []),
       ],
-      settings: settings?.report ?? null,
+      settings: settings === undefined ? null : inEffect(settings.report, tasks.housekeeping.applier.isOutdated),
       following: follower.report,
       ...tasks.housekeeping.findings,
       applierError: data.applierStop.error,
@@ -63,3 +64,7 @@ export class Reporter {
     });
   }
 }
+
+/** `phxsql config set` must not return while the applier still works with the old values. */
+const inEffect = (report: SettingsReport, isOutdated: boolean): SettingsReport =>
+  isOutdated ? { ...report, version: Math.max(0, report.version - 1) } : report;

@@ -248,6 +248,7 @@ export class SourceFollower {
       (ms: number): Query =>
       async (sql) =>
         (await this.#run([sql], ms, signal))[0] ?? [];
+    this.#fallback.isOutdatedFor(this.#context.options.settings?.().report.unloggedChanges ?? '');
     await this.#fallback.poll(within(POLL_MS_MAX));
     await this.#fallback.restart(within(STATEMENT_MS_MAX));
   }

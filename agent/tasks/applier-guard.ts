@@ -16,19 +16,24 @@ const APPLIERS = ['replica_worker', 'replica_sql', 'slave_worker', 'slave_sql']
 const OURS = ['system user', 'event_scheduler', ...Object.values(INTERNAL_ACCOUNTS)].map(sqlText).join(', ');
 
 /** A client's session with its current or last statement. A session that holds LOCK TABLES may be idle. */
-const SESSION = `s.PROCESSLIST_ID AS id, s.PROCESSLIST_USER AS user, s.PROCESSLIST_HOST AS host,
+export const SESSION = `s.PROCESSLIST_ID AS id, s.PROCESSLIST_USER AS user, s.PROCESSLIST_HOST AS host,
   LEFT(COALESCE(s.PROCESSLIST_INFO, e.SQL_TEXT, ''), ${STATEMENT_LENGTH_MAX}) AS statement`;
-const OF_A_CLIENT = `s.PROCESSLIST_ID IS NOT NULL AND s.NAME NOT IN (${APPLIERS}) AND s.PROCESSLIST_USER NOT IN (${OURS})`;
+export const OF_A_CLIENT = `s.PROCESSLIST_ID IS NOT NULL AND s.NAME NOT IN (${APPLIERS}) AND s.PROCESSLIST_USER NOT IN (${OURS})`;
+
+/** A reader that waits behind the applier blocks nobody, but these requests overtake all weaker ones. */
+const GOES_FIRST = `h.LOCK_STATUS = 'PENDING' AND w.LOCK_TYPE <> 'EXCLUSIVE'
+      AND (h.LOCK_TYPE IN ('EXCLUSIVE', 'SHARED_NO_READ_WRITE') OR h.LOCK_TYPE = 'SHARED' AND w.LOCK_TYPE = 'INTENTION_EXCLUSIVE')`;
 
 /**
- * Selects the holders of metadata locks on objects that the applier waits for, and the holders of rows that it needs.
+ * Selects the sessions that hold metadata locks on objects that the applier waits for, or that wait for a lock which
+ * MySQL grants first, and the holders of rows that it needs.
  */
 export const BLOCKERS_SQL: readonly string[] = [
   `SELECT STRAIGHT_JOIN w.OBJECT_TYPE AS type, CONCAT_WS('.', w.OBJECT_SCHEMA, w.OBJECT_NAME) AS object, w.LOCK_TYPE AS wanted,
      h.LOCK_TYPE AS held, ${SESSION}
      FROM performance_schema.metadata_locks w
      JOIN (${APPLIER_THREADS}) a ON a.THREAD_ID = w.OWNER_THREAD_ID
-     JOIN performance_schema.metadata_locks h ON h.LOCK_STATUS = 'GRANTED' AND h.OBJECT_TYPE = w.OBJECT_TYPE
+     JOIN performance_schema.metadata_locks h ON (h.LOCK_STATUS = 'GRANTED' OR ${GOES_FIRST}) AND h.OBJECT_TYPE = w.OBJECT_TYPE
       AND h.OBJECT_SCHEMA <=> w.OBJECT_SCHEMA AND h.OBJECT_NAME <=> w.OBJECT_NAME
      JOIN performance_schema.threads s ON s.THREAD_ID = h.OWNER_THREAD_ID
      LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = s.THREAD_ID AND e.NESTING_EVENT_LEVEL = 0
@@ -44,6 +49,12 @@ export const BLOCKERS_SQL: readonly string[] = [
 /** A client's session that keeps the applier waiting, and on what. */
 export type Blocker = Readonly<{ id: number; user: string; host: string; statement: string; object: string }>;
 
+/** `row` has the columns SESSION. */
+export function blockerIn(row: Row, object: string): Blocker {
+  const text = (name: string): string => String(row[name] ?? '');
+  return { id: Number(row['id']), user: text('user'), host: text('host'), statement: text('statement'), object };
+}
+
 /** Returns the sessions in the results of BLOCKERS_SQL that really block the applier, each once. */
 export function blockersIn(results: readonly (readonly Row[])[]): readonly Blocker[] {
   const found = new Map<number, Blocker>();
@@ -51,9 +62,8 @@ export function blockersIn(results: readonly (readonly Row[])[]): readonly Block
     const text = (name: string): string => String(row[name] ?? '');
     const type = text('type');
     if (type !== 'ROW' && !excludes(type, text('wanted'), text('held'))) continue;
-    const id = Number(row['id']);
     const object = type === 'ROW' || text('object') === '' ? type.toLowerCase() : text('object');
-    found.set(id, { id, user: text('user'), host: text('host'), statement: text('statement'), object });
+    found.set(Number(row['id']), blockerIn(row, object));
   }
   return [...found.values()];
 }

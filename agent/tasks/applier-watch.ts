@@ -10,6 +10,7 @@ import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { RunningDdl } from '../../proto/binlogsvr-types.ts';
 import { endSessions, type TaskContext } from '../shared/context.ts';
 import { ApplierGuard, BLOCKERS_SQL, type Blocker, blockersIn } from './applier-guard.ts';
+import { FlushBlockers } from './flush-blockers.ts';
 import { RUNNING_DDL_SQL, runningDdlIn } from './running-ddl.ts';
 import { Interval, type Task, type Work } from './task.ts';
 
@@ -31,6 +32,7 @@ export class ApplierWatch implements Task {
   readonly #interval: Interval;
   readonly #guard: ApplierGuard;
   readonly #snapshots = new SnapshotReaders();
+  readonly #flush = new FlushBlockers();
   readonly #fallback: SerialFallback;
   #ddl: RunningDdl | null = null;
 
@@ -51,6 +53,12 @@ export class ApplierWatch implements Task {
     return this.#fallback.isSerial && lags ? [ONE_WORKER_TEXT] : [];
   }
 
+  /** The workers of this replica's applier still have settings that mysqld has changed since. */
+  get isOutdated(): boolean {
+    const { role, options } = this.#context;
+    return this.#fallback.isOutdatedFor(options.settings?.().report.unloggedChanges ?? '') && role() === 'replica';
+  }
+
   /** The return to all workers can wait until a change of master is over. */
   get needsRestart(): boolean {
     const { view } = this.#context.views;
@@ -69,7 +77,7 @@ export class ApplierWatch implements Task {
 
   due(): Work | null {
     const isOverdue = this.#context.role() === 'replica' && this.#fallback.isOverdue;
-    if (this.#isBehind || isOverdue) return this.#interval.due(() => this.#poll());
+    if (this.#isBehind || isOverdue || this.isOutdated) return this.#interval.due(() => this.#poll());
     this.#ddl = null;
     return null;
   }
@@ -95,10 +103,9 @@ export class ApplierWatch implements Task {
     if (leftOut !== null) log.event('applier', leftOut);
     await this.#fallback.poll(query);
     if (!this.#isGuarded) return;
-    const inTheWay = this.#guard.update(
-      await this.#snapshots.without(this.#context, blockersIn(blockers)),
-      clock.now(),
-    );
+    const found = [...blockersIn(blockers), ...(await this.#flush.find(this.#fallback.workers, query, clock.now()))];
+    const each = [...new Map(found.map((blocker) => [blocker.id, blocker])).values()];
+    const inTheWay = this.#guard.update(await this.#snapshots.without(this.#context, each), clock.now());
     for (const blocker of inTheWay) {
       await endSessions(this.#context, [blocker], 'killing a session that blocks the replication applier');
       this.#guard.killed(blocker);

@@ -1,7 +1,7 @@
 /**
  * Restarts an applier with one worker when its workers wait for each other (worker-waits.ts), and later with all of them
  * again. One worker has nobody to wait for, so this also gets past the other conflicts in a backlog. Replicas, standbys
- * and restores share this rule.
+ * and restores share this rule. An applier is also restarted after a change of settings, which its workers have copied.
  */
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
@@ -44,11 +44,19 @@ export class SerialFallback {
   /** The usual settings, for as long as they have not been put back. */
   #replaced: Settings | null = null;
 
+  #settings: string | null = null;
+  #isOutdated = false;
+
   /** `channel` must be the only one that runs on its mysqld. */
   constructor(channel: string, clock: Clock, log: Pick<Logger, 'event' | 'info'>) {
     this.#channel = `FOR CHANNEL ${sqlText(channel)}`;
     this.#clock = clock;
     this.#log = log;
+  }
+
+  /** The workers at the last poll. */
+  get workers(): readonly ApplierWorker[] {
+    return this.#workers;
   }
 
   get isSerial(): boolean {
@@ -58,6 +66,13 @@ export class SerialFallback {
   /** The time with one worker is over, so look() is needed even if the applier does not lag. */
   get isOverdue(): boolean {
     return this.#serialUntil !== null && this.#clock.now() >= this.#serialUntil;
+  }
+
+  /** Takes a text that changes with the settings, and returns whether the workers still have earlier ones. */
+  isOutdatedFor(settings: string): boolean {
+    this.#isOutdated ||= settings !== (this.#settings ?? settings);
+    this.#settings = settings;
+    return this.#isOutdated;
   }
 
   /** With how many workers restart() would start the applier, or null if it has nothing to do. */
@@ -98,6 +113,7 @@ export class SerialFallback {
     const finding = (is: Finding['is']): Finding => ({ is, gtid: first?.gtid ?? '', workers });
     const isRunning = workers.length > 0 && workers.every((worker) => worker.isRunning);
     const isMoving = isRunning && (first?.ageMs ?? 0) < MOVING_MS;
+    if (this.#isOutdated && isMoving) return finding('serial');
     if (isRunning && workers.length === 1) {
       // STOP REPLICA would wait for a long transaction. An agent that has just started gives the workers back at once.
       const mayReturn = isMoving && (this.isOverdue || !this.isSerial);
@@ -128,11 +144,12 @@ export class SerialFallback {
   async #useAllWorkers(query: Query): Promise<void> {
     const found = await this.#find(query);
     if (found?.is !== 'serial') return;
-    this.#pace.returned(await this.#progress(query), found.gtid === '');
+    if (found.workers.length === 1) this.#pace.returned(await this.#progress(query), found.gtid === '');
     await this.#putSettingsBack(query);
     await this.#stopAndStart(query);
     this.#serialUntil = null;
-    this.#log.info('the applier has all its workers again');
+    this.#log.info(this.#isOutdated ? 'the applier has the new settings' : 'the applier has all its workers again');
+    this.#isOutdated = false;
   }
 
   async #stopAndStart(query: Query): Promise<void> {
