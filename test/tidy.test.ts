@@ -38,7 +38,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   sync: ['base', 'proto', 'mysql'],
   proxy: ['base', 'proto', 'mysql', 'mysqld'],
   chaos: ['base'],
-  backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr'],
+  backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'compare'],
   compare: ['base', 'proto', 'mysql', 'mysqld'],
   node: ['base', 'proto', 'mysql', 'mysqld', 'compare', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
   migrate: ['base', 'proto', 'mysql', 'mysqld', 'backup', 'compare', 'node'],

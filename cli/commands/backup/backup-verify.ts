@@ -1,5 +1,8 @@
 /** Runs `phxsql backup verify`. */
+
 import { planRestore } from '../../../backup/restore/plan.ts';
+import type { ReplayProof } from '../../../backup/restore/replay-proof.ts';
+import type { TableProblem } from '../../../backup/restore/table-sums.ts';
 import { verifyBackup } from '../../../backup/restore/verify.ts';
 import { scratchFolder } from '../../../base/system/disk-space.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
@@ -10,18 +13,19 @@ import { print, printJson, say } from '../../output.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';
 import { watching } from './watched.ts';
 
-export type BackupVerifyFlags = TargetFlags & Readonly<{ backup?: string; scratch?: string; json?: true }>;
+export type BackupVerifyFlags = TargetFlags &
+  Readonly<{ backup?: string; scratch?: string; compare?: boolean; json?: true }>;
 
-/** Exits with 1 if a table is damaged. */
+/** Exits with 1 if a table is damaged, or if a replay gives it other contents than the cluster had. */
 export async function backupVerify(flags: BackupVerifyFlags): Promise<void> {
   using chosen = await openChosenTarget(flags, 'from');
   const scratch = flags.scratch ?? scratchFolder();
-  const { id, replayed, tables, problems, encrypted } = await watching(
+  const { id, replayed, tables, problems, encrypted, proof } = await watching(
     'The check was interrupted.',
     async (watched) => {
       const plan = await planRestore({ ...chosen, stop: { kind: 'end' }, backupId: flags.backup }, watched);
       const install = await findMysqld({ env: process.env, progress: say });
-      return { id: plan.backup.manifest.id, ...(await verifyBackup(plan, install, scratch, watched)) };
+      return { id: plan.backup.manifest.id, ...(await verifyBackup(plan, install, scratch, watched, flags.compare)) };
     },
   );
   const { transactions, gtidSet } = replayed;
@@ -29,12 +33,26 @@ export async function backupVerify(flags: BackupVerifyFlags): Promise<void> {
   const lines =
     problems.length === 0
       ? [`${restored}, and all ${tables} tables are intact.`]
-      : [
-          `${restored}, but ${countOf(problems.length, 'table is', 'tables are')} damaged:`,
-          ...problems.map(({ table, problem }) => `  ${oneLine(`${table}: ${problem}`)}`),
-        ];
-  if (flags.json) await printJson({ backup: id, transactions, gtidSet, tables, problems, encrypted });
-  else await print(lines.join('\n'));
+      : [`${restored}, but ${countOf(problems.length, 'table is', 'tables are')} damaged:`, ...problems.map(lineOf)];
+  if (flags.json)
+    await printJson({ backup: id, transactions, gtidSet, tables, problems, encrypted, comparison: proof });
+  else await print([...lines, ...proofLines(id, proof)].join('\n'));
   if (encrypted.length > 0) say(`warning: the restored data has ${encryptedText(encrypted)}. ${KEYRING_ADVICE}`);
-  if (problems.length > 0) process.exitCode = 1;
+  if (problems.length + proof.differences.length > 0) process.exitCode = 1;
+}
+
+const lineOf = ({ table, problem }: TableProblem): string => `  ${oneLine(`${table}: ${problem}`)}`;
+
+function proofLines(id: string, { from, transactions, differences, skipped, whyNot }: ReplayProof): readonly string[] {
+  if (from === null) return [oneLine(`No replay was compared with the cluster's data. ${whyNot}`)];
+  const replay = `Backup ${from} and the next ${countOf(transactions, 'archived transaction')}`;
+  const left = skipped.length === 0 ? [] : ['These tables could not be compared:', ...skipped.map(lineOf)];
+  if (differences.length === 0) return [`${replay} give the same tables as backup ${id}.`, ...left];
+  return [
+    `${replay} give other tables than the cluster had at backup ${id}:`,
+    ...differences.map(lineOf),
+    ...left,
+    `A restore to a time between these backups may be wrong in those tables. One from backup ${id} is not affected.`,
+    'Run `phxsql verify` to see whether the nodes differ too. docs/LIMITS.md lists what MySQL replays wrongly.',
+  ];
 }

@@ -92,11 +92,13 @@ function addVerifyCommand(backup: Command): void {
     .option('--backup <id>', 'the backup to check (default: the newest)')
     .option('--key-file <file>', KEY_FILE)
     .option('--scratch <dir>', 'where to restore it (default: TMPDIR, or /var/tmp)')
+    .option('--no-compare', 'do not restore the previous backup too, which takes as long again')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `
-It compares every checksum, replays the archive to its end, runs CHECK TABLE on every table, and removes the copy. It needs
+It compares every checksum, replays the archive to its end, runs CHECK TABLE on every table, and removes the copy. Then it
+replays the archive from the previous backup up to this one, and compares the definition and the rows of every table. It needs
 no cluster, so it can run on any machine. Exit status: 0 if all is well, 1 if it is not. Tables that MySQL has
 encrypted get a warning, because they can be read only on a machine that has their keyring.
 
