@@ -1,10 +1,12 @@
 /** The engine of `phxsql verify` and of the background check. It compares one table, or one kind of stored object. */
+
 import { ASPECTS, type Aspect, type Groups, groupOf, type Skipped, type Subject } from '../base/check/check-state.ts';
 import type { Clock } from '../base/ports.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import { quotedName } from '../mysql/sql/quoted-name.ts';
 import { ChunkSize } from './chunk-size.ts';
 import { groupsOf, rowDifference } from './compare.ts';
+import { compareLookups, computedIndexes } from './computed-indexes.ts';
 import { type Definition, differingParts } from './definition.ts';
 import {
   countSql,
@@ -24,6 +26,7 @@ import { fullName, isKeyOf, type KeyRange, type KeyValue, keyText, signatureOf, 
 
 /** A FULLTEXT index is given up for this time if its table was written during so many searches. */
 const BUSY_SEARCHES_MAX = 3;
+const SAMPLED_ROWS_MAX = 50_000;
 /** These errors mean that no master has created mysql.phxsql_describe yet, or granted it. */
 const NO_PROCEDURE: ReadonlySet<number> = new Set([1305, 1370]);
 
@@ -54,13 +57,17 @@ export type ComparisonOptions = Readonly<{
   keylessBytesMax?: number;
   /** Whether virtual columns are compared too, which a copy may compute differently. */
   withVirtual?: boolean;
+  /** The caller looks into all indexes on expressions itself. */
+  withoutLookups?: boolean;
 }>;
 
 const AGAIN: Step = { needsSnapshot: true };
 
 /**
- * Compares a table in steps: its definition, its rows in chunks in key order, and its FULLTEXT indexes. Each step may
- * have another snapshot. What differs is read again at the next snapshot, and counts only if it differs there too.
+ * Compares a table in steps: its definition, its rows in chunks in key order, and the indexes that can differ
+ * although the rows are equal. Those are FULLTEXT indexes, after which that aspect is named, and indexes on expressions
+ * that depend on a session's settings. Each step may have another snapshot.
+ * What differs is read again at the next snapshot, and counts only if it differs there too.
  */
 export class Comparison {
   readonly subject: Subject;
@@ -69,7 +76,7 @@ export class Comparison {
   lastChunk: Chunk | null = null;
   /** Why some or all of the subject was not compared. */
   skipped: Omit<Skipped, 'table'> | null = null;
-  /** Why its FULLTEXT indexes were not searched although its rows are equal, or null. */
+  /** Why its indexes were not searched although its rows are equal, or null. */
   unsearched: string | null = null;
   /** The nodes whose definitions and indexes were not compared, because they run another series than the master. */
   readonly otherSeries = new Set<number>();
@@ -86,7 +93,8 @@ export class Comparison {
   #suspect: Readonly<{ stage: string; range?: KeyRange }> | null = null;
   #rowGroups: Groups | null = null;
   #isWhole: boolean;
-  #indexes: readonly FulltextIndex[] = [];
+  /** An index on an expression is given by its name. */
+  #indexes: readonly (FulltextIndex | string)[] = [];
   readonly #size = new ChunkSize();
   #omitsJson = false;
   #keylessBytes = 0;
@@ -235,7 +243,8 @@ export class Comparison {
     if (this.#stage === 'rows') return this.#chunk(snapshot, this.#omitsJson ? withoutJson(hashed) : hashed);
     if (this.#stage === 'fulltext') return this.#fulltext(snapshot, table);
     const definitions = await onAll(this.#ofSameSeries(readers), (reader) => reader.definition(table));
-    this.#indexes = definitions.get(readers[0].node)?.fulltext ?? [];
+    const { fulltext = [], dependent = [] } = definitions.get(readers[0].node) ?? {};
+    this.#indexes = this.#options.withoutLookups ? fulltext : [...fulltext, ...dependent];
     const parts = new Map([...definitions].map(([node, { parts }]) => [node, parts]));
     return this.#judgeParts(parts, 'its definition differs: ', 'rows');
   }
@@ -304,6 +313,13 @@ export class Comparison {
   async #fulltext(snapshot: Snapshot, table: Table): Promise<Step> {
     const readers = this.#ofSameSeries(snapshot.readers);
     for (const index of this.#indexes) {
+      if (typeof index === 'string') {
+        const unequal = await lookUp(readers, table, index, this.rows);
+        if (unequal === 'unused')
+          this.unsearched = `MySQL does not use the index ${quotedName(index)} to look up a value`;
+        else if (unequal !== null) return this.#searchDiffers(index, unequal);
+        continue;
+      }
       const mismatch = await search(readers, table, index);
       if (mismatch === 'too large') this.unsearched = 'it has too many rows for a search of an index with a parser';
       if (mismatch === null || mismatch === 'too large') continue;
@@ -317,14 +333,18 @@ export class Comparison {
         if (this.#busySearches >= BUSY_SEARCHES_MAX) this.#stopSearching('it was written during each search');
         return AGAIN;
       }
-      if (!this.#isConfirmed(`index ${index.name}`)) return AGAIN;
-      this.#stage = 'done';
-      this.outcome.set('fulltext', groupsOf(mismatch.values));
-      return { mismatch };
+      return this.#searchDiffers(index.name, mismatch);
     }
     this.#stage = 'done';
     if (this.unsearched === null) this.outcome.set('fulltext', [readers.map(({ node }) => node)]);
     return {};
+  }
+
+  #searchDiffers(index: string, mismatch: Mismatch): Step {
+    if (!this.#isConfirmed(`index ${index}`)) return AGAIN;
+    this.#stage = 'done';
+    this.outcome.set('fulltext', groupsOf(mismatch.values));
+    return { mismatch };
   }
 }
 
@@ -370,6 +390,25 @@ function rowMismatch(
     };
   };
   return { aspect: 'rows', values, what: () => 'its rows differ', keys };
+}
+
+/** Looks up the same values on all nodes. Returns null if they all find the same. */
+async function lookUp(
+  readers: Snapshot['readers'],
+  table: Table,
+  name: string,
+  rows: number,
+): Promise<Mismatch | null | 'unused'> {
+  const [[shown] = []] = await readers[0].read(table, [`SHOW CREATE TABLE ${fullName(table)}`]);
+  const index = computedIndexes(String(shown?.['Create Table'])).find((each) => each.name === name);
+  // The sample comes from the table's first rows, because the background check has no time to read a large one.
+  const result =
+    index === undefined ? 'equal' : await compareLookups(readers, table, index, Math.min(rows, SAMPLED_ROWS_MAX));
+  if (typeof result === 'string') return result === 'equal' ? null : result;
+  const values = new Map(readers.map(({ node }, i) => [node, String(result.counts[i])]));
+  const what = (right: number, wrong: number): string =>
+    `its index ${quotedName(name)} finds ${values.get(wrong)} rows for a value where the others find ${values.get(right)}`;
+  return { aspect: 'fulltext', values, what };
 }
 
 /** Runs the same searches on all nodes. Returns null if they all find the same. */

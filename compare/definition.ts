@@ -7,6 +7,7 @@
 
 import { escape as literal } from 'mysql2/promise';
 import { quotedName } from '../mysql/sql/quoted-name.ts';
+import { dependentParts, type TablePart } from '../mysqld/objects/session-dependence.ts';
 import { isAmong, type TableGroup } from './dictionary.ts';
 import type { FulltextIndex } from './fulltext.ts';
 
@@ -106,6 +107,26 @@ export function fulltextIndexes(rows: readonly Row[]): readonly FulltextIndex[] 
     indexes.set(String(name), [...(indexes.get(String(name)) ?? []), String(column)]);
   }
   return [...indexes].map(([name, columns]) => ({ name, columns }));
+}
+
+/** The names of the indexes whose entries depend on the settings of the session that wrote a row. */
+export function dependentIndexes(rows: readonly Row[]): readonly string[] {
+  const parts = rows.flatMap(({ kind, name, facts }): TablePart[] => {
+    if (kind !== 'column' && kind !== 'index') return [];
+    const [type, column, , , extra, generated, expression] = (JSON.parse(String(facts)) as readonly unknown[]).map(
+      plainText,
+    );
+    if (kind === 'index') return [{ kind, name: String(name), expression: expression || quotedName(column ?? '') }];
+    const own = { name: String(name), expression: generated ?? '', isTimestamp: /^timestamp/.test(type ?? '') };
+    return [{ kind: extra?.startsWith('VIRTUAL') ? 'virtual' : kind, ...own }];
+  });
+  return [...new Set(dependentParts(parts).flatMap(({ part }) => (part.kind === 'index' ? part.name : [])))];
+}
+
+/** Some versions of MySQL take the dictionary's longer texts for bytes, which JSON encodes. */
+function plainText(value: unknown): string {
+  const [, encoded] = /^base64:type\d+:(.*)$/s.exec(String(value)) ?? [];
+  return encoded === undefined ? String(value ?? '') : Buffer.from(encoded, 'base64').toString();
 }
 
 /** MySQL 8.4 and 9.7 store a view with one of these in different words, and an upgrade does not rewrite it. */

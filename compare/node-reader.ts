@@ -10,7 +10,14 @@ import type { NodeAddress, Security } from '../base/topology.ts';
 import { DESCRIBE_PROCEDURE } from '../mysqld/accounts/describe-procedure.ts';
 import { logInAsClient, logInAtAdminPort } from '../mysqld/host/admin-port.ts';
 import type { RowHash } from './compare.ts';
-import { type Definition, definitionOf, definitionSql, fulltextIndexes, objectsOf } from './definition.ts';
+import {
+  type Definition,
+  definitionOf,
+  definitionSql,
+  dependentIndexes,
+  fulltextIndexes,
+  objectsOf,
+} from './definition.ts';
 import {
   bySchema,
   type ChangedTable,
@@ -326,14 +333,16 @@ export class NodeReader {
   async definition({
     schema,
     name,
-  }: Subject): Promise<Readonly<{ parts: Definition; fulltext: readonly FulltextIndex[] }>> {
+  }: Subject): Promise<
+    Readonly<{ parts: Definition; fulltext: readonly FulltextIndex[]; dependent: readonly string[] }>
+  > {
     const known = this.#described.get(subjectKey({ schema, name }));
     const [rows = [], warnings] =
       known === undefined
         ? await this.#askDictionary([definitionSql({ schema, names: [name] }), 'SHOW WARNINGS'])
         : [known.definition];
     this.#requireWholeValues(warnings);
-    return { parts: definitionOf(rows), fulltext: fulltextIndexes(rows) };
+    return { parts: definitionOf(rows), fulltext: fulltextIndexes(rows), dependent: dependentIndexes(rows) };
   }
 
   /** The objects of one of OBJECT_KINDS. */

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../base/brands.ts';
 import { keyRemedy } from '../../mysqld/objects/keyless-tables.ts';
+import { timeZoneRemedy } from '../../mysqld/objects/session-dependence.ts';
 import { backupText } from '../../node/status/backup-status.ts';
 import { checkText } from '../../node/status/check-status.ts';
 import type { Reply } from '../../node/status/reply.ts';
@@ -22,7 +23,7 @@ export function judgeStatus(
     check: isOfMysql(node, what) ? 'mysql' : check,
     node,
     what,
-    remedy: next || (keyRemedy(what) ?? SEE_WARNING),
+    remedy: next || (keyRemedy(what) ?? timeZoneRemedy(what) ?? SEE_WARNING),
   }));
   return [
     ...problems,

@@ -89,7 +89,7 @@ export const MEANINGS: Readonly<Record<string, string>> = {
   'check.differences': 'The confirmed differences that have not been repaired.',
   'check.differences[].table': 'SCHEMA.TABLE, or a kind of object such as `accounts`.',
   'check.differences[].aspect':
-    'The part of it that differs. `fulltext` is only a warning, and counts against no node.',
+    'The part of it that differs. `fulltext` stands for what a FULLTEXT index or an index on an expression finds. It is only a warning, and counts against no node.',
   'check.differences[].what': 'A description of the difference.',
   'check.differences[].since': 'When it was found.',
   nodes: 'The nodes of the cluster.',

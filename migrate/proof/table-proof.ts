@@ -59,6 +59,7 @@ class TableProof {
       everyChunk: true,
       obstaclesMax: OBSTACLES_MAX,
       withVirtual,
+      withoutLookups: true,
     });
   }
 

@@ -9,6 +9,7 @@ import {
   groupOf,
   isAlarm,
   type Skipped,
+  searchOf,
   subjectText,
 } from '../../base/check/check-state.ts';
 import { countOf, durationText, nodeList, shellWord, timeText } from '../../base/text/wording.ts';
@@ -118,7 +119,7 @@ export function alarmOf(
   const { table, groups, what } = difference;
   if (!isAlarm(difference)) {
     return {
-      what: `a FULLTEXT search of ${table} has different results on the nodes, although the rows are equal (${what})`,
+      what: `${searchOf(what)} of ${table} has different results on the nodes, although the rows are equal (${what})`,
       next: 'Rebuild the index on all nodes with ALTER TABLE … FORCE.',
     };
   }

@@ -130,7 +130,11 @@ export class FakeNodes {
       objects: async () => new Map(),
       definition: async ({ name }) => {
         if (!described.some((each) => each.name === name)) await work(this.costs.describeMs);
-        return { parts: new Map([['options', this.definitions.get(`${node} ${name}`) ?? '']]), fulltext: [] };
+        return {
+          parts: new Map([['options', this.definitions.get(`${node} ${name}`) ?? '']]),
+          fulltext: [],
+          dependent: [],
+        };
       },
       table: async ({ name }) => (tables.has(name) ? tableOf('s', name, [id], [{ name: 'id', part: null }]) : null),
       bound: async ({ name }, after) => {
