@@ -18,7 +18,7 @@ export const EVENT_KINDS = [
   'command', // somebody ran a command that changes the cluster
   'hook',
   'verify',
-  'check', // the background check found that nodes differ or cannot read a table, or that this has ended
+  'check', // nodes differ or cannot read a table, or that has ended; or a table did not get its engine
   'backup', // a scheduled backup ended, or the log could not be archived
   'scheduler', // scheduled events ran late, or may not have run
 ] as const;
@@ -43,5 +43,6 @@ export const levelOf = (kind: EventKind): 'info' | 'warn' => (WARNINGS.has(kind)
 /** The texts of the events that `phxsql doctor` looks for. */
 export const INCIDENTS = {
   crash: 'mysqld has crashed, or was killed by something other than the node',
+  engine: 'a table has got InnoDB in the place of an engine that InnoDB cannot stand for',
   noFiles: 'the proxy refuses clients, because it has reached its limit of open files',
 } as const;

@@ -223,7 +223,7 @@ export class NodeServices {
       const event = logEvent(applied, state);
       if (event !== null && !this.#isOld(applied.instance)) log.event(event.kind, event.what, event.facts);
       this.#candidates.applied(applied);
-      this.recentDdl.applied(applied);
+      this.recentDdl.applied(applied, log);
       if (applied.accepted && applied.value.kind === 'transfer') {
         if (this.#headStart.transferred(state, this.agentReport)) this.#tellReport();
       }

@@ -1,8 +1,11 @@
 // Remembers which tables the log has created or altered, so that the background check can compare them first.
+// It also reports a table that has got InnoDB in the place of an engine that does something else.
 
 import { setBounded } from '../base/bounded-map.ts';
 import { type Subject, subjectKey } from '../base/check/check-state.ts';
-import { tablesDefinedIn } from '../mysql/binlog/defined-tables.ts';
+import { INCIDENTS } from '../base/journal.ts';
+import type { Logger } from '../base/ports.ts';
+import { definitionIn, type LoggedDefinition } from '../mysql/binlog/defined-tables.ts';
 import type { RecentDdlReply } from '../proto/binlogsvr-types.ts';
 import type { Applied } from './state/state-types.ts';
 
@@ -14,14 +17,18 @@ export class RecentDdl {
   /** The newest table is last. */
   readonly #tables = new Map<string, Readonly<{ table: Subject; instance: number }>>();
   /** The tables of the newest transaction. The rows of a CREATE TABLE … SELECT may fill many instances. */
-  #uncommitted: readonly Subject[] = [];
+  #uncommitted: LoggedDefinition | null = null;
 
-  applied({ instance, value, accepted }: Applied): void {
+  applied({ instance, value, accepted }: Applied, log?: Pick<Logger, 'event'>): void {
     if (!accepted || value.kind !== 'append') return;
     for (const item of value.items) {
       if (item.kind !== 'part') continue;
-      if (item.first) this.#uncommitted = tablesDefinedIn(item.events);
-      if (item.last) for (const table of this.#uncommitted) this.#remember(table, instance);
+      if (item.first) this.#uncommitted = definitionIn(item.events);
+      if (!item.last || this.#uncommitted === null) continue;
+      const { tables, engine, seconds } = this.#uncommitted;
+      for (const table of tables) this.#remember(table, instance);
+      const { schema, name: table } = tables.at(-1) ?? {};
+      if (engine !== null) log?.event('check', INCIDENTS.engine, { schema, table, engine, seconds });
     }
   }
 

@@ -5,6 +5,7 @@ import { isLow, reserveBytes } from '../../base/disk-budget.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { diskSpace } from '../../base/system/disk-space.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { findRevocations, type Revocation } from '../../mysqld/datadir/adoption.ts';
 import { DataFolder } from '../../mysqld/host/data-folder.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
@@ -96,6 +97,7 @@ export async function judgeMysql(
   socketPath: string,
   clusterSecret: string,
   memoryBytes: number | null,
+  judgeMore: (query: Query) => Promise<readonly Finding[]> = async () => [],
 ): Promise<readonly Finding[]> {
   let connection: Connection;
   try {
@@ -124,6 +126,7 @@ export async function judgeMysql(
       ...(memoryBytes === null ? [] : [judgeBufferPool(node, Number(pool?.['bytes']), memoryBytes)]),
       await judgeWildcardGrants(node, ask),
       await judgeCascades(node, ask),
+      ...(await judgeMore(ask)),
       encrypted.length === 0
         ? ok('encryption', node, 'no table needs a keyring')
         : warning('encryption', node, `has ${encryptedText(encrypted)}`, KEYRING_ADVICE),

@@ -4,6 +4,8 @@ import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts'
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodeErr } from '../../mysql/protocol/result.ts';
 import { encodeQueryFor, queryTextAt } from '../../mysql/protocol/statement.ts';
+import { engineWithoutSubstitute } from '../../mysql/sql/table-engines.ts';
+import { REMEDY_MARK } from '../../mysqld/settings/error-messages.ts';
 import type { BackendSession } from './connections/backend-session.ts';
 import type { Command } from './connections/client-channel.ts';
 import { QUERY_INTERRUPTED } from './connections/server-connection.ts';
@@ -71,7 +73,12 @@ export class Commands implements CommandSession {
     if (saved !== null) return saved;
     const { kill } = statement;
     if (kill !== null && kill.id !== null) return this.kill(kill.what, kill.id, statement, unchanged(command, text));
-    return this.limited(statement, command) ?? this.#parts.runner.run(statement, 'results', unchanged(command, text));
+    const refused = text === null ? null : this.refusedEngine(statement, text, command);
+    return (
+      refused ??
+      this.limited(statement, command) ??
+      this.#parts.runner.run(statement, 'results', unchanged(command, text))
+    );
   }
 
   /** Answers a question about a statement that ran just before a switchover. Returns null if it cannot. */
@@ -95,6 +102,16 @@ export class Commands implements CommandSession {
     const several = hasCapability(this.#capabilities, CAPABILITY.MULTI_STATEMENTS);
     const { textMode } = this.#parts.servers.state;
     return (command.long === null ? classify : classifyLong)(text, textMode, this.#host.functions, several);
+  }
+
+  /** Returns null if the statement may run. MySQL would silently create an InnoDB table that does something else. */
+  refusedEngine({ redefines }: Statement, text: Buffer, command: Command): Promise<void> | null {
+    const { servers, runner } = this.#parts;
+    const engine = redefines ? engineWithoutSubstitute(text, servers.state.textMode) : null;
+    if (engine === null) return null;
+    const remedy = 'InnoDB can stand only for MyISAM and MEMORY. Write ENGINE=InnoDB if you want an ordinary table.';
+    const message = `Storage engine ${engine} is disabled (Table creation is disallowed).${REMEDY_MARK}${remedy}`;
+    return runner.answers.refuse(command, encodeErr({ errno: 3161, sqlState: 'HY000', message }));
   }
 
   /** Returns null if the statement may run. Otherwise the client is told that it has exceeded a rate limit. */

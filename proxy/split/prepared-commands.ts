@@ -27,6 +27,7 @@ export interface CommandSession {
   readonly hasAttributes: boolean;
   classify(text: Buffer, command: Command): Statement;
   limited(statement: Statement, command: Command): Promise<void> | null;
+  refusedEngine(statement: Statement, text: Buffer, command: Command): Promise<void> | null;
   kill(what: KillRequest['what'], id: number, statement: Statement, job: Job): Promise<void>;
 }
 
@@ -93,6 +94,8 @@ export class PreparedCommands {
     const text = command.payload.subarray(1);
     const { state } = this.#servers;
     const read = this.#session.classify(text, command);
+    const refused = this.#session.refusedEngine(read, text, command);
+    if (refused !== null) return await refused;
     // A prepared statement keeps the database that is current now.
     const meaning: Statement = {
       ...read,

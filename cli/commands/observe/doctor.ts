@@ -3,6 +3,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { isLoopback } from '../../../base/topology.ts';
+import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { hostMemoryBytes } from '../../../node/config/server-schema.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
@@ -23,6 +24,8 @@ import { judgeDisk, judgeMysql, judgePrograms, judgeSetAside } from '../../docto
 import { judgeLogs } from '../../doctor/log-causes.ts';
 import { judgeMysqlSeries } from '../../doctor/mysql-series.ts';
 import { judgePorts } from '../../doctor/ports.ts';
+import { judgeSessionSettings } from '../../doctor/session-settings.ts';
+import { askForSubstitutions, judgeSubstitutions } from '../../doctor/substituted-engines.ts';
 import { logsOf } from '../../node-logs.ts';
 import { type Paint, paintFor, print, printJson, worded } from '../../output.ts';
 import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
@@ -74,6 +77,12 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
     ).flat(),
   );
   findings.push(...(await judgeHttpAccess(up, flags)), ...judgeMysqlSeries(replies));
+  const substitutions = await askForSubstitutions(clients, upIds);
+  // All nodes have the same tables, so the first one that answers will do.
+  const judgeTables = async (query: Query): Promise<readonly Finding[]> =>
+    findings.some(({ check }) => check === 'substitutes')
+      ? []
+      : [await judgeSubstitutions(substitutions, query, systemClock.wall()), await judgeSessionSettings(query)];
   for (const [id, dir] of source.nodeDirs) {
     const isNamed = findings.some(({ check, node }) => check === 'disk' && node === id);
     for (const disk of isNamed ? [] : await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
@@ -81,7 +90,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
     const reply = replies.get(id);
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';
     if (socket !== '' && serves(id))
-      findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret, memoryOf(flags))));
+      findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret, memoryOf(flags), judgeTables)));
   }
   findings.push(...(await judgeAccountHosts(source, clients.nodes, replies, flags)));
   if (flags.json) await printJson(findings);

@@ -2,8 +2,9 @@
  * Turns a MyISAM or MEMORY table into InnoDB where MySQL does not: under a script's own sql_mode or default engine, with
  * options that InnoDB refuses, and in CREATE TABLE … SELECT. It does so only if the global sql_mode allows it.
  */
+
+import { definitionHead, optionsIn } from '../../../mysql/sql/table-engines.ts';
 import { closingIndex, type Edit, edited } from '../../../mysql/sql/token-edits.ts';
-import type { Token } from '../../../mysql/sql/tokenizer.ts';
 import { select } from '../connections/own-sql.ts';
 import { keysOf, type Refused, unquoted, type Verdict } from './equivalent.ts';
 
@@ -11,25 +12,22 @@ const DISABLED_ENGINE = 3161;
 /** InnoDB lacks an option (1031, 1478), or MySQL takes CREATE TABLE … SELECT for two transactions (1786). */
 export const ENGINE_ERRORS: readonly number[] = [DISABLED_ENGINE, 1031, 1478, 1786];
 
-const DISABLED = /^(MyISAM|MEMORY|HEAP|MRG_MyISAM|MERGE|CSV|ARCHIVE|BLACKHOLE)$/i;
-const DEFINITION = /^(?:CREATE (?:TEMPORARY )?TABLE(?: IF NOT EXISTS)?|ALTER TABLE) \S+(?: \. \S+)?/;
+const HAS_SUBSTITUTE = /^(MyISAM|MEMORY|HEAP)$/i;
 const SETTINGS = select(['@@GLOBAL.sql_mode', '@@default_storage_engine', '@@default_tmp_storage_engine']);
-
-type Option = Readonly<{ name: string; value: Token }>;
 
 export async function withInnodb(refused: Refused): Promise<Verdict> {
   const { sql, tokens } = refused;
-  const head = DEFINITION.exec(keysOf(tokens))?.[0].split(' ');
+  const head = definitionHead(tokens);
   if (head === undefined) return null;
   const options = optionsIn(tokens.slice(head.length));
   const engines = options.filter(({ name }) => name === 'ENGINE').map(({ value }) => value);
-  const disabled = engines.filter((value) => DISABLED.test(unquoted(refused, value)));
+  const disabled = engines.filter((value) => HAS_SUBSTITUTE.test(unquoted(refused, value)));
   const takesDefault = engines.length === 0 && head[0] === 'CREATE';
   // An error about an option of InnoDB comes with warnings, which a query of ours would replace.
   if (disabled.length === 0 && !(takesDefault && [DISABLED_ENGINE, 1786].includes(refused.errno))) return null;
   const [[mode, usual, temporary] = []] = await refused.ask(SETTINGS);
   const engine = takesDefault ? (head[1] === 'TEMPORARY' ? temporary : usual) : unquoted(refused, disabled[0]);
-  if (mode == null || mode.includes('NO_ENGINE_SUBSTITUTION') || !DISABLED.test(engine ?? '')) return null;
+  if (mode == null || mode.includes('NO_ENGINE_SUBSTITUTION') || !HAS_SUBSTITUTE.test(engine ?? '')) return null;
   const edits: Edit[] = disabled.map((value) => ({ ...value, text: ' InnoDB ' }));
   for (const { name, value } of options) {
     if (name === 'ROW_FORMAT' && value.key === 'FIXED') edits.push({ ...value, text: 'DEFAULT' });
@@ -44,19 +42,4 @@ export async function withInnodb(refused: Refused): Promise<Verdict> {
   }
   const message = `Storage engine ${engine} is disabled (Table creation is disallowed). Using storage engine InnoDB.`;
   return { sql: edited(sql, edits), warning: { errno: DISABLED_ENGINE, message } };
-}
-
-/** Finds the options of the table and of its partitions. A column or an expression may have the same words. */
-function optionsIn(tokens: readonly Token[]): readonly Option[] {
-  const options: Option[] = [];
-  let [depth, isPartitioned] = [0, false];
-  for (const [i, { key }] of tokens.entries()) {
-    if (key === 'SELECT' || key === 'TABLE') break;
-    depth += Number(key === '(') - Number(key === ')');
-    isPartitioned ||= depth === 0 && key === 'PARTITION';
-    const isOption = (depth === 0 || isPartitioned) && !['CHANGE', 'COLUMN'].includes(tokens[i - 1]?.key ?? '');
-    const value = tokens[tokens[i + 1]?.key === '=' ? i + 2 : i + 1];
-    if (isOption && value !== undefined && value.kind !== 'sign') options.push({ name: key, value });
-  }
-  return options;
 }

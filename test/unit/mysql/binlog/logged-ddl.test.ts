@@ -5,8 +5,11 @@ import { Prng } from '../../../../base/prng.ts';
 import { RecentDdl } from '../../../../binlogsvr/recent-ddl.ts';
 import type { Applied } from '../../../../binlogsvr/state/state-types.ts';
 import { asComposed } from '../../../../mysql/binlog/applier/composed-statement.ts';
+import { withSessionDefaults } from '../../../../mysql/binlog/applier/session-defaults.ts';
 import { EVENT_TYPE, sealEvent } from '../../../../mysql/binlog/binlog-event.ts';
-import { tablesDefinedIn } from '../../../../mysql/binlog/defined-tables.ts';
+import { sqlIn } from '../../../../mysql/binlog/ddl-event.ts';
+import { definitionIn } from '../../../../mysql/binlog/defined-tables.ts';
+import { readQueryWithStatus } from '../../../../mysql/binlog/query-status.ts';
 
 const [LATIN1, UTF8MB4, NO_BACKSLASH_ESCAPES] = [8, 45, 0x10_0000];
 
@@ -17,6 +20,8 @@ function logged(sql: string | Buffer, collation = UTF8MB4, sqlMode = 0): Buffer 
   const fixed = Object.assign(Buffer.alloc(32), { 4: EVENT_TYPE.QUERY, 27: 1, 30: status.length });
   return sealEvent(Buffer.concat([fixed, status, Buffer.from('s\0'), Buffer.from(sql), Buffer.alloc(4)]));
 }
+
+const tablesDefinedIn = (events: Buffer) => definitionIn(events)?.tables ?? [];
 
 const DEFINING = [
   ['/* job */ create table if not exists `a``b`.ü (id INT)', 'a`b.ü'],
@@ -99,4 +104,29 @@ test('no damaged event makes either reader throw, or change its input', () => {
     tablesDefinedIn(event.subarray(0, random.below(2 * event.length)));
     expect(event.equals(before)).toBe(true);
   }
+});
+
+describe('the session settings that MySQL has left out', () => {
+  const explicitDefaultsIn = (event: Buffer): number | undefined => {
+    const { explicitDefaultsAt } = readQueryWithStatus(event.subarray(0, -4));
+    return explicitDefaultsAt === undefined ? undefined : event[32 + explicitDefaultsAt];
+  };
+  const given = (event: Buffer, isOn: boolean) => withSessionDefaults(event, () => isOn);
+
+  test.each([
+    '/* job */ alter table t force',
+    'DROP INDEX i ON t',
+    'CREATE UNIQUE INDEX i ON t (c)',
+    'OPTIMIZE TABLE t',
+  ])("%s gets the server's value, unless it has one", (sql) => {
+    expect([true, false].map((isOn) => explicitDefaultsIn(given(logged(sql), isOn)))).toEqual([1, 0]);
+    expect(explicitDefaultsIn(given(given(logged(sql), false), true))).toBe(0);
+    expect(sqlIn(given(logged(sql), true))).toBe(sql);
+  });
+
+  test('a composed table gets ON, and other statements stay as they are', () => {
+    expect(explicitDefaultsIn(given(logged(COMPOSED[0]!), false))).toBe(1);
+    for (const event of [logged('DROP TABLE t'), logged('CREATE VIEW v AS SELECT 1')])
+      expect(given(event, true)).toBe(event);
+  });
 });
