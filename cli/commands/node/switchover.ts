@@ -8,6 +8,7 @@ import { requestSwitchover, type SwitchoverResult } from '../../../node/status/r
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
+import { LostHistograms } from '../../lost-histograms.ts';
 import { isVerbose, print, printJson, say, worded } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
 import { warmSuccessor } from '../../warm/warm-successor.ts';
@@ -30,10 +31,11 @@ const EXIT_UNKNOWN = 3;
 export async function switchover(to: number, flags: SwitchoverOptions): Promise<void> {
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
+  const histograms = new LostHistograms(source, collector);
   let successor = to;
   const prepare = async (): Promise<void> => {
     if (flags.warm) successor = await warmSuccessor(source, collector, to);
-    await confirmLongStatements(source, flags);
+    await Promise.all([confirmLongStatements(source, flags), histograms.learnFrom('master')]);
   };
   const result =
     (await earlyRefusal(collector, prepare)) ??
@@ -44,6 +46,7 @@ export async function switchover(to: number, flags: SwitchoverOptions): Promise<
   if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
   else await print(worded(describe(result)));
+  if (result.result === 'done') await histograms.tell(result.to);
   process.exit(result.result === 'done' ? 0 : result.result === 'refused' ? 1 : EXIT_UNKNOWN);
 }
 
@@ -113,6 +116,8 @@ export async function makeWay(
     say(`Node ${node} is the last one with MySQL ${series}. Another node takes over as it stops.`);
     return await untilReplicaIsClose(collector);
   }
+  const histograms = new LostHistograms(source, collector);
+  await histograms.learnFrom('master');
   const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say, {
     force: flags.force,
   });
@@ -124,6 +129,7 @@ export async function makeWay(
   }
   say(`Node ${to} is the master now.`);
   if (warning !== undefined) say(`warning: ${warning}`);
+  await histograms.tell(to);
 }
 
 /** As before a switchover, writes go on while the next master catches up. */

@@ -35,7 +35,8 @@ out, because all replicas may have gone wrong in the same way. An interrupted ru
 A table that only some nodes can read counts like a difference. A node that knows of its damage does not read it again.
 With --table, only tables are compared.
 Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node, a table or a kind of
-stored object could not be compared in full, as during an upgrade of MySQL. FULLTEXT searches only give warnings.
+stored object could not be compared in full, as during an upgrade of MySQL. Searches in indexes, and histograms that the master
+lacks, only give warnings.
 
 --source compares the rows and definitions of a standby's master with the source, while both keep running. It does not compare
 stored code or accounts, takes no node out of service, and does not resume. phxsql promote says when it last passed.

@@ -1,4 +1,5 @@
 /** Runs `phxsql verify` and prints its result. */
+
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -18,6 +19,7 @@ import {
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
+import { LostHistograms } from '../../lost-histograms.ts';
 import { RemoteMembers } from '../../member/access.ts';
 import { maintained } from '../../member/goals.ts';
 import { reach } from '../../member/reach.ts';
@@ -94,9 +96,12 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   const result = await verification.run();
   file.remove();
   const tookMs = Math.round(systemClock.now() - began);
+  const lost = new LostHistograms(source, collector);
+  await lost.learnFrom('all');
+  const histograms = await lost.tell();
   const heldMsMax = Math.round(result.heldMsMax);
   const [leftOut, skipped] = [Object.fromEntries(result.leftOut), Object.fromEntries(result.skipped)];
-  if (flags.json) await printJson({ ...result, leftOut, skipped, heldMsMax, tookMs });
+  if (flags.json) await printJson({ ...result, leftOut, skipped, heldMsMax, tookMs, histograms });
   else await print(resultText(result, tookMs));
   process.exit(result.differences.length + result.unreadable.length > 0 ? 1 : isComplete(result) ? 0 : EXIT_INCOMPLETE);
 }
@@ -110,7 +115,7 @@ export function resultText(result: VerifyResult, tookMs: number): string {
     lines.push(`node ${node} was left out of some or all of the comparison: it ${why}`);
   for (const [name, why] of skipped) lines.push(`${name} could not be compared: ${why}`);
   for (const [name, why] of Object.entries(result.unsearched))
-    lines.push(`warning: the FULLTEXT indexes of ${name} could not be compared: ${why}`);
+    lines.push(`warning: the indexes of ${name} could not be compared: ${why}`);
   lines.push(...result.warnings.map(warningText));
   lines.push(...differences.map(differenceText));
   lines.push(...remedies(differences));

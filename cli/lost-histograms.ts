@@ -1,0 +1,42 @@
+// Tells the operator which histograms the master lacks.
+
+import { systemClock } from '../base/system/system-clock.ts';
+import { oneLine } from '../base/text/one-line.ts';
+import { type Histograms, histogramLines, histogramsToRebuild, readHistograms } from '../node/check/histograms.ts';
+import type { StatusCollector, StatusSource } from '../node/status/status-collector.ts';
+import { say } from './output.ts';
+
+const ASK_MS = 1_000;
+
+export class LostHistograms {
+  readonly #source: StatusSource;
+  readonly #collector: StatusCollector;
+  #known: Histograms = [];
+
+  constructor(source: StatusSource, collector: StatusCollector) {
+    this.#source = source;
+    this.#collector = collector;
+  }
+
+  /** A former master is offline for a few seconds after a switchover, so it has to be asked before. */
+  async learnFrom(whom: 'master' | 'all'): Promise<void> {
+    this.#known = (await this.#read(whom)) ?? [];
+  }
+
+  /** Returns the statements that build what the master lacks now. */
+  async tell(master?: number): Promise<readonly string[]> {
+    const own = this.#known.length === 0 ? null : await this.#read(master ?? 'master');
+    const statements = own === null ? [] : histogramsToRebuild(own, this.#known);
+    for (const line of histogramLines(statements.map(oneLine))) say(line);
+    return statements;
+  }
+
+  async #read(whom: 'master' | 'all' | number): Promise<Histograms | null> {
+    const { nodes, replies } = await this.#collector.ask(ASK_MS);
+    const views = [...replies.values()].flatMap((reply) => ('status' in reply ? reply.status.view : []));
+    const wanted = whom === 'master' ? views.sort((a, b) => b.epoch - a.epoch)[0]?.master : whom;
+    const asked = nodes.filter(({ id }) => wanted === 'all' || id === wanted);
+    const answers = await Promise.all(asked.map((node) => readHistograms(node, this.#source.security, systemClock)));
+    return answers.every((rows) => rows === null) ? null : answers.flatMap((rows) => rows ?? []);
+  }
+}
