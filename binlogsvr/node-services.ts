@@ -298,7 +298,11 @@ export class NodeServices {
     const { self, history, removal } = this.replicatedLog;
     if (request.storeId !== self.storeId)
       throw new PhxError('MEMBER_REFUSED', `node ${self.node} has another store now`);
-    if (request.data || request.store) return this.#givingUp.begin(request, dropStore);
+    if (request.data || request.store) {
+      this.#givingUp.begin(request, dropStore);
+      history.isGivenUp = this.#givingUp.dropsStore;
+      return;
+    }
     removal.forgetReport();
     await history.forgetOthers();
   }

@@ -27,6 +27,10 @@ export class GivingUp {
     return this.#order === null ? '' : this.#order.data ? 'data' : 'store';
   }
 
+  get dropsStore(): boolean {
+    return Boolean(this.#order?.dropStore);
+  }
+
   /** `dropStore` marks the store to be set aside, and restarts the node. */
   begin({ data, store }: SetAsideRequest, dropStore: () => void): void {
     if (this.#order !== null) return;

@@ -70,6 +70,8 @@ export class HistoryGuard {
   #lookAt: number;
   /** True from the first meeting with another history until the leader has added a mark. */
   wantsMark = false;
+  /** An operator has chosen another history, and this store is about to be set aside. */
+  isGivenUp = false;
 
   constructor(options: HistoryOptions, { others, copy }: LoadedHistory, port: HistoryPort) {
     this.#options = options;
@@ -110,6 +112,8 @@ export class HistoryGuard {
   /** Returns the reason to refuse this peer, or null. */
   objection(hello: PeerHello): string | null {
     const { node } = hello;
+    // A peer that has set its own store aside a little sooner would fetch this history again, and later pass it back.
+    if (this.isGivenUp) return `node ${this.#port.self.node} is setting its history aside`;
     const twin = ruleHolds('copy-stands-still') ? this.twins.objection(hello, this.#options.clock.now()) : null;
     if (twin !== null) return twin;
     if (this.#meets(hello)) return `node ${node} has another history than node ${this.#port.self.node}`;

@@ -97,7 +97,8 @@ async function carryOut(
       throw new PhxError('UNAVAILABLE', `Node ${node} no longer answers.`, { hint: 'Repeat this command.' });
     return client;
   };
-  for (const [node, order] of orders) await clientOf(node).setAside(order, ASK_MS);
+  // Each node must have its order before another one returns with an empty store.
+  await Promise.all([...orders].map(async ([node, order]) => clientOf(node).setAside(order, ASK_MS)));
   const hasObeyed = ({ views }: Seen, node: number): boolean => {
     const [view, kept] = [node, keep].map((id) => views.find((each) => each.node === id));
     if (!view?.history || !kept) return false;

@@ -58,6 +58,14 @@ test('a node remembers another history across a restart, until an operator has c
   expect(world.at(2).history.view().others).toEqual([]);
 });
 
+test('a node that is setting its store aside admits no peer, so that none fetches that history from it', async () => {
+  const world = await mastered();
+  expect(world.at(1).admit(world.at(2).hello())).toBeNull();
+  world.at(1).history.isGivenUp = true;
+  expect(world.at(1).admit(world.at(2).hello())).toMatch(/is setting its history aside/);
+  expect(world.at(1).refusalOf(world.at(2).hello())).toEqual({ seen: null, removed: false, twin: false });
+});
+
 test('data of another history is named, while its store goes on voting', async () => {
   const world = await mastered();
   world.at(2).history.noted(noteToText({ ...OTHER, transactions: 1, lastCommitAt: 0 }));
