@@ -36,6 +36,15 @@ const UNLOGGED: readonly string[] = [
   'time_zone',
 ];
 
+/** These are limits and choices of storage, which an operator may have to change while a node is down. */
+const HARMLESS = /^(innodb_(default_row_format|file_per_table)|max_allowed_packet|regexp_.*|restrict_fk_.*)$/;
+
+/** Whether a replica gets other values or definitions if it applies a transaction with another value of this option. */
+export function changesValues(option: string): boolean {
+  const name = normaliseSettingName(option).replace(/^default_time_zone$/, 'time_zone');
+  return UNLOGGED.includes(name) && !HARMLESS.test(name);
+}
+
 /** These are logged with each statement, are the same in every cluster, or matter only to a client's session. */
 const OTHERS: readonly string[] = [
   'authentication_policy',

@@ -14,12 +14,14 @@ import {
 } from '../../../base/cluster-settings.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { nodeList } from '../../../base/text/wording.ts';
 import { type NodeAddress, rpcAddress } from '../../../base/topology.ts';
 import { checkUserSettings } from '../../../mysqld/settings/my-cnf.ts';
+import { changesValues } from '../../../mysqld/settings/statement-settings.ts';
 import { isMysqldSetting, mysqldOptionsOf, withOwnSettings } from '../../../node/config/cluster-wide.ts';
 import { nodeConfigOf, readNodeConfig } from '../../../node/config/config.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
-import { mergeOptions, plainName, variableName } from '../../../node/config/mysqld/option-names.ts';
+import { byVariable, mergeOptions, plainName, variableName } from '../../../node/config/mysqld/option-names.ts';
 import { withoutUnsafe } from '../../../node/config/mysqld/unsafe-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { mysqlOfNode } from '../../../node/install/config-check.ts';
@@ -35,11 +37,12 @@ import { type ConfigOptions, filesOf } from './config.ts';
 import { parseAssignments, storedName } from './setting-names.ts';
 import { sharingFaults } from './shared-target.ts';
 
-export type SetOptions = ConfigOptions & Readonly<{ timeout: number }>;
+export type SetOptions = ConfigOptions & Readonly<{ timeout: number; force?: true }>;
 
 const ASK_MS = 3_000;
 const CALL_MS = 10_000;
 const POLL_MS = 200;
+const LAG_MS_MAX = 1_000;
 /** An election takes less time than this, so a majority that is missing for this long is not about to come back. */
 const NO_MAJORITY_MS = 5_000;
 
@@ -223,11 +226,32 @@ async function validate(
   requireNoFaults({ faults, warnings: warnings.filter(isAboutChange) }, say);
 }
 
+/** The binlog does not record these settings, so every replica must get them at about the master's position. */
+function requireAllCurrent({ members, settings }: Cluster, after: ClusterSettings): void {
+  const [old, wanted] = [byVariable(mysqldOptionsOf(settings.values)), byVariable(mysqldOptionsOf(after.values))];
+  const changed = [...new Set([...old.keys(), ...wanted.keys()])].filter(
+    (name) => changesValues(name) && old.get(name) !== wanted.get(name),
+  );
+  const listed = members.flatMap(({ status }) => status?.members ?? []);
+  const views = members.flatMap(({ status }) => status?.view ?? []);
+  const behind = members
+    .filter(({ address }) => !listed.some(({ node, kind }) => node === address.id && kind === 'witness'))
+    .filter((member) => outcomeOf(member, 0, views).state === 'down' || (member.status?.view.lagMs ?? 0) > LAG_MS_MAX)
+    .map(({ address }) => address.id);
+  if (changed.length === 0 || behind.length === 0) return;
+  const why = `${nodeList(behind)} ${behind.length === 1 ? 'is' : 'are'} down or behind, and would apply some transactions with the wrong ${changed.join(' and ')}`;
+  throw new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}.`, {
+    hint: 'Wait until `phxsql status` shows all nodes in service. Or give --force, and run `phxsql verify` when they are back.',
+  });
+}
+
 async function change(names: readonly string[], set: readonly ClusterSetting[], flags: SetOptions): Promise<void> {
   const client = new SettingsClient(flags, flags.timeout);
-  const { settings: before } = await client.poll();
+  const cluster = await client.poll();
+  const { settings: before } = cluster;
   const changeOf = replacing(names, set);
   if (set.length > 0) await validate(flags, afterChange(before, changeOf(before)), set);
+  if (!flags.force) requireAllCurrent(cluster, afterChange(before, changeOf(before)));
   for (const name of set.length > 0 ? [] : names) {
     if (!before.values.some((each) => plainName(each.name) === name)) say(`${name} is not set for the whole cluster.`);
   }

@@ -63,6 +63,7 @@ Examples:
     .action(async (flags: ApplyOptions) => (await load()).applyConfig(flags));
   const changing = (command: Command): Command =>
     where(command)
+      .option('--force', 'change a setting that the binlog does not record although a node is down or lags')
       .option('--timeout <seconds>', 'how long to wait for the nodes', integer, 30)
       .option('--json', 'as JSON');
   changing(config.command('set').description('change settings on all nodes, without a restart where MySQL allows that'))
