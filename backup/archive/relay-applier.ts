@@ -50,7 +50,6 @@ export const APPLIER_OPTIONS: readonly string[] = [
 ];
 
 const POLL_SECONDS = 0.2;
-const ER_READ_ONLY_VARIABLE = 1238;
 
 const ERRORS_SQL = `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, 0 AS place
     FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER NOT IN (0, 1756, 3030)
@@ -79,7 +78,7 @@ export class RelayApplier {
     if (!added.isEmpty) await this.#server.query(`SET GLOBAL gtid_purged = ${sqlText(`+${added}`)}`);
   }
 
-  /** Gives the next file's applier these settings. Returns those that MySQL takes only at its start. */
+  /** Gives the next file's applier these settings. Returns those that MySQL refuses, as it does the token sizes. */
   async useSettings(values: UnloggedSettings): Promise<readonly string[]> {
     const running = unloggedSettingsIn(await this.#server.query(UNLOGGED_SETTINGS_SQL));
     const refused: string[] = [];
@@ -87,7 +86,7 @@ export class RelayApplier {
       if ((running[name] ?? value) === value) continue;
       const literal = value === '' ? 'NULL' : /^\d+$/.test(value) ? value : sqlText(value);
       await this.#server.query(`SET GLOBAL ${name} = ${literal}`).catch((error: unknown) => {
-        if (sqlErrno(error) !== ER_READ_ONLY_VARIABLE) throw error;
+        if (sqlErrno(error) === null) throw error;
         refused.push(name);
       });
     }
