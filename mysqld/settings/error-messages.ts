@@ -25,8 +25,8 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
   ],
   [
     'Storage engine %s is disabled (Table creation is disallowed).',
-    'Only InnoDB survives a failover. The statement-aware port (54323 by default) substitutes it, unless the global ' +
-      'sql_mode has NO_ENGINE_SUBSTITUTION. See "MyISAM and MEMORY tables" in MYSQL.md.',
+    'Only InnoDB survives a failover. The statement-aware port (54323 by default) substitutes it for MyISAM and MEMORY, ' +
+      'unless the global sql_mode has NO_ENGINE_SUBSTITUTION. It does not act like any other engine. See "MyISAM and MEMORY tables" in MYSQL.md.',
   ],
   [
     'Statement violates GTID consistency: CREATE TABLE ... SELECT.',
