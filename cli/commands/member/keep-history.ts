@@ -30,10 +30,10 @@ export async function keepHistory(keep: number, flags: KeepOptions): Promise<voi
     const { status, replies } = await collector.poll(ASK_MS);
     return { status, views: [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : [])) };
   };
-  const until = async (what: string, holds: (seen: Seen) => boolean): Promise<Seen> => {
+  const until = async (what: string, holds: (seen: Seen) => boolean | Promise<boolean>): Promise<Seen> => {
     for (; systemClock.now() < deadline; await delay(systemClock, POLL_MS)) {
       const seen = await look();
-      if (holds(seen)) return seen;
+      if (await holds(seen)) return seen;
     }
     throw new PhxError('TIMEOUT', `${what} within ${flags.timeout} s.`, {
       hint: 'The nodes go on. Look at `phxsql status`, and repeat this command if it still names several histories.',
@@ -88,7 +88,7 @@ async function carryOut(
   source: StatusSource,
   { orders, survivors, lost }: HistoryChoice,
   keep: number,
-  until: (what: string, holds: (seen: Seen) => boolean) => Promise<Seen>,
+  until: (what: string, holds: (seen: Seen) => boolean | Promise<boolean>) => Promise<Seen>,
 ): Promise<void> {
   await using clients = await NodeClients.open(source, systemClock, ASK_MS);
   const clientOf = (node: number): NonNullable<ReturnType<typeof clients.get>> => {
@@ -109,8 +109,18 @@ async function carryOut(
     orders.keys().every((node) => hasObeyed(seen, node)),
   );
   if (orders.size > 0) say(`The other history is in the folders *.set-aside-* on ${nodeList([...orders.keys()])}.`);
-  for (const { node, history } of after.views)
-    await clientOf(node).setAside({ storeId: history?.storeId ?? '', data: false, store: false }, ASK_MS);
+  for (const { node, history } of after.views) {
+    const request = { storeId: history?.storeId ?? '', data: false, store: false };
+    // A node restarts when it has set its store aside, and the connection to it needs a moment to return.
+    await until(`Node ${node} has not answered`, () =>
+      clientOf(node)
+        .setAside(request, ASK_MS)
+        .then(
+          () => true,
+          (error: unknown) => (error instanceof PhxError && error.retryable ? false : Promise.reject(error)),
+        ),
+    );
+  }
   const { configVersion = 0 } = after.views.find(({ node }) => node === keep) ?? {};
   for (const node of lost.length === 0 ? [] : survivors) {
     const refusal = await clientOf(node).forceQuorum(lost, configVersion, ASK_MS);
