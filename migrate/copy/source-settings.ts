@@ -21,6 +21,12 @@ const USUAL: Readonly<Record<string, string>> = {
   ngram_token_size: '2',
 };
 
+/** These also change what applications see, and a zone's name needs tables that a new node lacks, so they are not copied. */
+const NOT_COPIED: Readonly<Record<string, string>> = {
+  default_time_zone: 'SYSTEM',
+  explicit_defaults_for_timestamp: 'ON',
+};
+
 type Variables = Readonly<Record<string, string>>;
 
 /** Returns those that do not have their default among the source's global `variables`. */
@@ -36,7 +42,9 @@ const comparable = (value: unknown): string =>
 /** Returns the source's values of those that differ on a node with this [mysqld] section, as `name = "value"`. */
 export function differingSettings(variables: Variables, settings: UserSettings): readonly string[] {
   const given = new Map(Object.entries(settings).map(([name, value]) => [normaliseSettingName(name), value]));
+  const defaults = { ...USUAL, ...NOT_COPIED };
   return Object.entries(variables)
-    .filter(([name, value]) => name in USUAL && comparable(given.get(name) ?? USUAL[name]) !== comparable(value))
+    .map(([name, value]) => [name === 'time_zone' ? 'default_time_zone' : name, value] as const)
+    .filter(([name, value]) => name in defaults && comparable(given.get(name) ?? defaults[name]) !== comparable(value))
     .map(([name, value]) => `${name} = "${value}"`);
 }

@@ -8,8 +8,9 @@ import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import { shellWord } from '../../../base/text/wording.ts';
-import { differingSettings } from '../../../migrate/copy/source-settings.ts';
+import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
+import { normaliseSettingName } from '../../../mysqld/settings/mysql-settings.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import { FIXED_NAMES, type FixedSettings, fixedSettingsOf } from '../../../node/config/mysqld/fixed-settings.ts';
@@ -47,7 +48,7 @@ export type GivenData<T> = Readonly<{
   name: string;
   /** The settings that MySQL fixed when it created the data. For one that is missing, the new node's value is tried. */
   fixedSettings: UserSettings;
-  /** Further [mysqld] settings that the data was written with. A configuration without them is only warned of. */
+  /** Further settings that the data was written with. The user's own choice of others is only warned of. */
   inheritedSettings?: Readonly<Record<string, string>>;
   /** Throws if this mysqld cannot open the data. */
   requireMysql: (install: MysqlInstall) => unknown;
@@ -63,6 +64,12 @@ type Destination = Readonly<{
 
 export function destinationOf(flags: DestinationFlags, action: Action): Promise<Destination> {
   return flags.config === undefined ? inDirectory(flags, action) : asConfigured(flags.config, action);
+}
+
+function warnOfDiffering({ inheritedSettings = {} }: GivenData<unknown>, settings: UserSettings): void {
+  const differing = differingSettings(inheritedSettings, settings).join(', ');
+  if (differing === '') return;
+  say(`warning: generated columns, FULLTEXT searches or DDL may work differently, unless [mysqld] has ${differing}.`);
 }
 
 /** A cluster on this machine. */
@@ -85,7 +92,10 @@ async function inDirectory(flags: DestinationFlags, action: Action): Promise<Des
   const fill: Destination['fill'] = async (data) => {
     const install = await findMysqld({ env: process.env, progress: say });
     await data.requireMysql(install);
-    const needed = { ...data.inheritedSettings, ...settingsNeeded(data.fixedSettings, given?.mysqld ?? {}) };
+    const chosen = Object.keys(given?.mysqld ?? {}).map(normaliseSettingName);
+    const inherited = unusualSettings(data.inheritedSettings ?? {}).filter(([name]) => !chosen.includes(name));
+    const needed = { ...Object.fromEntries(inherited), ...settingsNeeded(data.fixedSettings, given?.mysqld ?? {}) };
+    warnOfDiffering(data, { ...given?.mysqld, ...needed });
     if (given !== null) requireNoFaults(await validateWithMysqld(install, given.mysqld), say);
     return removingAfterFailure(wanted, async () => {
       const dir = absoluteDir(wanted);
@@ -134,12 +144,7 @@ async function asConfigured(file: string, action: Action): Promise<Destination> 
         hint: `Set ${needed.map(([name, value]) => `${name} = "${value}"`).join(' and ')} for every node.`,
       });
     }
-    const differing = differingSettings(data.inheritedSettings ?? {}, config.mysqld).join(', ');
-    if (differing !== '') {
-      say(
-        `warning: generated columns, FULLTEXT searches or DDL may work differently, unless [mysqld] has ${differing}.`,
-      );
-    }
+    warnOfDiffering(data, config.mysqld);
     const install =
       config.mysqlInstallFile === null
         ? await findMysqld({ env: process.env, progress: say })

@@ -6,7 +6,6 @@ import { requireMysqlFor } from '../../../backup/restore/needed-mysql.ts';
 import { planRestore, restoredSettings } from '../../../backup/restore/plan.ts';
 import { restoreNode } from '../../../backup/restore/restore.ts';
 import { countOf } from '../../../base/text/wording.ts';
-import { unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import { RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
 import { report, say } from '../../output.ts';
 import { whereFlag } from '../../status-source.ts';
@@ -30,7 +29,7 @@ export async function restore(flags: RestoreFlags): Promise<void> {
     const replayed = await destination.fill({
       name: `Backup ${id}`,
       fixedSettings: settings,
-      inheritedSettings: Object.fromEntries(unusualSettings(valuesIn(restoredSettings(plan)))),
+      inheritedSettings: valuesIn(restoredSettings(plan)),
       requireMysql: (install) => requireMysqlFor(plan.replay, install),
       provide: (node) => restoreNode(plan, node, watched),
     });
