@@ -1,12 +1,16 @@
 /**
  * A differential test. It runs random schemas and concurrent transactions on a cluster, and compares the master with
- * its replicas and with a restore, through every index. A failing scenario is shrunk and printed.
+ * its replicas, with a restore and with a clone, through every index. The wide scenarios draw their settings, engines and
+ * expressions from the server's own lists. A failing scenario is shrunk and printed.
  *
  * PHXSQL_SCHEMAS sets the number of schemas, and PHXSQL_SCHEMA_SEED the first seed.
  */
+
+import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { TestCluster } from '../../support/cluster.ts';
+import { WIDE } from '../../support/differential/contents.ts';
 import {
   beginRestore,
   differenceOfReplicas,
@@ -23,6 +27,9 @@ import {
   scenarioText,
   shrink,
 } from '../../support/differential/scenario.ts';
+import { KNOWN_DIFFERENCES } from '../../support/differential/wide/known-differences.ts';
+import { readServerLists, type ServerLists } from '../../support/differential/wide/server-lists.ts';
+import { allClauses, wideScenarioOf } from '../../support/differential/wide/wide-scenario.ts';
 import { count } from '../../support/tier.ts';
 
 const FIRST_SEED = Number(process.env['PHXSQL_SCHEMA_SEED'] ?? 1);
@@ -33,10 +40,13 @@ const SHRINK_MS_MAX = 600_000;
 const TEST_MS_MAX = 3_600_000;
 
 let cluster: TestCluster;
+let lists: ServerLists;
 beforeAll(async () => {
   cluster = await TestCluster.start({ longLease: true });
   // MySQL can leave rows out of the master's own FULLTEXT index, and the background check reports that.
   cluster.expectDifferences(/./, 'fulltext');
+  const { mysql } = await cluster.master();
+  lists = await readServerLists(() => cluster.connect(mysql));
 });
 afterAll(() => cluster?.destroy());
 
@@ -51,8 +61,8 @@ async function savedCommits(): Promise<number> {
 /** Returns the scenario in the order in which it ran, and what went wrong on the replicas, if anything did. */
 async function run(schema: string, scenario: Scenario) {
   const rescuesBefore = await rescuesOf(cluster);
-  const { id } = await cluster.master();
-  const connect = () => cluster.admin(id);
+  const { id, mysql } = await cluster.master();
+  const connect = () => (scenario.isWide ? cluster.connect(mysql) : cluster.admin(id));
   await runSetup(connect, schema, scenario);
   const done = { transactions: [] as Scenario['transactions'], rows: 0, batched: 0 };
   const compare = async () => {
@@ -77,7 +87,7 @@ async function run(schema: string, scenario: Scenario) {
 let trials = 0;
 async function failsAgain(scenario: Scenario, inRestore: boolean): Promise<boolean> {
   trials += 1;
-  const schema = `trial${trials}`;
+  const schema = `${scenario.isWide ? WIDE : ''}trial${trials}`;
   if (!inRestore) return (await run(schema, scenario)).fault !== null;
   using restore = await beginRestore(cluster);
   await run(schema, scenario);
@@ -100,8 +110,21 @@ const groups = Array.from({ length: Math.ceil(SCHEMAS / GROUP) }, (_, i) => [
   FIRST_SEED + Math.min(SCHEMAS, (i + 1) * GROUP) - 1,
 ]) as [number, number][];
 
+test('the wide scenarios have every kind of ALTER, and leave out only what LIMITS.md lists', () => {
+  expect(lists.variables.size).toBeGreaterThan(90);
+  expect(lists.functions.length).toBeGreaterThan(200);
+  expect(lists.tableOptions.length).toBeGreaterThan(30);
+  expect(lists.kindsOfAlter.length).toBeGreaterThan(40);
+  const clauses = allClauses(lists).join();
+  expect(lists.kindsOfAlter.filter((words) => !clauses.includes(words))).toEqual([]);
+  const rows = readFileSync(new URL('../../../docs/LIMITS.md', import.meta.url), 'utf8')
+    .match(/^\|.*/gm)
+    ?.join('\n');
+  for (const { limit } of KNOWN_DIFFERENCES) expect(rows).toContain(limit);
+});
+
 test.each(groups)(
-  "the replicas and a restore have the master's data in the random schemas %d to %d",
+  "the replicas, a restore and a clone have the master's data in the random schemas %d to %d",
   async (first, last) => {
     using restore = await beginRestore(cluster);
     const scenarios = new Map<string, Scenario>();
@@ -112,12 +135,20 @@ test.each(groups)(
       scenarios.set(`seed${seed}`, ran);
       total.rows += rows;
       total.batched += batched;
+      const wide = await run(`${WIDE}${seed}`, wideScenarioOf(seed, lists));
+      if (wide.fault !== null) await fail(`${WIDE}${seed}`, wide.fault, wide.ran, false);
+      scenarios.set(`${WIDE}${seed}`, wide.ran);
+      expect(wide.rows).toBeGreaterThan(100);
     }
     const differences = await restore.use((restored) => differencesOfRestore(cluster, restored, [...scenarios.keys()]));
     for (const [schema, fault] of differences) await fail(schema, fault, scenarios.get(schema) as Scenario, true);
+    const [replica] = await cluster.replicas();
+    await cluster.cli(['node', 'restart', String(replica!.id), '--new-data']);
+    for (const schema of scenarios.keys())
+      expect(await differenceOfReplicas(cluster, schema), 'in the clone').toBeNull();
 
     // The comparison would prove nothing if MySQL had refused most statements, or if nothing had been batched.
-    expect(total.rows / scenarios.size).toBeGreaterThan(200);
+    expect(total.rows / (last - first + 1)).toBeGreaterThan(200);
     expect(total.batched).toBeGreaterThan(0);
     console.log(`${total.rows} rows were changed, and batches saved ${total.batched} commits.`);
     await cluster.sql(

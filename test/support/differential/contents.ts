@@ -11,6 +11,15 @@ export type Contents = Readonly<{
   indexFaults: string[];
 }>;
 
+/** The schemas of the wide scenarios begin with this. */
+export const WIDE = 'wide';
+
+/** A session's settings decide whether MySQL stores needless quotes, and whether it repeats a default. */
+export const withoutSpelling = (definition: string): string =>
+  definition
+    .replaceAll(/`| ROW_FORMAT=DYNAMIC| COLLATE (latin1_swedish_ci|utf8mb4_0900_ai_ci|\w+(?<!utf8mb4)_general_ci)/g, '')
+    .replaceAll(' CHARACTER SET utf8mb4', definition.includes('CHARSET=utf8mb4') ? '' : '$&');
+
 export async function contentsOf(query: Query, schema: string): Promise<Contents> {
   const contents: Contents = { tables: {}, indexFaults: [] };
   const read = async (sql: string) => (await query(sql)).map((row) => JSON.stringify(Object.values(row))).sort();
@@ -19,11 +28,18 @@ export async function contentsOf(query: Query, schema: string): Promise<Contents
     const table = `${schema}.${name}`;
     const [shown] = await query(`SHOW CREATE TABLE ${table}`);
     // An insert that is rolled back uses up AUTO_INCREMENT values on the master only.
-    contents.tables[`the definition of ${table}`] = String(shown?.['Create Table']).replace(/ AUTO_INCREMENT=\d+/, '');
-    contents.tables[`the rows of ${table}`] = (await read(`SELECT * FROM ${table} USE INDEX ()`)).join(' ');
+    const definition = String(shown?.['Create Table']).replace(/ AUTO_INCREMENT=\d+/, '');
+    contents.tables[`the definition of ${table}`] = schema.startsWith(WIDE) ? withoutSpelling(definition) : definition;
+    contents.tables[`the rows of ${table}`] = (
+      await read(`SELECT ${await storedColumns(query, schema, name)} FROM ${table} USE INDEX ()`)
+    ).join(' ');
     const indexes = await query(`SELECT INDEX_NAME AS name, INDEX_TYPE AS type, COLUMN_NAME AS col, EXPRESSION AS expr
-      FROM information_schema.STATISTICS ${inSchema} AND TABLE_NAME = '${name}' AND SEQ_IN_INDEX = 1`);
+      FROM information_schema.STATISTICS ${inSchema} AND TABLE_NAME = '${name}' AND SEQ_IN_INDEX = 1 AND IS_VISIBLE = 'YES'`);
     for (const index of indexes) {
+      if (/^x\d$/.test(String(index['name']))) {
+        contents.tables[`the entries of index ${index['name']} of ${table}`] = await lookUpAll(query, table, index);
+        continue;
+      }
       for (const [condition, inScan = condition] of conditionsOf(index)) {
         const found = await read(`SELECT * FROM ${table} FORCE INDEX (\`${index['name']}\`) WHERE ${condition}`);
         const scanned = await read(`SELECT * FROM ${table} USE INDEX () WHERE ${inScan}`);
@@ -36,6 +52,27 @@ export async function contentsOf(query: Query, schema: string): Promise<Contents
     }
   }
   return contents;
+}
+
+/** A virtual column is computed by the reader, with the settings of whichever session has opened the table. */
+async function storedColumns(query: Query, schema: string, table: unknown): Promise<string> {
+  const columns = await query(`SELECT COLUMN_NAME AS name FROM information_schema.COLUMNS
+    WHERE TABLE_SCHEMA = '${schema}' AND TABLE_NAME = '${table}' AND NOT (EXTRA LIKE 'VIRTUAL%' AND COLUMN_NAME RLIKE '^c[0-9]$')
+    ORDER BY ORDINAL_POSITION`);
+  return columns.map(({ name }) => `\`${name}\``).join(', ');
+}
+
+/** Reads an index of the wide scenarios in its order, and looks up each row's value in it. */
+async function lookUpAll(query: Query, table: string, { name, col, expr }: Record<string, unknown>): Promise<string> {
+  const part = col ?? String(expr).replaceAll(/\\(.)/g, '$1');
+  const ask = (sql: string): ReturnType<Query> => query(sql).catch(({ errno }) => [{ errno }]);
+  const through = `SELECT id FROM ${table} FORCE INDEX (${name})`;
+  const found = [await ask(`${through} ORDER BY ${part}, id`)];
+  for (const { value } of await ask(`SELECT DISTINCT QUOTE(${part}) AS value FROM ${table} USE INDEX () ORDER BY 1`)) {
+    const literal = String(value).replace(/^'(-?[\d.]+)'$/, '$1');
+    found.push(await ask(`${through} WHERE ${part} <=> ${literal} ORDER BY id + 0`));
+  }
+  return JSON.stringify(found);
 }
 
 /** Conditions that make MySQL use the index and together find all its entries. A second one does the same in a scan. */

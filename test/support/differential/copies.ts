@@ -67,8 +67,8 @@ export async function beginRestore(cluster: TestCluster) {
   await cluster.cli(['backup', 'create', '--to', target]);
   return {
     [Symbol.dispose]: () => work.remove(),
-    /** Restores to the present, and passes a connection to the restored data and what the command printed. */
-    async use<T>(use: (query: Query, output: string) => Promise<T>): Promise<T> {
+    /** Restores to the present, and passes a connection to the restored data, what the command printed, and its directory. */
+    async use<T>(use: (query: Query, output: string, dir: string) => Promise<T>): Promise<T> {
       await cluster.converged();
       await cluster.cli(['backup', 'archive', '--to', target]);
       using restored = mkdtempDisposableSync(join(work.path, 'restored-'));
@@ -77,7 +77,7 @@ export async function beginRestore(cluster: TestCluster) {
       const datadir = join(restored.path, 'node-1', 'mysql');
       const options = { install: testMysqlInstall(), datadir, args: ['--skip-log-bin'], clock: systemClock };
       await using server = await OfflineServer.start(options);
-      return await use((sql) => server.query(sql), output);
+      return await use((sql) => server.query(sql), output, restored.path);
     },
   };
 }

@@ -7,7 +7,13 @@ import { transaction } from './statements.ts';
 
 type Transaction = readonly string[];
 /** `sessions` take the transactions from one queue. With one session, a scenario always does the same. */
-export type Scenario = Readonly<{ setup: readonly string[]; transactions: readonly Transaction[]; sessions: number }>;
+export type Scenario = Readonly<{
+  setup: readonly string[];
+  transactions: readonly Transaction[];
+  sessions: number;
+  /** Each transaction is a session of its own, and any of its statements may fail (wide/wide-scenario.ts). */
+  isWide?: true;
+}>;
 
 /** A scenario consists of stretches of this many transactions. In a plain one, all of them can be batched. */
 export const STRETCH = 100;
@@ -59,7 +65,8 @@ export async function runSetup(connect: Connect, schema: string, { setup }: Scen
 }
 
 /** Returns the transactions in the order in which they ended, and the number of rows that they changed. */
-export async function runTransactions(connect: Connect, schema: string, { transactions, sessions }: Scenario) {
+export async function runTransactions(connect: Connect, schema: string, { transactions, sessions, isWide }: Scenario) {
+  if (isWide) return await runSessions(connect, schema, transactions);
   const queue = transactions.values();
   const ended: Transaction[] = [];
   let rows = 0;
@@ -84,6 +91,19 @@ export async function runTransactions(connect: Connect, schema: string, { transa
   return { ended, rows };
 }
 
+async function runSessions(connect: Connect, schema: string, sessions: readonly Transaction[]) {
+  let rows = 0;
+  for (const statements of sessions) {
+    const connection = await connect();
+    connection.on('error', () => {});
+    await connection.query(`USE ${schema}`);
+    // A setting such as completion_type may end the session.
+    for (const sql of statements) rows += await attempt(connection, sql).catch(() => 0);
+    connection.destroy();
+  }
+  return { ended: sessions, rows };
+}
+
 type Fails = (scenario: Scenario) => Promise<boolean>;
 
 /** Removes ever smaller runs of `items` for as long as the rest still fails. */
@@ -98,7 +118,7 @@ async function fewest<T>(items: readonly T[], fails: (kept: readonly T[]) => Pro
   return kept;
 }
 
-const IS_CHANGE = /^(INSERT|UPDATE|DELETE|REPLACE)/;
+const IS_CHANGE = /^(INSERT|UPDATE|DELETE|REPLACE|SET SESSION|CALL|ALTER|CREATE)/;
 
 /** Returns a small scenario that still fails. It has one session if the failure does not need several. */
 export async function shrink(failing: Scenario, fails: Fails): Promise<Scenario> {
