@@ -95,6 +95,8 @@ export const LONGEST: readonly string[] = [
   'test/e2e/failures/findings.test.ts',
   'test/e2e/cluster/upgrade.test.ts',
   'test/e2e/cluster/repaired-rows.test.ts',
+  'test/e2e/cluster/row-apply.test.ts',
+  'test/e2e/cluster/applier-settings.test.ts',
   'test/e2e/failures/mistakes.test.ts',
   'test/e2e/history/one-history.test.ts',
   'test/e2e/accounts/unlogged-writes.test.ts',
