@@ -23,20 +23,21 @@ export const withoutSpelling = (definition: string): string =>
 export async function contentsOf(query: Query, schema: string): Promise<Contents> {
   const contents: Contents = { tables: {}, indexFaults: [] };
   const read = async (sql: string) => (await query(sql)).map((row) => JSON.stringify(Object.values(row))).sort();
+  const isWide = schema.startsWith(WIDE);
   const inSchema = `WHERE TABLE_SCHEMA = '${schema}'`;
   for (const { name } of await query(`SELECT TABLE_NAME AS name FROM information_schema.TABLES ${inSchema}`)) {
     const table = `${schema}.${name}`;
     const [shown] = await query(`SHOW CREATE TABLE ${table}`);
     // An insert that is rolled back uses up AUTO_INCREMENT values on the master only.
     const definition = String(shown?.['Create Table']).replace(/ AUTO_INCREMENT=\d+/, '');
-    contents.tables[`the definition of ${table}`] = schema.startsWith(WIDE) ? withoutSpelling(definition) : definition;
-    contents.tables[`the rows of ${table}`] = (
-      await read(`SELECT ${await storedColumns(query, schema, name)} FROM ${table} USE INDEX ()`)
-    ).join(' ');
+    contents.tables[`the definition of ${table}`] = isWide ? withoutSpelling(definition) : definition;
+    const columns = isWide ? await storedColumns(query, schema, name) : '*';
+    contents.tables[`the rows of ${table}`] = (await read(`SELECT ${columns} FROM ${table} USE INDEX ()`)).join(' ');
     const indexes = await query(`SELECT INDEX_NAME AS name, INDEX_TYPE AS type, COLUMN_NAME AS col, EXPRESSION AS expr
-      FROM information_schema.STATISTICS ${inSchema} AND TABLE_NAME = '${name}' AND SEQ_IN_INDEX = 1 AND IS_VISIBLE = 'YES'`);
+      FROM information_schema.STATISTICS ${inSchema} AND TABLE_NAME = '${name}' AND SEQ_IN_INDEX = 1
+      ${isWide ? "AND IS_VISIBLE = 'YES'" : ''}`);
     for (const index of indexes) {
-      if (/^x\d$/.test(String(index['name']))) {
+      if (isWide && /^x\d$/.test(String(index['name']))) {
         contents.tables[`the entries of index ${index['name']} of ${table}`] = await lookUpAll(query, table, index);
         continue;
       }
