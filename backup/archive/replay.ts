@@ -179,7 +179,7 @@ class Replay {
     const refused = await this.#applier.useSettings(change.values);
     if (refused.length === 0) return;
     this.#options.say?.(
-      `warning: the cluster changed ${refused.join(' and ')} after the backup, and the replay cannot. Rebuild the restored tables that have a FULLTEXT index with ALTER TABLE … FORCE.`,
+      `warning: the cluster changed ${refused.join(' and ')} after the backup, but the restore has to keep the old value. Rebuild the restored tables that have a FULLTEXT index with ALTER TABLE … FORCE.`,
     );
   }
 

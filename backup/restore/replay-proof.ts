@@ -53,7 +53,7 @@ export async function proveReplay(
   }
 }
 
-/** A restore that fails tells its user so, and the later backup does not depend on it. */
+/** This is no reason for `verify` to fail, because the later backup can be restored without the earlier one. */
 function failureOf(id: string, error: unknown, signal?: AbortSignal): string {
   if (signal?.aborted || !(error instanceof PhxError)) throw error;
   return `Backup ${id} cannot be restored up to this one: ${reasonOf(error)}`;

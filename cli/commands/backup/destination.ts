@@ -48,7 +48,7 @@ export type GivenData<T> = Readonly<{
   name: string;
   /** The settings that MySQL fixed when it created the data. For one that is missing, the new node's value is tried. */
   fixedSettings: UserSettings;
-  /** Further settings that the data was written with. The user's own choice of others is only warned of. */
+  /** Further settings that the data was written with. If the user has chosen other values, they get a warning. */
   inheritedSettings?: Readonly<Record<string, string>>;
   /** Throws if this mysqld cannot open the data. */
   requireMysql: (install: MysqlInstall) => unknown;
