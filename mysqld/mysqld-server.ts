@@ -77,7 +77,7 @@ export interface RelayLogFiles {
 
 /** Records, for as long as the data exists, that something was written without going through the log. */
 export interface UnloggedNotes {
-  /** These three concern writes that have no GTID (tasks/unlogged.ts). */
+  /** These three concern writes that have no GTID (tasks/watches/unlogged.ts). */
   read(): Promise<UnloggedMark | null>;
   write(why: string): Promise<void>;
   remove(): Promise<void>;
@@ -214,7 +214,7 @@ export interface MysqldServer {
 
   readonly unlogged: UnloggedNotes;
 
-  /** The record that this version of MySQL has opened all objects of the data (tasks/object-check.ts). */
+  /** The record that this version of MySQL has opened all objects of the data (tasks/watches/object-check.ts). */
   checkedVersion: Readonly<{ isCurrent: () => Promise<boolean>; save: () => Promise<void> }>;
 
   /** Whether an operator has asked for this data to be replaced (`phxsql node restart --new-data`). */

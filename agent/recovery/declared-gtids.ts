@@ -3,7 +3,7 @@
  *
  * They stand for no transaction of this server, but they look errant, so the node could never serve again with its data.
  * A load that is retried would stop every node in turn. The rows of such a dump are unlogged writes, and the mark for
- * those already protects them (tasks/unlogged.ts). So a node with that mark drops the GTIDs and goes on.
+ * those already protects them (tasks/watches/unlogged.ts). So a node with that mark drops the GTIDs and goes on.
  */
 
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';

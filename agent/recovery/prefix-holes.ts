@@ -61,7 +61,7 @@ export function addToExecuted(holes: string, probe: Probe): string {
 
 /**
  * The log cannot always tell whether mysqld has executed what was purged. On an unsynced master, and while XA is in
- * use, the agent keeps a note of what mysqld has on disk (tasks/executed-note.ts). Returns the purged GTIDs that mysqld does
+ * use, the agent keeps a note of what mysqld has on disk (tasks/upkeep/executed-note.ts). Returns the purged GTIDs that mysqld does
  * not list, if that note covers all of them.
  */
 async function purgedAndNoted({ views, server }: AgentContext, executed: GtidSet): Promise<GtidSet> {

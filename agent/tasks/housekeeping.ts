@@ -1,24 +1,24 @@
-// Lists the agent's background work apart from the safety checks (safety-checks.ts).
+// Lists the agent's background work apart from the safety checks (guards/safety-checks.ts).
 
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import { isServing, type TaskContext } from '../shared/context.ts';
-import { AccountGuard } from './account-guard.ts';
-import { ActivityWatch } from './activity.ts';
-import { ApplierWatch } from './applier-watch.ts';
-import { ConnectionWatch } from './connections.ts';
-import { CertificateReload, PasswordRotation } from './credentials.ts';
-import { BinlogPurger, RoomWatch } from './disk-keeper.ts';
-import { EventKeeper } from './event-keeper.ts';
-import { ExecutedNote } from './executed-note.ts';
-import { HistoryNoteKeeper } from './history-note.ts';
-import { ObjectCheck } from './object-check.ts';
-import { PrivilegeGuard } from './privilege-guard.ts';
-import { MasterDdlWatch, StageConsumer } from './running-ddl.ts';
-import { SetupWarnings } from './setup-warnings.ts';
-import { TableSurvey } from './table-survey.ts';
+import { AccountGuard } from './guards/account-guard.ts';
+import { ApplierWatch } from './guards/applier-watch.ts';
+import { PrivilegeGuard } from './guards/privilege-guard.ts';
 import type { Duty } from './task.ts';
-import { UnloggedWatch } from './unlogged.ts';
+import { CertificateReload, PasswordRotation } from './upkeep/credentials.ts';
+import { BinlogPurger, RoomWatch } from './upkeep/disk-keeper.ts';
+import { EventKeeper } from './upkeep/event-keeper.ts';
+import { ExecutedNote } from './upkeep/executed-note.ts';
+import { HistoryNoteKeeper } from './upkeep/history-note.ts';
 import { type FollowingNow, WaitWatch } from './waits/wait-watch.ts';
+import { ActivityWatch } from './watches/activity.ts';
+import { ConnectionWatch } from './watches/connections.ts';
+import { ObjectCheck } from './watches/object-check.ts';
+import { MasterDdlWatch, StageConsumer } from './watches/running-ddl.ts';
+import { SetupWarnings } from './watches/setup-warnings.ts';
+import { TableSurvey } from './watches/table-survey.ts';
+import { UnloggedWatch } from './watches/unlogged.ts';
 
 type Findings = Required<Pick<AgentReport, 'room' | 'activity' | 'ddl' | 'dataBytes' | 'unreadable' | 'checksObjects'>>;
 

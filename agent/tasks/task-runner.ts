@@ -6,13 +6,13 @@ import { BatchedApply } from '../applier/batched-apply.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
 import type { TaskContext } from '../shared/context.ts';
 import { TaskCosts } from '../shared/task-costs.ts';
-import { DeletionWatch } from './deletion-watch.ts';
+import { SafetyChecks } from './guards/safety-checks.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { Pace } from './pace.ts';
-import { SafetyChecks } from './safety-checks.ts';
-import { StandbyUpkeep } from './standby-upkeep.ts';
 import type { Duty, Work } from './task.ts';
+import { StandbyUpkeep } from './upkeep/standby-upkeep.ts';
 import type { FollowingNow } from './waits/wait-watch.ts';
+import { DeletionWatch } from './watches/deletion-watch.ts';
 
 /**
  * The tasks take turns on one connection, which neither a probe nor a role change uses. A task that reads the whole

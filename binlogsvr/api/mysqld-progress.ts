@@ -11,7 +11,7 @@ import { ExecutedTracker } from './executed-tracker.ts';
 
 /** A longer list of missing GTIDs is cut, because people read it. */
 const MISSING_CHARS_MAX = 200;
-/** From this lag on, the agent looks for what holds up the applier (agent/tasks/applier-watch.ts). */
+/** From this lag on, the agent looks for what holds up the applier (agent/tasks/guards/applier-watch.ts). */
 const BEHIND_MS_MIN = 300;
 /** A distant node hears of a value some round trips before it has it, even if that is only a renewal of the lease. */
 const STALE_MS_MIN = 1000;

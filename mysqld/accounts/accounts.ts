@@ -190,7 +190,7 @@ export async function makeAccounts(
   for (const account of missing.includes(ADMIN_PORT) ? ADMIN_PORT_ACCOUNTS : []) {
     await query(`GRANT ${ADMIN_PORT_PRIVILEGE} ON *.* TO ${accountName(account)}`).catch(unlessRefused);
   }
-  // The grant tables may be damaged, which would make CREATE USER fail. tasks/account-guard.ts repairs them.
+  // The grant tables may be damaged, which would make CREATE USER fail. tasks/guards/account-guard.ts repairs them.
   if (marked && !missing.includes(FIRST_SETUP)) return;
   for (const account of REMOTE.filter(({ user }) => missing.includes(user))) {
     await oneByOne(query, accountStatements(account, security, wildcards));

@@ -3,7 +3,7 @@
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { readLockWaits } from '../../../mysqld/applier/worker-waits.ts';
 import type { Row } from '../../../mysqld/mysqld-admin.ts';
-import { excludes } from '../lock-conflicts.ts';
+import { excludes } from '../guards/lock-conflicts.ts';
 
 export type ReplicationThread = Readonly<{
   kind: 'worker' | 'coordinator' | 'receiver';

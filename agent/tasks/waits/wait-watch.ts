@@ -5,8 +5,8 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import { isServing, type TaskContext } from '../../shared/context.ts';
-import { RUNNING_DDL_SQL, runningDdlIn } from '../running-ddl.ts';
 import { Interval, type Task, type Work } from '../task.ts';
+import { RUNNING_DDL_SQL, runningDdlIn } from '../watches/running-ddl.ts';
 import { type ReplicationThread, readBlocker, THREADS_SQL, threadsIn } from './wait-sql.ts';
 import { describeWait, firstWorker, waiterOf } from './wait-text.ts';
 

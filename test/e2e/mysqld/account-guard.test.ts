@@ -1,7 +1,7 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { TaskContext } from '../../../agent/shared/context.ts';
-import { AccountGuard } from '../../../agent/tasks/account-guard.ts';
+import { AccountGuard } from '../../../agent/tasks/guards/account-guard.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { switchOff } from '../../../base/rules.ts';

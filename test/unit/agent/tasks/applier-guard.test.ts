@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { ApplierGuard, type Blocker, blockersIn } from '../../../../agent/tasks/applier-guard.ts';
-import { excludes } from '../../../../agent/tasks/lock-conflicts.ts';
+import { ApplierGuard, type Blocker, blockersIn } from '../../../../agent/tasks/guards/applier-guard.ts';
+import { excludes } from '../../../../agent/tasks/guards/lock-conflicts.ts';
 import { slowTablesIn } from '../../../../mysqld/objects/keyless-tables.ts';
 
 const row = (type: string, wanted: string, held: string, id: number, object = 'd.t') => ({

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Connections } from '../../../../agent/tasks/connections.ts';
+import { Connections } from '../../../../agent/tasks/watches/connections.ts';
 
 describe('clients that mysqld refuses', () => {
   const row = (refused: number) => [{ most: '500', open: '501', refused: String(refused) }];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { TaskContext } from '../../../../agent/shared/context.ts';
-import { BinlogPurger } from '../../../../agent/tasks/disk-keeper.ts';
+import { BinlogPurger } from '../../../../agent/tasks/upkeep/disk-keeper.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 

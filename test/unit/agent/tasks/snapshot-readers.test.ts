@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { TaskContext } from '../../../../agent/shared/context.ts';
-import { GRACE_MS, SnapshotReaders } from '../../../../agent/tasks/applier-watch.ts';
+import { GRACE_MS, SnapshotReaders } from '../../../../agent/tasks/guards/applier-watch.ts';
 import { switchOff } from '../../../../base/rules.ts';
 
 /** Returns the users that node 2 may kill, given the state of node 3, the only other replica. */

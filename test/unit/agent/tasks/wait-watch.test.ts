@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { TaskContext } from '../../../../agent/shared/context.ts';
-import { RUNNING_DDL_SQL } from '../../../../agent/tasks/running-ddl.ts';
 import { THREADS_SQL } from '../../../../agent/tasks/waits/wait-sql.ts';
 import { JOURNAL_GAP_MS, WaitWatch } from '../../../../agent/tasks/waits/wait-watch.ts';
+import { RUNNING_DDL_SQL } from '../../../../agent/tasks/watches/running-ddl.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import type { Row } from '../../../../mysqld/mysqld-admin.ts';
 import type { Following } from '../../../../proto/binlogsvr-types.ts';

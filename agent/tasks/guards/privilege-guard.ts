@@ -3,7 +3,7 @@
  * schemas grant itself a dynamic privilege, and its error messages ask for exactly that, so we cannot prevent them.
  */
 
-import { reasonOf } from '../../base/errors.ts';
+import { reasonOf } from '../../../base/errors.ts';
 import {
   BYPASS_GRANTS_SQL,
   type BypassGrant,
@@ -12,13 +12,13 @@ import {
   isAllowedGrant,
   keepGrants,
   readKeptGrants,
-} from '../../mysqld/accounts/bypass-privileges.ts';
-import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
-import { sqlText } from '../../mysqld/sql-text.ts';
-import { endSessions, openEpoch, type TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
-import type { UnloggedWatch } from './unlogged.ts';
-import { FORMERLY_PRIVILEGED_SQL, TURN_LOGGING_OFF } from './unlogged-writes.ts';
+} from '../../../mysqld/accounts/bypass-privileges.ts';
+import { type Row, sqlErrno } from '../../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
+import { endSessions, openEpoch, type TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
+import type { UnloggedWatch } from '../watches/unlogged.ts';
+import { FORMERLY_PRIVILEGED_SQL, TURN_LOGGING_OFF } from '../watches/unlogged-writes.ts';
 
 const EVERY_MS = 1_000;
 /** The interval while nothing is committed. A grant can then only have been made with sql_log_bin off. */

@@ -1,18 +1,18 @@
 // Finds out what holds up a lagging replica's applier, and ends the waits for sessions and for its own workers.
 
-import { CDC_ROLE } from '../../base/accounts.ts';
-import { reasonOf } from '../../base/errors.ts';
-import { hasOtherCandidate } from '../../base/other-candidate.ts';
-import { ruleHolds } from '../../base/rules.ts';
-import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
-import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
-import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
-import type { RunningDdl } from '../../proto/binlogsvr-types.ts';
-import { endSessions, type TaskContext } from '../shared/context.ts';
+import { CDC_ROLE } from '../../../base/accounts.ts';
+import { reasonOf } from '../../../base/errors.ts';
+import { hasOtherCandidate } from '../../../base/other-candidate.ts';
+import { ruleHolds } from '../../../base/rules.ts';
+import { ONE_WORKER_TEXT } from '../../../base/text/applier-text.ts';
+import { cancelBlockedMaintenance } from '../../../mysqld/applier/blocked-by-xa.ts';
+import { SerialFallback } from '../../../mysqld/applier/serial-fallback.ts';
+import type { RunningDdl } from '../../../proto/binlogsvr-types.ts';
+import { endSessions, type TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
+import { RUNNING_DDL_SQL, runningDdlIn } from '../watches/running-ddl.ts';
 import { ApplierGuard, BLOCKERS_SQL, type Blocker, blockersIn } from './applier-guard.ts';
 import { FlushBlockers } from './flush-blockers.ts';
-import { RUNNING_DDL_SQL, runningDdlIn } from './running-ddl.ts';
-import { Interval, type Task, type Work } from './task.ts';
 
 const READERS_SQL = `SELECT TO_USER AS user FROM mysql.role_edges WHERE FROM_USER = '${CDC_ROLE}' AND FROM_HOST = '%'`;
 const READERS_MS_MAX = 1000;

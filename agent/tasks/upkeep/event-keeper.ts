@@ -2,13 +2,13 @@
  * Keeps the log's list of disabled events equal to the master's MySQL, so that the next master enables the right ones.
  * They disagree when MySQL disables an event whose schedule has ended, which it does not log.
  */
-import { countOf } from '../../base/text/wording.ts';
-import { DISABLED_EVENTS_MAX } from '../../mysql/binlog/event-statement.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
-import { EVENTS_SQL, type EventState, setEventStates, statesToLog } from '../../mysqld/objects/event-states.ts';
-import { eventName, pausedEvents, RESUME_COMMAND } from '../../mysqld/objects/paused-events.ts';
-import { EventSession, STATEMENT_MS_MAX } from '../events/event-session.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
+import { countOf } from '../../../base/text/wording.ts';
+import { DISABLED_EVENTS_MAX } from '../../../mysql/binlog/event-statement.ts';
+import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import { EVENTS_SQL, type EventState, setEventStates, statesToLog } from '../../../mysqld/objects/event-states.ts';
+import { eventName, pausedEvents, RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
+import { EventSession, STATEMENT_MS_MAX } from '../../events/event-session.ts';
+import { openEpoch, type TaskContext } from '../../shared/context.ts';
 
 const NAMED_MAX = 5;
 const COMPARE_EVERY_MS = 10_000;

@@ -1,9 +1,9 @@
 // Notices that the binlog of a running mysqld was deleted (recovery/deleted-binlog.ts).
 
-import { reasonOf } from '../../base/errors.ts';
-import { replaceDeletedBinlog } from '../recovery/deleted-binlog.ts';
-import { isServing, type TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import { reasonOf } from '../../../base/errors.ts';
+import { replaceDeletedBinlog } from '../../recovery/deleted-binlog.ts';
+import { isServing, type TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 const EVERY_MS = 1_000;
 

@@ -6,10 +6,10 @@
  * time, any account may have been allowed to, so the first fact is enough.
  */
 
-import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { SERVICE_USERS } from '../../mysqld/accounts/bypass-privileges.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
-import { sqlText } from '../../mysqld/sql-text.ts';
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { SERVICE_USERS } from '../../../mysqld/accounts/bypass-privileges.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
 
 export const TURN_LOGGING_OFF: readonly string[] = ['SUPER', 'SYSTEM_VARIABLES_ADMIN', 'SESSION_VARIABLES_ADMIN'];
 

@@ -3,13 +3,13 @@
  * OFF, the master also repairs the service accounts after somebody has written the grant tables.
  */
 
-import { reasonOf } from '../../base/errors.ts';
-import { ruleHolds } from '../../base/rules.ts';
-import { readKeptGrants } from '../../mysqld/accounts/bypass-privileges.ts';
-import { GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from '../../mysqld/accounts/partial-revokes.ts';
-import type { ServiceAccount } from '../../mysqld/accounts/service-accounts.ts';
-import { findRevocations } from '../../mysqld/datadir/adoption.ts';
-import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import { reasonOf } from '../../../base/errors.ts';
+import { ruleHolds } from '../../../base/rules.ts';
+import { readKeptGrants } from '../../../mysqld/accounts/bypass-privileges.ts';
+import { GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from '../../../mysqld/accounts/partial-revokes.ts';
+import type { ServiceAccount } from '../../../mysqld/accounts/service-accounts.ts';
+import { findRevocations } from '../../../mysqld/datadir/adoption.ts';
+import { type Row, sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import {
   FINISH_REPAIR,
   GRANT_CHECKSUM_SQL,
@@ -18,8 +18,8 @@ import {
   GrantTableCheck,
   repairStatements,
   SERVICE_ACCOUNTS,
-} from '../mysqld/grant-tables.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
+} from '../../mysqld/grant-tables.ts';
+import { openEpoch, type TaskContext } from '../../shared/context.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 /** Damaged grant tables can lock the cluster's own accounts out, so the master looks at them this often. */

@@ -8,10 +8,10 @@ import {
   type Room,
   roomOf,
   type Space,
-} from '../../base/disk-budget.ts';
-import { purgeBinlogs } from '../../mysqld/datadir/binlog-purge.ts';
-import type { TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+} from '../../../base/disk-budget.ts';
+import { purgeBinlogs } from '../../../mysqld/datadir/binlog-purge.ts';
+import type { TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 const EVERY_MS = 1_000;
 const STATEMENT_MS_MAX = 30_000;

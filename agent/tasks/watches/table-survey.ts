@@ -1,11 +1,11 @@
 // Measures the master's data, and warns about tables whose changes replicas apply slowly or may get wrong.
 
-import type { Query } from '../../mysqld/accounts/accounts.ts';
-import type { OwnConnection } from '../../mysqld/mysqld-admin.ts';
-import { SLOW_TABLES_SQL, slowTablesIn } from '../../mysqld/objects/keyless-tables.ts';
-import { findDependent, timeZoneWarning } from '../../mysqld/objects/session-dependence.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { OwnConnection } from '../../../mysqld/mysqld-admin.ts';
+import { SLOW_TABLES_SQL, slowTablesIn } from '../../../mysqld/objects/keyless-tables.ts';
+import { findDependent, timeZoneWarning } from '../../../mysqld/objects/session-dependence.ts';
+import { openEpoch, type TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 const EVERY_MS = 30_000;
 /** Each query reads the whole data dictionary, which takes about half a second with 10,000 tables. */

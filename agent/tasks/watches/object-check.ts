@@ -1,14 +1,14 @@
 /** Opens every object once after a node's MySQL has changed, and keeps watching those that it cannot read. */
 
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import {
   isOfTheVersion,
   listObjects,
   type StoredObject,
   tryToOpen,
   type Unreadable,
-} from '../../mysqld/objects/unreadable-objects.ts';
-import type { TaskContext } from '../shared/context.ts';
+} from '../../../mysqld/objects/unreadable-objects.ts';
+import type { TaskContext } from '../../shared/context.ts';
 
 const STATEMENT_MS_MAX = 10_000;
 /** The other tasks get their turn after this time. */

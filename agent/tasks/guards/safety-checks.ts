@@ -1,9 +1,9 @@
 // These background checks keep a running mysqld from acknowledging a commit that could be lost.
 
-import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { namesRunOut } from '../mysqld/binlog-numbers.ts';
-import { FLUSH_EACH_COMMIT } from '../mysqld/replica-channel.ts';
-import { endSessions, isServing, openEpoch, type TaskContext } from '../shared/context.ts';
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { namesRunOut } from '../../mysqld/binlog-numbers.ts';
+import { FLUSH_EACH_COMMIT } from '../../mysqld/replica-channel.ts';
+import { endSessions, isServing, openEpoch, type TaskContext } from '../../shared/context.ts';
 
 const FLUSH_MS_MAX = 5_000;
 const REPLICAS_EVERY_MS = 10_000;

@@ -1,9 +1,9 @@
 /** Finds the DDL statement that a mysqld has been running for a while, and how far it is. */
 
-import type { Row } from '../../mysqld/mysqld-admin.ts';
-import type { RunningDdl } from '../../proto/binlogsvr-types.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import type { RunningDdl } from '../../../proto/binlogsvr-types.ts';
+import { openEpoch, type TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 /** A shorter statement is over before anybody could act on it. */
 const DDL_MS_MIN = 300;

@@ -1,13 +1,13 @@
 // Describes what the master's mysqld is doing, so that the page and `phxsql doctor` can say why it is slow.
 
-import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { countOf, durationText } from '../../base/text/wording.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
-import { sqlText } from '../../mysqld/sql-text.ts';
-import type { ActivityNote } from '../../proto/binlogsvr-types.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
-import { excludes } from './lock-conflicts.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { countOf, durationText } from '../../../base/text/wording.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
+import type { ActivityNote } from '../../../proto/binlogsvr-types.ts';
+import { openEpoch, type TaskContext } from '../../shared/context.ts';
+import { excludes } from '../guards/lock-conflicts.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 /** A lock wait of this length, a transaction of this age, or this share of misses is reported as a likely cause. */
 const LOCK_WAIT_S = 5;

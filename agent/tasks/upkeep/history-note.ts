@@ -1,8 +1,8 @@
 // Keeps the note that says from which history the data comes (base/history/data-note.ts).
 
-import { haveSameMark } from '../../base/history/data-note.ts';
-import type { TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import { haveSameMark } from '../../../base/history/data-note.ts';
+import type { TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 /** A write that fails is repeated after this time. */
 const AGAIN_MS = 1_000;

@@ -1,8 +1,8 @@
 // Notes which GTIDs mysqld has on disk, because it may forget some of them (recovery/prefix-holes.ts).
 
-import { ruleHolds } from '../../base/rules.ts';
-import type { TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import { ruleHolds } from '../../../base/rules.ts';
+import type { TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 /** What was executed at one check is on disk by the next, because a replica's InnoDB syncs every second. */
 const EVERY_MS = 20_000;

@@ -1,7 +1,7 @@
 // Reads the warnings about how mysqld was set up and started, and about data that was set aside, for the status.
 
-import type { TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import type { TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 const EVERY_MS = 10_000;
 

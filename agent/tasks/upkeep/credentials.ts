@@ -1,8 +1,8 @@
 // Brings a rotated cluster secret or a rotated certificate into the running mysqld.
 
-import { passwordStatements } from '../../mysqld/accounts/accounts.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import { passwordStatements } from '../../../mysqld/accounts/accounts.ts';
+import { openEpoch, type TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 const PASSWORDS_RETRY_MS = 1_000;
 const CERTIFICATE_EVERY_MS = 2_000;

@@ -1,9 +1,9 @@
 // Checks the accounts of a standby cluster periodically.
 
-import type { Query } from '../../mysqld/accounts/accounts.ts';
-import { openEpoch, type TaskContext } from '../shared/context.ts';
-import { StandbyAccounts } from '../standby/standby-accounts.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import { openEpoch, type TaskContext } from '../../shared/context.ts';
+import { StandbyAccounts } from '../../standby/standby-accounts.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 const PASSWORDS_EVERY_MS = 500;

@@ -1,8 +1,8 @@
 // Warns when mysqld refuses clients because max_connections is used up.
 
-import type { Row } from '../../mysqld/mysqld-admin.ts';
-import type { TaskContext } from '../shared/context.ts';
-import { Interval, type Task, type Work } from './task.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import type { TaskContext } from '../../shared/context.ts';
+import { Interval, type Task, type Work } from '../task.ts';
 
 const EVERY_MS = 10_000;
 const STATEMENT_MS_MAX = 2_000;

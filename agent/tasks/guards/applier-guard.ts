@@ -1,9 +1,9 @@
 // Finds the client sessions that block a replica's applier, and decides when to kill them.
 
-import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { APPLIER_THREADS } from '../../mysqld/applier/applier-threads.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
-import { sqlText } from '../../mysqld/sql-text.ts';
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { APPLIER_THREADS } from '../../../mysqld/applier/applier-threads.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
 import { excludes } from './lock-conflicts.ts';
 
 /** The number of rows to read. An applier has few threads, but a table may have many readers. */
