@@ -22,7 +22,7 @@ import {
 import { ENTRY } from '../node/entry.ts';
 import { allPids, NO_PIDS, readLivePids } from '../node/pids/pids-file.ts';
 import { identify, isAlive, type ProcessId } from '../node/pids/processes.ts';
-import { alarmOf } from '../node/status/check-status.ts';
+import { alarmOf } from '../node/status/data/check-status.ts';
 import { requestSwitchover } from '../node/status/request-switchover.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { StatusCollector, type StatusSource } from '../node/status/status-collector.ts';

@@ -1,8 +1,8 @@
 import { oneLine } from '../base/text/one-line.ts';
 import { addressText, durationText, timeText } from '../base/text/wording.ts';
 import { backupText } from '../node/status/backup-status.ts';
-import { checkText } from '../node/status/check-status.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
+import { checkText } from '../node/status/data/check-status.ts';
 import { diskTable, tablesText } from '../node/status/disk-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';
 import { type ClusterStatus, type NodeState, nodeFailureOf } from '../node/status/status.ts';

@@ -1,6 +1,6 @@
 import { countOf, durationText } from '../../base/text/wording.ts';
 import { rpcAddress } from '../../base/topology.ts';
-import { haveOtherHistories } from '../../node/status/history-groups.ts';
+import { haveOtherHistories } from '../../node/status/data/history-groups.ts';
 import { LOST_VOTERS_ADVICE } from '../../node/status/verdict.ts';
 import type { MemberStatus, NodeStatus, View } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';

@@ -2,7 +2,7 @@ import type { NodeId } from '../../base/brands.ts';
 import { keyRemedy } from '../../mysqld/objects/keyless-tables.ts';
 import { timeZoneRemedy } from '../../mysqld/objects/session-dependence.ts';
 import { backupText } from '../../node/status/backup-status.ts';
-import { checkText } from '../../node/status/check-status.ts';
+import { checkText } from '../../node/status/data/check-status.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import type { ClusterStatus } from '../../node/status/status.ts';
 import { problemsOf } from '../../node/status/verdict.ts';

@@ -3,7 +3,7 @@ import { type CheckState, differencesIn, type Finding, isAlarm, subjectText } fr
 import { cannotRead } from '../../base/check/damage.ts';
 import type { Logger } from '../../base/ports.ts';
 import { nodeList } from '../../base/text/wording.ts';
-import { alarmOf } from '../status/check-status.ts';
+import { alarmOf } from '../status/data/check-status.ts';
 import { topicOf } from './findings.ts';
 
 export function recordAlarms(before: CheckState, after: CheckState, self: number, log: Logger): void {

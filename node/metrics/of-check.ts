@@ -1,6 +1,6 @@
 import { checkStateOf, differencesIn, differingFrom, isAlarm } from '../../base/check/check-state.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
-import { damageStatusOf } from '../status/damage-status.ts';
+import { damageStatusOf } from '../status/data/damage-status.ts';
 import { flag, type Sample } from './measures.ts';
 
 /** What the background check has found. Metrics need no token, so they name no table. */

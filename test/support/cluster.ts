@@ -15,7 +15,7 @@ import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { snapshotFlags } from '../../node/entry.ts';
 import { readJournal } from '../../node/journal/journal-file.ts';
 import { allPids } from '../../node/pids/pids-file.ts';
-import type { CheckStatus } from '../../node/status/check-status.ts';
+import type { CheckStatus } from '../../node/status/data/check-status.ts';
 import type { ClusterStatus, NodeState } from '../../node/status/status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';

@@ -5,7 +5,7 @@ import { noteFromText } from '../../../base/history/data-note.ts';
 import { conflict, diverge, type Standing } from '../../../base/history/lineage.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { SURVIVORS_MAX } from '../../../binlogsvr/members/force-quorum.ts';
-import { COPY_ADVICE } from '../../../node/status/history-status.ts';
+import { COPY_ADVICE } from '../../../node/status/data/history-status.ts';
 import type { MemberStatus, SetAsideRequest, View } from '../../../proto/binlogsvr-types.ts';
 import { lineageIn, standingIn } from '../../../proto/view-history.ts';
 

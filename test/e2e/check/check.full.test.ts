@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { CheckStatus } from '../../../node/status/check-status.ts';
+import type { CheckStatus } from '../../../node/status/data/check-status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';

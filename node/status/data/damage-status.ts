@@ -1,7 +1,7 @@
 // Describes the tables that a node cannot read, by its own report and by the findings of the check.
 
-import { type Finding, subjectText } from '../../base/check/check-state.ts';
-import type { View } from '../../proto/binlogsvr-types.ts';
+import { type Finding, subjectText } from '../../../base/check/check-state.ts';
+import type { View } from '../../../proto/binlogsvr-types.ts';
 
 export type DamageStatus = Readonly<{
   /** The node that cannot read it. */

@@ -1,8 +1,8 @@
 // Sorts the nodes that answer by their histories.
 
-import { conflict } from '../../base/history/lineage.ts';
-import type { NodeStatus, View } from '../../proto/binlogsvr-types.ts';
-import { standingIn } from '../../proto/view-history.ts';
+import { conflict } from '../../../base/history/lineage.ts';
+import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
+import { standingIn } from '../../../proto/view-history.ts';
 
 export const haveOtherHistories = (a: View, b: View): boolean => conflict(standingIn(a), standingIn(b));
 

@@ -11,9 +11,9 @@ import {
   type Skipped,
   searchOf,
   subjectText,
-} from '../../base/check/check-state.ts';
-import { countOf, durationText, nodeList, shellWord, timeText } from '../../base/text/wording.ts';
-import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+} from '../../../base/check/check-state.ts';
+import { countOf, durationText, nodeList, shellWord, timeText } from '../../../base/text/wording.ts';
+import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 
 /** A confirmed difference. `table` is SCHEMA.TABLE, or a kind of object such as `accounts`. */
 export type DifferenceStatus = Readonly<{

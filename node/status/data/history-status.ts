@@ -1,10 +1,10 @@
 // Describes the histories that the nodes have or have met, and how to get back to one.
 
-import { noteFromText } from '../../base/history/data-note.ts';
-import type { Extent } from '../../base/history/lineage.ts';
-import { countOf, nodeList } from '../../base/text/wording.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+import { noteFromText } from '../../../base/history/data-note.ts';
+import type { Extent } from '../../../base/history/lineage.ts';
+import { countOf, nodeList } from '../../../base/text/wording.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 
 /** One of several histories. Each has commits that the others may lack. */
 export type HistoryStatus = Readonly<{
