@@ -74,11 +74,12 @@ export class Commands implements CommandSession {
     const { kill } = statement;
     if (kill !== null && kill.id !== null) return this.kill(kill.what, kill.id, statement, unchanged(command, text));
     const refused = text === null ? null : this.refusedEngine(statement, text, command);
-    return (
-      refused ??
-      this.limited(statement, command) ??
-      this.#parts.runner.run(statement, 'results', unchanged(command, text))
-    );
+    return refused ?? this.limited(statement, command) ?? this.run(statement, unchanged(command, text));
+  }
+
+  /** Runs a query, or the execution of a prepared statement. */
+  run(statement: Statement, job: Job): Promise<void> {
+    return this.#parts.runner.run(statement, 'results', job);
   }
 
   /** Answers a question about a statement that ran just before a switchover. Returns null if it cannot. */

@@ -28,6 +28,7 @@ export interface CommandSession {
   classify(text: Buffer, command: Command): Statement;
   limited(statement: Statement, command: Command): Promise<void> | null;
   refusedEngine(statement: Statement, text: Buffer, command: Command): Promise<void> | null;
+  run(statement: Statement, job: Job): Promise<void>;
   kill(what: KillRequest['what'], id: number, statement: Statement, job: Job): Promise<void>;
 }
 
@@ -179,7 +180,7 @@ export class PreparedCommands {
       for (const home of statement.homes.values()) home.typesKnown = false;
       return this.#session.kill(kill.what, killId, meaning, job);
     }
-    const ran = this.#runner.run(meaning, 'results', job);
+    const ran = this.#session.run(meaning, job);
     if (statement.longData === null) return ran;
     return ran.then(() => {
       statement.longData = null;

@@ -30,6 +30,8 @@ export type ReplyOptions = Readonly<{
   amend?: ((ok: TrackedOk) => TrackedOk) | undefined;
   /** Called with each OK packet and each end of a result. If it is not `complete`, a later one has its changes. */
   onOk: (ok: TrackedOk, complete: boolean) => void;
+  /** Returns what the client gets for a row of at most EDITED_ROW_BYTES_MAX. */
+  editRow?: ((payload: Buffer) => Buffer) | undefined;
   /** For COM_STMT_PREPARE, returns the statement id that the client gets. */
   statementId?: ((prepared: ReturnType<typeof parsePrepared>) => number) | undefined;
 }>;
@@ -216,7 +218,10 @@ export class Reply {
 
   #mustBeWhole(length: number, marker: number): boolean {
     if (this.#stage === 'columns') return marker === 0xff;
-    if (this.#stage === 'rows') return marker === 0xff || (marker === 0xfe && length < PACKET_PAYLOAD_MAX);
+    if (this.#stage === 'rows') {
+      if (this.#options.editRow !== undefined && length <= EDITED_ROW_BYTES_MAX) return true;
+      return marker === 0xff || (marker === 0xfe && length < PACKET_PAYLOAD_MAX);
+    }
     if (length === PACKET_PAYLOAD_MAX) throw new PhxError('TOO_LARGE', 'relay answer: 16 MiB where no row belongs');
     return true;
   }
@@ -252,7 +257,9 @@ export class Reply {
       this.#answerEnded();
       return null;
     }
-    const { shape, eofPackets, optionalMetadata = false } = this.#options;
+    const { shape, eofPackets, optionalMetadata = false, editRow } = this.#options;
+    if (this.#stage === 'rows' && marker !== 0xfe && editRow !== undefined)
+      return encodePacket(editRow(payload), sequence);
     if (shape === 'text') {
       this.#stage = 'done';
       return 'unchanged';
@@ -368,6 +375,7 @@ function parseOk(payload: Buffer): TrackedOk {
 }
 
 const HEADER_BYTES = 4;
+const EDITED_ROW_BYTES_MAX = 4096;
 /** The length of an EOF packet. An OK packet has at least 7 bytes. */
 const EOF_BYTES = 5;
 /** Where the answer to a prepare says whether the definitions of its columns follow. */

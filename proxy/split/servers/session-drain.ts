@@ -129,7 +129,8 @@ export class SessionDrain {
         return master.connection.fail('it is switching over');
       }
       await client.lostLocks.leavesUnlocked(master);
-      if (client.collation === 'unknown') await readPendingState(client, master);
+      if (client.hasUnknownSettings) await readPendingState(client, master);
+      if (!this.#canMove) return;
       client.keep(master, results);
       this.#link.lostInUse(master);
       master.connection.close();

@@ -2,6 +2,7 @@
 
 import { type KillRequest, parseKill } from './kill-statement.ts';
 import { isSign, isWord, lex, type TextMode, TOO_MANY_TOKENS, type Token, textOf } from './lexer.ts';
+import { assignedVariables } from './set-statement.ts';
 import {
   FOLLOW_FUNCTIONS,
   FOLLOW_VARIABLES,
@@ -44,6 +45,8 @@ export type Statement = Readonly<{
   namedLocks: boolean;
   /** The session_track_* variables that it names, in lower case. This port depends on them. */
   tracking: readonly string[];
+  /** The system variables that it sets, if the text shows that it can change nothing else but user variables. */
+  assigns: readonly string[] | null;
   /** It asks about the previous statement, and perhaps also for something that only the master knows. */
   follows: boolean;
   /** It runs several statements, so it may have done some of its work before an error. */
@@ -85,6 +88,7 @@ const NONE: Statement = {
   locksTables: false,
   namedLocks: false,
   tracking: [],
+  assigns: null,
   follows: false,
   stepwise: false,
   asksWarnings: false,
@@ -110,7 +114,13 @@ export const UNKNOWN_STATEMENT: Statement = {
 export const UNREAD_STATEMENT: Statement = { ...UNKNOWN_STATEMENT, stepwise: true, locksTables: true };
 
 /** A command without SQL text. The server reports what it changes. */
-export const WITHOUT_SQL: Statement = { ...NONE, locksRows: true, keepsFoundRows: true, selfContained: [true] };
+export const WITHOUT_SQL: Statement = {
+  ...NONE,
+  locksRows: true,
+  keepsFoundRows: true,
+  selfContained: [true],
+  assigns: [],
+};
 
 const READS: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'TABLE']);
 const WRITES_ROWS: ReadonlySet<string> = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE']);
@@ -182,6 +192,10 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
       stepwise: true,
       locksTables: lexed.doubt === '' ? judged.some((each) => each.locksTables) : mentionsWriteLock(sql),
       selfContained: judged.flatMap((each) => each.selfContained),
+      assigns:
+        lexed.doubt === '' && judged.every((each) => each.assigns !== null)
+          ? judged.flatMap((each) => each.assigns ?? [])
+          : null,
       collation: judged.length === 1 ? judged[0]!.collation : null,
     };
     if (lexed.doubt === '' || lexed.doubt === 'an executable comment') return all;
@@ -270,8 +284,12 @@ function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions):
   if (keepsFoundRows(first, tokens)) statement = { ...statement, keepsFoundRows: true };
   if (found.locks) statement = { ...statement, namedLocks: true };
   if (found.userVariables) statement = { ...statement, variables: userVariables(sql, tokens, first) };
+  if (first === 'SET' || statement.tracking.length > 0 || statement.follows)
+    statement = { ...statement, assigns: assigns(first, tokens, found) };
   if (!CONTROLS.has(first) && !DEFINES.has(first)) return statement;
-  const queries = hasWord(tokens, 'SELECT') || (!DEFINES.has(first) && hasWord(tokens, 'TABLE') && first !== 'SHOW');
+  // sqlx sends SET sql_mode = (SELECT CONCAT(...)), which can reach no view.
+  const selects = hasWord(tokens, 'SELECT') && (first !== 'SET' || hasWord(tokens, 'FROM'));
+  const queries = selects || (!DEFINES.has(first) && hasWord(tokens, 'TABLE') && first !== 'SHOW');
   const defines = DEFINES.has(first) && !(queries && isWord(tokens[1], 'TABLE'));
   return {
     ...statement,
@@ -281,6 +299,13 @@ function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions):
     collation: first === 'SET' ? collationOfNames(sql, tokens) : null,
     kill: first === 'KILL' ? parseKill(sql, tokens) : null,
   };
+}
+
+/** A table may be a view that calls a stored function. */
+function assigns(first: string, tokens: readonly Token[], { marks }: Found): Statement['assigns'] {
+  if (marks.whyOnlyMaster !== '' || marks.callsReadFunction || hasWord(tokens, 'FROM', 'TABLE')) return null;
+  if (first === 'SET') return assignedVariables(tokens);
+  return first === 'SELECT' || first === 'SHOW' || first === 'GET' ? [] : null;
 }
 
 /** MySQL replaces the count in a query, in an UPDATE, and in most kinds of SHOW. A trigger never does. */

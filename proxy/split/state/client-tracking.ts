@@ -4,15 +4,21 @@ import { type SessionChange, type TrackedOk, transactionChange } from '../../../
 import type { BackendSession } from '../connections/backend-session.ts';
 import { select } from '../connections/own-sql.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
+import type { Statement } from '../sql/classify.ts';
 
 /**
  * Decides which session changes a client with CLIENT_SESSION_TRACK sees. The port asks the servers to report
- * everything, and the client gets what the server's global settings ask for. Once the client has set one of the
- * session_track_* variables, that variable is the client's, and the changes that it governs pass unfiltered.
+ * everything, and the client gets what its own settings or the server's global ones ask for. While the master has the
+ * client's value of a session_track_* variable (tracking-loan.ts), the changes that it governs pass unfiltered.
  */
 export class ClientTracking {
   readonly #taken = new Set<string>();
   #defaults = STOCK_DEFAULTS;
+  /** The values that the client gave to variables which the port has taken back since. */
+  readonly #own = new Map<string, string>();
+  #wanted = STOCK_DEFAULTS;
+  /** The statement for which the master has the client's values, until the port takes them back. */
+  loan: Statement | null = null;
   /** MySQL keeps a change until it sends an OK packet: an EOF or ERR packet has no room for it. */
   #unsent: readonly SessionChange[] = [];
 
@@ -52,22 +58,37 @@ export class ClientTracking {
     const key = `${host}:${port}`;
     const known = defaultsByServer.get(key);
     if (known !== undefined && now - known.at < DEFAULTS_CACHE_MS) {
-      this.#defaults = known.defaults;
+      this.#defaults = this.#wanted = known.defaults;
       return;
     }
     try {
-      this.#defaults = parseDefaults((await backend.query(DEFAULTS_QUERY)).rows[0] ?? []);
+      this.#defaults = this.#wanted = parseSettings((await backend.query(DEFAULTS_QUERY)).rows[0] ?? []);
       defaultsByServer.set(key, { defaults: this.#defaults, at: now });
     } catch (error) {
       if (!(error instanceof ServerRefused) || error.endsSession) throw error;
     }
   }
 
-  /** Gives variables to the client. Returns those that the port had set until now. */
-  take(names: readonly string[]): readonly string[] {
-    const fresh = names.filter((name) => !this.#taken.has(name));
-    for (const name of fresh) this.#taken.add(name);
-    return fresh;
+  /** The variables that have the client's values on the master. */
+  get taken(): ReadonlySet<string> {
+    return this.#taken;
+  }
+
+  /** The value that the client gave to a variable before the port took it back, if any. */
+  ownValue(name: string): string | undefined {
+    return this.#own.get(name);
+  }
+
+  take(names: readonly string[]): void {
+    for (const name of names) this.#taken.add(name);
+  }
+
+  /** The master has the port's values again. `values` has those that the client left in the taken variables. */
+  takenBack(values: ReadonlyMap<string, string>): void {
+    for (const name of this.#taken) this.#own.set(name, values.get(name) ?? '');
+    this.#taken.clear();
+    this.loan = null;
+    this.#wanted = parseSettings(VARIABLES.map((name, i) => this.#own.get(name) ?? this.#defaults.values[i] ?? null));
   }
 
   /** Notes the changes that a server has reported. */
@@ -105,6 +126,9 @@ export class ClientTracking {
 
   reset(): void {
     this.#taken.clear();
+    this.#own.clear();
+    this.#wanted = this.#defaults;
+    this.loan = null;
     this.#transaction = NO_TRANSACTION;
     this.#shownTransaction = NO_TRANSACTION;
     this.#unsent = [];
@@ -112,7 +136,7 @@ export class ClientTracking {
 
   readonly #isShown = (change: SessionChange): boolean => {
     if (this.#taken.has(GOVERNED_BY[change.kind])) return true;
-    const { kinds, variables } = this.#defaults;
+    const { kinds, variables } = this.#wanted;
     return change.kind === 'variable' ? variables.has(change.name) || variables.has('*') : kinds.has(change.kind);
   };
 }
@@ -130,15 +154,21 @@ const GOVERNED_BY: Readonly<Record<SessionChange['kind'], string>> = {
 const NO_TRANSACTION = '________';
 const KINDS = Object.keys(GOVERNED_BY);
 
-type Defaults = Readonly<{ variables: ReadonlySet<string>; kinds: ReadonlySet<string>; ownGtids: boolean }>;
+type Settings = Readonly<{
+  /** The values of VARIABLES. */
+  values: readonly (string | null)[];
+  variables: ReadonlySet<string>;
+  kinds: ReadonlySet<string>;
+  ownGtids: boolean;
+}>;
 
-const DEFAULTS_QUERY = select(
-  ['system_variables', 'schema', 'state_change', 'gtids', 'transaction_info'].map(
-    (name) => `@@GLOBAL.session_track_${name}`,
-  ),
+const VARIABLES = ['system_variables', 'schema', 'state_change', 'gtids', 'transaction_info'].map(
+  (name) => `session_track_${name}`,
 );
+const DEFAULTS_QUERY = select(VARIABLES.map((name) => `@@GLOBAL.${name}`));
 
-function parseDefaults([variables, schema, state, gtids, transaction]: readonly (string | null)[]): Defaults {
+function parseSettings(values: Settings['values']): Settings {
+  const [variables, schema, state, gtids, transaction] = values;
   const shown = {
     schema: schema === '1',
     state: state === '1',
@@ -147,19 +177,25 @@ function parseDefaults([variables, schema, state, gtids, transaction]: readonly 
     characteristics: transaction === 'CHARACTERISTICS',
   };
   return {
+    values,
     ownGtids: gtids === 'OWN_GTID',
-    variables: new Set((variables ?? '').toLowerCase().split(/\s*,\s*/)),
+    variables: new Set(
+      (variables ?? '')
+        .trim()
+        .toLowerCase()
+        .split(/\s*,\s*/),
+    ),
     kinds: new Set(Object.entries(shown).flatMap(([kind, on]) => (on ? [kind] : []))),
   };
 }
 
-const STOCK_DEFAULTS = parseDefaults([
+const STOCK_DEFAULTS = parseSettings([
   'time_zone,autocommit,character_set_client,character_set_results,character_set_connection',
   '1',
 ]);
 const DEFAULTS_CACHE_MS = 10_000;
 /** One entry for each server. */
-const defaultsByServer = new Map<string, Readonly<{ defaults: Defaults; at: number }>>();
+const defaultsByServer = new Map<string, Readonly<{ defaults: Settings; at: number }>>();
 
 const orderOf = (change: SessionChange): string =>
   `${KINDS.indexOf(change.kind)}${change.kind === 'variable' ? change.name : ''}`;

@@ -6,15 +6,16 @@ import type { BackendSession } from '../connections/backend-session.ts';
 import type { ReplyShape } from '../connections/reply.ts';
 import { type Statement, UNKNOWN_STATEMENT } from '../sql/classify.ts';
 import { REPORT_COLLATION, type SessionState } from './session-state.ts';
+import { lendTracking, takeTrackingBack } from './tracking-loan.ts';
 
 /** Whether the master has to report something before it runs `statement`, whose answer would hide it. */
 export function mustReadState(
-  { unreported, collation }: SessionState,
+  { unreported, collation, tracking }: SessionState,
   statement: Statement,
   shape: ReplyShape,
 ): boolean {
   if (statement.follows) return false;
-  if (collation !== 'reported') return true;
+  if (collation !== 'reported' || tracking.loan !== null) return true;
   // The answer to a prepare hides nothing, and a read cannot change what the prepared text means.
   if (unreported === 'of reads' && shape === 'prepared') return false;
   return unreported !== false && statement.selfContained[0] === true;
@@ -28,6 +29,7 @@ export async function readPendingState(
 ): Promise<void> {
   if (state.unreported) learnFromOwnQuery(state, (await master.command(Buffer.from([COMMAND.PING]))).ok);
   if (keepWarnings) return;
+  await takeTrackingBack(state, master);
   if (state.collation === 'reported') return;
   state.learn(null, (await master.query(REPORT_COLLATION)).ok);
   state.collation = 'reported';
@@ -39,13 +41,13 @@ export function learnFromOwnQuery(state: SessionState, ok: TrackedOk): void {
   state.tracking.note(ok);
 }
 
-/** The client's statement names these session_track_* variables. It finds them as the server would have them. */
+/** Lets `statement` find the session_track_* variables that it names as the server would have them. */
 export async function handOverTracking(
   state: SessionState,
   master: BackendSession,
-  names: readonly string[],
+  statement: Statement,
 ): Promise<void> {
-  state.leave('session_track_* was set', 'session_track_* was set');
-  const fresh = state.tracking.take(names);
-  if (fresh.length > 0) await master.query(`SET SESSION ${fresh.map((name) => `${name}=DEFAULT`).join(', ')}`);
+  // The answer to the port's SET would hide what the master has yet to report.
+  if (statement.tracking.length > 0) await readPendingState(state, master, true);
+  await lendTracking(state, master, statement);
 }

@@ -12,6 +12,7 @@ import type { LastResults } from './last-results.ts';
 import { LastStatement } from './last-statement.ts';
 import { LostLocks } from './lost-locks.ts';
 import { LostVariables } from './lost-variables.ts';
+import { isRestored } from './restored-variables.ts';
 
 /** The settings that decide what SQL text means: the database, and variables in the order in which to set them. */
 export type TextContext = Readonly<{ database: string; variables: Readonly<Record<string, string>> }>;
@@ -19,7 +20,7 @@ export type TextContext = Readonly<{ database: string; variables: Readonly<Recor
 /**
  * The kinds of state, and what they mean for routing:
  *
- *   database, autocommit, RESTORED variables     are set on a replica before it reads, and on a new master
+ *   database, autocommit, restored variables     are set on a replica before it reads, and on a new master
  *   transaction, LOCK TABLES, SET TRANSACTION    keep reads on the master while they last, and are lost with it
  *   `whyOnlyMaster`                              says why every read stays on the master from now on
  *   `whyEndsWithMaster`                          says why the session ends with its master
@@ -107,7 +108,12 @@ export class SessionState {
     if (!this.autocommit) return 'autocommit is off';
     if (this.tablesLocked) return 'tables are locked';
     if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
-    return this.whyOnlyMaster;
+    return this.whyOnlyMaster || (this.tracking.loan === null ? '' : SETTINGS_UNKNOWN);
+  }
+
+  /** The master has settings that no other server can be given before `readPendingState` has asked for them. */
+  get hasUnknownSettings(): boolean {
+    return this.collation === 'unknown' || this.tracking.loan !== null;
   }
 
   /** The client is in the middle of something that it is going to end, and that no other master could continue. */
@@ -120,6 +126,7 @@ export class SessionState {
     if (this.inTransaction) return 'a transaction was open';
     if (this.tablesLocked) return 'tables were locked';
     if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
+    if (this.tracking.loan !== null) return SETTINGS_UNKNOWN;
     return (
       this.whyEndsWithMaster ||
       (this.collation === 'unknown' ? 'the collation of the connection was not known yet' : '')
@@ -268,9 +275,7 @@ export class SessionState {
   #set(name: string, value: string): void {
     this.#read(name, value);
     if (name === 'autocommit' || name === 'statement_id' || name.startsWith('session_track_')) return;
-    // Rails and Django switch sql_auto_is_null off in each session.
-    const restored = RESTORED.has(name) || (name === 'sql_auto_is_null' && value === 'OFF');
-    if (!restored || /['\\]/.test(value)) {
+    if (!isRestored(name, value)) {
       this.leave(`the variable ${name}`, `the variable ${name}`);
       return;
     }
@@ -297,6 +302,7 @@ export class SessionState {
   }
 }
 
+const SETTINGS_UNKNOWN = 'the settings of the session were not known yet';
 const UNKNOWN_CHANGE = 'a change of the session that this port does not know';
 
 /** An assignment for a SET statement. */
@@ -305,42 +311,11 @@ export function settingOf(name: string, value: string): string {
   return `${name}=${/^-?\d+(\.\d+)?$/.test(value) ? value : literal(value)}`;
 }
 
-const CHARACTER_SETS = [
-  'character_set_client',
-  'character_set_connection',
-  'character_set_results',
-  'collation_connection',
-];
-
 /** Makes the server report the collation. Unlike a SELECT, it leaves ROW_COUNT() and FOUND_ROWS() as any SET does. */
 export const REPORT_COLLATION = 'SET SESSION collation_connection=@@SESSION.collation_connection';
 
 /** The variables that decide what SQL text means. The collation is last, because setting a character set changes it. */
 const TEXT_VARIABLES = ['sql_mode', 'character_set_client', 'character_set_connection', 'collation_connection'];
-
-/**
- * Session variables that need no privilege and mean the same on every server. Setting any other keeps the session on
- * the master. sql_auto_is_null is not here, because it makes IS NULL find the last inserted row, which a replica does
- * not know.
- */
-const RESTORED: ReadonlySet<string> = new Set([
-  ...CHARACTER_SETS,
-  ...['sql_mode', 'time_zone', 'lc_time_names', 'lc_messages', 'transaction_isolation', 'transaction_read_only'],
-  ...['max_execution_time', 'group_concat_max_len', 'max_join_size', 'sql_select_limit', 'sql_big_selects'],
-  ...['sql_safe_updates', 'div_precision_increment', 'default_week_format', 'net_read_timeout'],
-  ...['net_write_timeout', 'net_retry_count', 'wait_timeout', 'interactive_timeout', 'lock_wait_timeout'],
-  ...['innodb_lock_wait_timeout', 'foreign_key_checks', 'unique_checks', 'optimizer_switch', 'optimizer_prune_level'],
-  ...['optimizer_search_depth', 'join_buffer_size', 'sort_buffer_size', 'read_buffer_size', 'read_rnd_buffer_size'],
-  ...['tmp_table_size', 'max_heap_table_size', 'sql_quote_show_create', 'sql_notes', 'sql_warnings', 'max_error_count'],
-  ...[
-    'cte_max_recursion_depth',
-    'windowing_use_high_precision',
-    'eq_range_index_dive_limit',
-    'max_length_for_sort_data',
-  ],
-  ...['max_sort_length', 'range_optimizer_max_mem_size', 'updatable_views_with_limit', 'max_sp_recursion_depth'],
-  ...['max_points_in_geometry', 'explicit_defaults_for_timestamp', 'information_schema_stats_expiry'],
-]);
 
 /** swe7 is left out, because it has a letter where the others have the backslash. */
 const SINGLE_BYTE: ReadonlySet<string> = new Set([

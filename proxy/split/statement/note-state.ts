@@ -163,7 +163,7 @@ export function noteText(
 
 /** Whether the collation is worth asking for now. That would clear the statement's warnings, so then it waits. */
 export const mayAskCollation = ({ state }: Servers, statement: Statement): boolean =>
-  state.collation === 'unknown' && state.lastStatement.warningCount === 0 && !statement.follows;
+  state.hasUnknownSettings && state.lastStatement.warningCount === 0 && !statement.follows;
 
 /** Called after a statement that may have taken or released a named lock. Rejects if the master is lost. */
 export async function noteNamedLocks({ host, state }: Servers, master: BackendSession): Promise<void> {

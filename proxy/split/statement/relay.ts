@@ -24,6 +24,8 @@ export type Job = Readonly<{
   sql?: () => Buffer | null;
   /** A warning of the port, as an ERR packet with SQL state 01000. */
   warning?: Buffer;
+  /** Returns what the client gets for a short row. */
+  editRow?: (payload: Buffer) => Buffer;
   onOk?: (ok: TrackedOk, backend: BackendSession) => void;
   /** For COM_STMT_PREPARE, returns the statement id that the client gets. */
   statementId?: (prepared: Prepared, backend: BackendSession) => number;
@@ -99,6 +101,7 @@ export class Relay {
       followUp,
       tracks: servers.state.tracking.listens,
       shown: this.#shown,
+      editRow: job.editRow,
       amend: (ok) => notes.amend(ok),
       onOk: (ok, complete) => {
         notes.resultEnded(ok, complete);

@@ -212,7 +212,8 @@ export class Runner {
         if (lost !== '') return this.answers.error(command, 1105, 'HY000', lost);
         if (repeats && (await mayHaveWritten(servers, statement, master))) return this.#channel.destroy();
         if (mustReadState(state, statement, shape)) await readPendingState(state, master, keepsWarnings(command));
-        if (statement.tracking.length > 0) await handOverTracking(state, master, statement.tracking);
+        if (statement.tracking.length > 0 || state.tracking.loan !== null)
+          await handOverTracking(state, master, statement);
         // A query of ours would clear the warnings or row counts that a statement asks for if it `follows`.
         if (!statement.follows && state.lostVariables.concerns(statement))
           await this.#checkVariables(statement, master);
