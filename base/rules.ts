@@ -102,6 +102,13 @@ export const RULES = {
   'views-are-looked-up-for-each-read': 'no read goes to a replica by what was learnt about a view before',
   'hidden-lock-ends-with-its-master': 'a session for which a trigger or view may hold a lock ends with its master',
   'read-that-may-write-is-not-repeated': 'a read of a view that may write is not repeated on the next master',
+  // The answer after a lost master.
+  'outcome-waits-for-the-end-of-the-epoch':
+    'the log tells what a connection has committed only once its epoch has ended',
+  'listed-commit-is-an-earlier-one': 'a commit that the master had reported to a session is not taken for its next one',
+  'unlisted-commit-leaves-a-doubt': 'a session that may have committed without a report gets no OK from the log',
+  'failed-statement-may-have-committed':
+    'a transaction in which DDL has failed is not called rolled back, because the DDL may have committed it',
   // KILL.
   'connection-ids-are-distinct': 'no two servers give clients the same connection id',
   // Batched apply.

@@ -19,6 +19,8 @@ import type {
   HoldLogRequest,
   HoldReply,
   HoldRequest,
+  LastCommitsReply,
+  LastCommitsRequest,
   LeaseReply,
   LogsRequest,
   MemberChange,
@@ -140,6 +142,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async logPosition(timeoutMs: number): Promise<string> {
     return (await this.#ask('position', {}, timeoutMs)).gtidSet;
+  }
+
+  lastCommits(request: LastCommitsRequest, timeoutMs: number): Promise<LastCommitsReply> {
+    return this.#call(this.#binlogsvr, 'lastCommits', request, timeoutMs);
   }
 
   report(report: AgentReport, timeoutMs: number): Promise<View> {

@@ -22,6 +22,8 @@ type Message<Generated, Optional extends keyof Generated = never, Narrowed = unk
 >;
 
 export type Outcome = Message<Wire.Outcome>;
+export type LastCommitsRequest = Message<Wire.LastCommitsRequest>;
+export type LastCommitsReply = Message<Wire.LastCommitsReply>;
 export type RecentDdlReply = Message<Wire.RecentDdlReply>;
 
 /** What the agent needs to know about this node's membership. */
@@ -423,6 +425,8 @@ export interface BinlogsvrClient extends AsyncDisposable {
   barrier(timeoutMs: number): Promise<View>;
   /** Returns the `gtidSet` of `barrier` at a fraction of its cost. A node of release 0.1.0 answers UNAVAILABLE. */
   logPosition(timeoutMs: number): Promise<string>;
+  /** See binlogsvr/api/last-commits.ts. @throws PhxError BUSY while the epoch is open */
+  lastCommits(request: LastCommitsRequest, timeoutMs: number): Promise<LastCommitsReply>;
   /** Returns how many leading transactions the store holds with the same checksum. The rest are not in the store. */
   compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply>;
   /**

@@ -586,6 +586,27 @@ export interface HoldRequest {
 export interface KeepCheckReply {
 }
 
+export interface LastCommitsReply {
+  /**
+   * Why the log cannot tell, or '' if it can. The other fields are empty then.
+   */
+  'doubt': (string);
+  /**
+   * One for each connection. It is '' for one that has committed nothing.
+   */
+  'gtids': (string)[];
+  /**
+   * The log's GTID set.
+   */
+  'gtidSet': (string);
+}
+
+export interface LastCommitsRequest {
+  'epoch': (number);
+  'afterAppends': (number);
+  'connectionIds': (number)[];
+}
+
 export interface LeaseReply {
   'node': (number);
   'epoch': (number);

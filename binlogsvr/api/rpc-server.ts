@@ -24,6 +24,7 @@ import type {
   HoldLogRequest,
   HoldReply,
   HoldRequest,
+  LastCommitsRequest,
   LeaseReply,
   LogsRequest,
   MemberChange,
@@ -41,8 +42,8 @@ import type { ViewUpdate } from '../../proto/view-progress.ts';
 import type { NodeServices } from '../node-services.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
 import type { StoreName } from '../state/store-name.ts';
+import { lastCommits } from './last-commits.ts';
 import { prefixHoles } from './prefix-holes.ts';
-
 import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX } from './view-feed.ts';
 
@@ -202,6 +203,7 @@ export function registerRpc(
     barrier: unary('members', ({ timeoutMs }: { timeoutMs: number }, ms) =>
       services.barrier(timeoutMs > 0 ? Math.min(timeoutMs, ms) : ms),
     ),
+    lastCommits: unary('members', (request: LastCommitsRequest, ms) => lastCommits(replicatedLog, request, ms)),
     report: unary('own node', (report: AgentReport) => services.report(report)),
     forgottenXa: unary('own node', async ({ gtidExecuted }: { gtidExecuted: string }) => {
       const executed = GtidSet.parse(gtidExecuted);

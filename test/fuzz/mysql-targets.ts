@@ -1,10 +1,12 @@
 // The fuzz targets for the parsers of the MySQL protocol, binlog events and GTIDs.
 
+import { PhxError } from '../../base/errors.ts';
 import {
   checkEventCrc,
   EVENT_TYPE,
   eventCrc,
   formatDescriptionForDump,
+  isGtidEvent,
   parseEventHeader,
   parseFormatDescription,
   parseGtidEvent,
@@ -19,6 +21,7 @@ import {
 import { BinlogFileScanner } from '../../mysql/binlog/binlog-file.ts';
 import { mergeStatements } from '../../mysql/binlog/merged-statement.ts';
 import { asRowTransaction, clockOf, editGtidEvent } from '../../mysql/binlog/row-transaction.ts';
+import { originOf } from '../../mysql/binlog/transaction-origin.ts';
 import { TransactionAssembler } from '../../mysql/binlog/transaction-stream.ts';
 import { formatGtid, parseGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -232,6 +235,17 @@ export function mysqlTargets(samples: MysqlSamples): readonly FuzzTarget[] {
           checkEventCrc(editGtidEvent(head, { clock: { lastCommitted: 1, sequence: 2 }, bodyBytes: 300 }));
         }
         for (const head of events) if (head[4] === EVENT_TYPE.GTID) parseGtidEvent(head);
+      },
+    },
+    {
+      name: 'origin of a transaction',
+      samples: samples.binlogs,
+      run(bytes) {
+        const events = repairedEvents(bytes);
+        const heads = events.flatMap((event, i) =>
+          isGtidEvent(event[4]!) ? Buffer.concat(events.slice(i, i + 2)) : [],
+        );
+        if (heads.map(originOf).includes('unreadable')) throw new PhxError('BINLOG_CORRUPT', 'unreadable');
       },
     },
     {

@@ -27,7 +27,9 @@ import { MemoryLog } from '../../support/fakes/memory-log.ts';
  * A binlogsvr without peers around the agent under test: the production state machine and sync, an in-memory log, and
  * switches for what the rest of a cluster would do.
  */
-export class FakeBinlogsvr implements Omit<BinlogsvrClient, 'logPosition' | 'drained' | 'sessionStates'> {
+export class FakeBinlogsvr
+  implements Omit<BinlogsvrClient, 'logPosition' | 'lastCommits' | 'drained' | 'sessionStates'>
+{
   readonly address = 'fake';
   readonly log = new MemoryLog();
   readonly reports: AgentReport[] = [];

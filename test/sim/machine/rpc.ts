@@ -3,6 +3,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { Newest } from '../../../base/newest.ts';
 import type { Prng } from '../../../base/prng.ts';
+import { lastCommits } from '../../../binlogsvr/api/last-commits.ts';
 import { prefixHoles } from '../../../binlogsvr/api/prefix-holes.ts';
 import { TailComparison } from '../../../binlogsvr/api/tail-compare.ts';
 import type { NodeServices } from '../../../binlogsvr/node-services.ts';
@@ -11,6 +12,8 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   BinlogsvrClient,
+  LastCommitsReply,
+  LastCommitsRequest,
   LeaseReply,
   MemberChange,
   MemberOutcome,
@@ -101,6 +104,10 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
 
   async logPosition(timeoutMs: number): Promise<string> {
     return (await this.barrier(timeoutMs)).gtidSet;
+  }
+
+  lastCommits(request: LastCommitsRequest, timeoutMs: number): Promise<LastCommitsReply> {
+    return this.#call('lastCommits', timeoutMs, ({ replicatedLog }, ms) => lastCommits(replicatedLog, request, ms));
   }
 
   drained(report: Parameters<BinlogsvrClient['drained']>[0], timeoutMs: number): Promise<void> {

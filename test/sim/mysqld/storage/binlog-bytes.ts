@@ -66,11 +66,12 @@ export function encodeTransaction(
     timestamp: number;
     sequence: number;
     start: number;
+    connectionId?: number;
   }>,
 ): Buffer {
-  const { uuid, gno, writes, serverId, timestamp, sequence, start } = transaction;
+  const { uuid, gno, writes, serverId, timestamp, sequence, start, connectionId = 1 } = transaction;
   const sql = Buffer.from('BEGIN');
-  const queryBody = [u32le(1), u32le(0), Buffer.from([0]), u16le(0), u16le(0), Buffer.from([0]), sql];
+  const queryBody = [u32le(connectionId), u32le(0), Buffer.from([0]), u16le(0), u16le(0), Buffer.from([0]), sql];
   const query = encodeEvent({ type: EVENT_TYPE.QUERY, serverId, timestamp, body: Buffer.concat(queryBody) });
   const body = Buffer.concat([ROWS_HEAD, Buffer.from(JSON.stringify(writes))]);
   const rows = encodeEvent({ type: EVENT_TYPE.WRITE_ROWS, serverId, timestamp, body });

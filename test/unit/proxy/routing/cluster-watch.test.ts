@@ -60,6 +60,7 @@ class FakeBinlogsvr {
       },
       drained: async () => {},
       sessionStates: async () => [],
+      lastCommits: unused,
       signOfLife: unused,
       compareTail: unused,
       prefixHoles: unused,
