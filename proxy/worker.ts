@@ -12,6 +12,7 @@ import { Logins } from './net/logins.ts';
 import { lookUpAhead } from './net/lookup.ts';
 import { Networks } from './net/networks.ts';
 import { type PortStats, ProxyPort } from './relay/port.ts';
+import { CommitSearch } from './routing/commit-search.ts';
 import { DrainReporter } from './routing/drain-reporter.ts';
 import { LeaseGuard } from './routing/lease-guard.ts';
 import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
@@ -47,7 +48,7 @@ export type ProxyWorkerOptions = Readonly<{
   masterServesReads?: boolean;
   /** With fresh_reads = "quorum", sends a request to a majority. The answer comes back through `confirmed`. */
   confirm?: (ticket: number) => void;
-  /** Sends the questions and reports of a drain to the supervisor. The answers go to `sessionStates`. */
+  /** Sends questions and reports to the supervisor. The answers go to `sessionStates` and `commitSearch`. */
   send?: (message: FromProxy) => void;
   /** The statement-aware port, if the node has one. */
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
@@ -62,6 +63,7 @@ export type ProxyStats = Readonly<{ view: ProxyView; rw: PortStats; ro: PortStat
 /** The listeners of one worker process. It needs no gRPC, because its views come from the supervisor over IPC. */
 export class ProxyWorker implements AsyncDisposable {
   readonly sessionStates: SessionStates;
+  readonly commitSearch: CommitSearch;
   readonly #reporter: DrainReporter;
   readonly #guard: LeaseGuard;
   readonly #confirmer: ReadConfirmer | null;
@@ -83,6 +85,7 @@ export class ProxyWorker implements AsyncDisposable {
   constructor(options: Omit<ProxyWorkerOptions, 'listen'>) {
     const { limits, clock, log, confirm, send = () => {} } = options;
     this.sessionStates = new SessionStates(clock, send);
+    this.commitSearch = new CommitSearch(clock, log, send);
     this.#guard = new LeaseGuard(clock);
     this.#confirmer = confirm === undefined ? null : new ReadConfirmer(clock, confirm);
     this.#limits = limits;
@@ -107,7 +110,8 @@ export class ProxyWorker implements AsyncDisposable {
       readOnlyFallback === undefined ? null : new SplitPort({ ...common, ...readOnlyFallback, readOnly: true });
     this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
     this.#ro = new ProxyPort({ kind: 'ro', ...common, fallback: this.#fallback });
-    this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split });
+    const { commitSearch } = this;
+    this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split, commitSearch });
     // The clients of the relayed ports notice that their idle sessions are closed, so those are swept last.
     this.#reporter = new DrainReporter(this.#allPorts.toReversed(), clock, (phase) => send({ kind: 'drained', phase }));
   }
@@ -217,6 +221,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#cancelWatch();
     this.#confirmer?.close();
     this.sessionStates.close();
+    this.commitSearch.close();
     await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close(), this.#fallback?.close()]);
   }
 }

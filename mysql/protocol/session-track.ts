@@ -142,8 +142,8 @@ export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
 }
 
 /**
- * Variables that change a read's result, and whose defaults may differ between servers or over time. The collation
- * follows the character set of the connection, because setting that character set changes the collation.
+ * Variables that change what a read or a COMMIT does, and whose defaults may differ between servers or over time. The
+ * collation follows the character set of the connection, because setting that character set changes the collation.
  * character_set_results is left out: assigning it would drop the collation that the login gave it.
  */
 export const INITIAL_VARIABLES: readonly string[] = [
@@ -151,6 +151,7 @@ export const INITIAL_VARIABLES: readonly string[] = [
   ...['time_zone', 'lc_time_names', 'lc_messages', 'transaction_isolation', 'div_precision_increment'],
   ...['default_week_format', 'group_concat_max_len', 'sql_select_limit', 'max_execution_time', 'max_sort_length'],
   ...['cte_max_recursion_depth', 'block_encryption_mode', 'windowing_use_high_precision', 'sql_auto_is_null'],
+  'completion_type',
 ];
 
 /**

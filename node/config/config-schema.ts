@@ -258,6 +258,13 @@ export const splitSchema = z.strictObject({
     .describe(
       'Which acknowledged writes a read sees: those of its own connection, those through this port of this node, or all in the cluster.',
     ),
+  lost_transactions: z
+    .enum(['answer', 'close'])
+    .default('answer')
+    .describe(
+      'What happens to a transaction whose master is lost. With "answer" it gets OK or error 1213 and keeps its connection. With "close" the connection is closed.',
+    )
+    .register(RELOADABLE),
   slave_wait_ms: z
     .int()
     .min(0)

@@ -218,6 +218,7 @@ function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, f
       connectionsMax: split.max_connections,
       replicaWaitMs: split.slave_wait_ms,
       lagMsMax: split.max_slave_lag_ms,
+      answersLostTransactions: split.lost_transactions === 'answer',
     },
     settings: {
       requireTls: split.require_tls,

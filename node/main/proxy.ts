@@ -73,6 +73,7 @@ export async function runProxy(): Promise<void> {
     if (message.kind === 'view') worker.setView(message.view);
     else if (message.kind === 'confirmed') worker.confirmed(message.ticket, message);
     else if (message.kind === 'sessionStates') worker.sessionStates.answered(message.ticket, message.states);
+    else if (message.kind === 'lastCommits') worker.commitSearch.answered(message.ticket, message.reply);
     else if (message.kind === 'position') position.answered(message.ticket, message.gtidSet);
     else if (message.kind === 'listSessions') {
       request({ kind: 'sessions', round: message.round, sessions: worker.listSessions() });

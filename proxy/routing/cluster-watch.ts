@@ -4,9 +4,16 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { LeaseTimes, NodeAddress } from '../../base/topology.ts';
-import type { BinlogsvrClient, DrainPhase, View } from '../../proto/binlogsvr-types.ts';
+import type {
+  BinlogsvrClient,
+  DrainPhase,
+  LastCommitsReply,
+  LastCommitsRequest,
+  View,
+} from '../../proto/binlogsvr-types.ts';
 import { sameAddress } from '../../proto/member-nodes.ts';
 import type { ClusterKnown } from './cluster-knowledge.ts';
+import { noAnswer } from './commit-search.ts';
 import { EpochConfirmer } from './epoch-confirmer.ts';
 import {
   type ClusterEvent,
@@ -40,6 +47,8 @@ const LEASE_RETRY_MS = 50;
 /** A node whose binlogsvr does not start, or has no majority, follows the other nodes' views after this time. */
 const OWN_NODE_MS = 5_000;
 const POSITION_TRIES = 2;
+const SEARCH_CALL_MS = 3000;
+const SEARCH_TRIES = 3;
 const DRAIN_CALL_MS = 1500;
 
 /** With `isRenewal`, the view routes clients as the previous one did, and has a new lease bound. */
@@ -138,6 +147,8 @@ export class ClusterWatch implements AsyncDisposable {
       await this.#workerDrained(message.phase);
       return null;
     }
+    if (message.kind === 'lastCommits')
+      return { kind: message.kind, ticket: message.ticket, reply: await this.#lastCommits(message.request) };
     const { kind, ticket } = message;
     if (kind === 'confirm') return { kind: 'confirmed', ticket, ...(await this.confirmEpoch()) };
     return kind === 'position' ? { kind, ticket, gtidSet: await this.#logPosition() } : null;
@@ -167,13 +178,9 @@ export class ClusterWatch implements AsyncDisposable {
    * This node's own binlogsvr is the nearest, and the master's is tried next.
    */
   async #logPosition(): Promise<string | null> {
-    const { self, elected, nodes } = this.#known;
+    const { self } = this.#known;
     const timeoutMs = this.#lease.leaseMs / 2;
-    const usable: number[] = nodes
-      .filter(({ lostAt, view }) => lostAt === null && view?.quorum)
-      .map(({ address }) => address.id);
-    const order = [...new Set([self, elected, ...usable])].filter((id) => usable.includes(id));
-    for (const id of order.slice(0, POSITION_TRIES)) {
+    for (const id of this.#nodesToAsk(({ quorum }) => quorum).slice(0, POSITION_TRIES)) {
       try {
         const client = this.#watches.get(id)?.client;
         if (client === undefined) continue;
@@ -184,6 +191,31 @@ export class ClusterWatch implements AsyncDisposable {
       }
     }
     return null;
+  }
+
+  /** A node that has applied the end of the epoch needs no majority for its answer. */
+  async #lastCommits(request: LastCommitsRequest): Promise<LastCommitsReply> {
+    const canTell = ({ quorum, epoch, open }: View): boolean =>
+      quorum || epoch > request.epoch || (epoch === request.epoch && !open);
+    let why = 'no node with a majority answers';
+    for (const id of this.#nodesToAsk(canTell).slice(0, SEARCH_TRIES)) {
+      try {
+        const reply = await this.#watches.get(id)?.client.lastCommits(request, SEARCH_CALL_MS);
+        if (reply !== undefined) return reply;
+      } catch (error) {
+        why = `node ${id}: ${reasonOf(error)}`;
+      }
+    }
+    return noAnswer(why);
+  }
+
+  /** Returns the connected nodes whose view is `usable`, beginning with this node and the master. */
+  #nodesToAsk(usable: (view: View) => boolean): readonly number[] {
+    const { self, elected, nodes } = this.#known;
+    const ids: number[] = nodes
+      .filter(({ lostAt, view }) => lostAt === null && view !== null && usable(view))
+      .map(({ address }) => address.id);
+    return [...new Set([self, elected, ...ids])].filter((id) => ids.includes(id));
   }
 
   close(): Promise<void> {

@@ -219,6 +219,7 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     readUntilWall: lease?.untilWall ?? 0,
     replicas: replicasOf(known, now),
     lostReplicas: lostReplicasOf(known, now),
+    appends: Math.max(0, ...known.nodes.map(({ view }) => (view?.epoch === epoch ? view.appendSeq : 0))),
     idStep: idStepOf(known.nodes.filter(({ address }) => address.mysql !== 0).map(({ address }) => address.id)),
     ...drainOf(known, now),
     ...stoppingOf(known, now),
@@ -272,7 +273,8 @@ function whyNoMaster(known: ClusterKnown, now: MonoMs): string {
 }
 
 /**
- * Compares two views, ignoring `seq` and the lease bound. Lag counts in whole seconds, or no two views would be equal.
+ * Compares two views, ignoring `seq`, `appends` and the lease bound. Lag counts in whole seconds, or no two views would
+ * be equal.
  */
 export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): boolean {
   return (

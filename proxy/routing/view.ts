@@ -2,7 +2,7 @@
 
 import type { MonoMs } from '../../base/brands.ts';
 import type { TransactionState } from '../../base/messages/drain.ts';
-import type { DrainPhase } from '../../proto/binlogsvr-types.ts';
+import type { DrainPhase, LastCommitsReply, LastCommitsRequest } from '../../proto/binlogsvr-types.ts';
 
 /** The address at which the proxy connects to a node's mysqld. */
 export type Backend = Readonly<{ node: number; host: string; port: number }>;
@@ -54,6 +54,11 @@ export type ProxyView = Readonly<{
   replicas: readonly ReplicaBackend[];
   /** Replicas that have been unhealthy for a while. Read-only sessions on them must end. */
   lostReplicas: readonly LostReplica[];
+  /**
+   * The log has accepted at least this many appends, so a statement that is sent now can only be in a later one. It is
+   * absent in the views of an older supervisor, which cannot search the log.
+   */
+  appends?: number;
   /** The distance between the connection ids that clients get on one mysqld (connection-ids.ts). */
   idStep?: number;
   /** Set if this node routes no client anywhere. It gives the reason. */
@@ -73,15 +78,19 @@ export type ToProxy =
   /** The GTID set of the log, or null if no majority answered. */
   | Readonly<{ kind: 'position'; ticket: number; gtidSet: string | null }>
   /** The list is empty if the node did not answer. */
-  | Readonly<{ kind: 'sessionStates'; ticket: number; states: readonly TransactionState[] }>;
+  | Readonly<{ kind: 'sessionStates'; ticket: number; states: readonly TransactionState[] }>
+  | Readonly<{ kind: 'lastCommits'; ticket: number; reply: LastCommitsReply }>;
 
 export type StatesQuestion = Readonly<{ kind: 'sessionStates'; ticket: number; node: number; ids: readonly number[] }>;
+
+export type CommitsQuestion = Readonly<{ kind: 'lastCommits'; ticket: number; request: LastCommitsRequest }>;
 
 /** Messages from a worker to the supervisor. */
 export type FromProxy =
   /** A request for a quorum barrier: `confirm` asks for the newest epoch, `position` for the end of the log. */
   | Readonly<{ kind: 'confirm' | 'position'; ticket: number }>
   | StatesQuestion
+  | CommitsQuestion
   | Readonly<{ kind: 'drained'; phase: DrainPhase }>;
 
 export const NO_VIEW: ProxyView = {

@@ -22,6 +22,7 @@ export const DEFAULT_SPLIT_LIMITS: SplitLimits = {
   masterWaitMs: 2_000,
   replicaSettleMs: 10_000,
   lagMsMax: 10_000,
+  answersLostTransactions: true,
 };
 
 /** What a session needs from its port (split-port.ts). */

@@ -7,6 +7,7 @@ import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodeErr } from '../../mysql/protocol/result.ts';
 import {
   type ExecuteLayout,
+  encodeStatementCommand,
   firstParameter,
   parseExecute,
   rewriteExecute,
@@ -18,7 +19,7 @@ import type { Servers } from './servers/servers.ts';
 import { SessionOver } from './servers/session-opener.ts';
 import { isSystemSchema, type Statement, WITHOUT_SQL } from './sql/classify.ts';
 import { connectionIdOf, type KillRequest } from './sql/kill-statement.ts';
-import type { Home, PreparedStatements } from './state/prepared.ts';
+import type { Home, PreparedStatement, PreparedStatements } from './state/prepared.ts';
 import { type Job, type Outgoing, unchanged } from './statement/relay.ts';
 import type { Runner } from './statement/runner.ts';
 
@@ -119,10 +120,28 @@ export class PreparedCommands {
   #execute(command: Command): Promise<void> {
     const statement = this.#prepared.get(statementIdOf(command.payload));
     if (statement === undefined) return this.#refuseUnknown(command);
-    if (statement.longDataLost) {
-      statement.longDataLost = false;
-      return this.#runner.answers.error(command, 1210, 'HY000', LONG_DATA_LOST);
-    }
+    if (statement.longData === null && !statement.longDataLost) return this.#run(statement, command);
+    return this.#runWithLongData(statement, command);
+  }
+
+  /** An execution uses its data up. If the port answers it, the server would append the client's next try to that data. */
+  async #runWithLongData(statement: PreparedStatement, command: Command): Promise<void> {
+    const servers = this.#servers;
+    let isSent = false;
+    if (statement.longDataLost && !servers.state.transaction.isLost)
+      await this.#runner.answers.error(command, 1210, 'HY000', LONG_DATA_LOST);
+    else await this.#run(statement, command, () => (isSent = true));
+    const backend = statement.longData;
+    statement.longData = null;
+    statement.longDataLost = false;
+    const home = backend === null ? undefined : statement.homes.get(backend);
+    if (isSent || backend === null || home === undefined) return;
+    await backend.connection.roundTrip([...encodeStatementCommand(COMMAND.STMT_RESET, home.id)]).catch(() => {
+      servers.master.lostWhileAsked(backend);
+    });
+  }
+
+  #run(statement: PreparedStatement, command: Command, onSend?: () => void): Promise<void> {
     const limited = this.#session.limited(statement.meaning, command);
     if (limited !== null) return limited;
     const { kill } = statement.meaning;
@@ -151,6 +170,7 @@ export class PreparedCommands {
         for (const other of statement.homes.values()) other.typesKnown = false;
         home.typesKnown = true;
       }
+      onSend?.();
       return command.long === null
         ? rewriteExecute(command.payload, layout, home.id, missing ? statement.types : null)
         : { statementId: home.id };
@@ -180,11 +200,7 @@ export class PreparedCommands {
       for (const home of statement.homes.values()) home.typesKnown = false;
       return this.#session.kill(kill.what, killId, meaning, job);
     }
-    const ran = this.#session.run(meaning, job);
-    if (statement.longData === null) return ran;
-    return ran.then(() => {
-      statement.longData = null;
-    });
+    return this.#session.run(meaning, job);
   }
 
   async #longData(command: Command): Promise<void> {

@@ -8,6 +8,7 @@ import { Admission, type AdmissionStats, type Admitted } from '../net/admission.
 import { ConnectionIds } from '../net/connection-ids.ts';
 import type { Logins } from '../net/logins.ts';
 import type { Networks } from '../net/networks.ts';
+import type { CommitSearch } from '../routing/commit-search.ts';
 import type { DrainablePort } from '../routing/drain-reporter.ts';
 import type { Departure } from '../routing/idle-sweep.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
@@ -74,6 +75,8 @@ export type SplitPortOptions = Readonly<{
   /** Without it, the port takes any connection id that a server gives it. */
   ids?: ConnectionIds;
   sessionStates: SessionStates;
+  /** Without it, a transaction that loses its master ends its session. */
+  commitSearch?: CommitSearch;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
   limits: SplitLimits;
@@ -114,6 +117,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   readonly savedLogins: SavedLogins;
   readonly storedLocks: StoredLocks;
   readonly sessionStates: SessionStates;
+  readonly commitSearch: CommitSearch | null;
   readonly views: ViewCache;
   readonly access: Access;
   readonly rates: RateLimits;
@@ -146,6 +150,7 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.log = options.log;
     this.limits = limits;
     this.sessionStates = options.sessionStates;
+    this.commitSearch = options.commitSearch ?? null;
     this.logins = options.logins;
     const unreadable = (node: number, reason: string): void => {
       this.#unreadable += 1;

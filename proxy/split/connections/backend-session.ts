@@ -56,6 +56,11 @@ export class BackendSession {
     return this.#executed;
   }
 
+  /** The last GTID set that the server has reported to this session. */
+  get listed(): string {
+    return this.#lastGtids;
+  }
+
   get database(): string {
     return this.#database;
   }

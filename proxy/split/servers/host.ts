@@ -1,6 +1,7 @@
 // Defines what the server sessions of a client need from their port (split-port.ts).
 
 import type { Clock } from '../../../base/ports.ts';
+import type { CommitSearch } from '../../routing/commit-search.ts';
 import type { Route } from '../../routing/router.ts';
 import type { SessionStates } from '../../routing/session-states.ts';
 import type { Backend, ProxyDrain, ProxyView } from '../../routing/view.ts';
@@ -29,6 +30,8 @@ export type ServerLimits = Readonly<{
   replicaSettleMs: number;
   /** A replica that lags more than this gets no reads. */
   lagMsMax: number;
+  /** A transaction that loses its master gets OK or error 1213. Otherwise its connection is closed. */
+  answersLostTransactions: boolean;
 }>;
 
 export interface ServersHost {
@@ -39,6 +42,8 @@ export interface ServersHost {
   readonly savedLogins: SavedLogins;
   readonly storedLocks: StoredLocks;
   readonly sessionStates: SessionStates;
+  /** This is null on the read-only port and the dump port. */
+  readonly commitSearch: CommitSearch | null;
   readonly views: ViewCache;
   /** Which writes of other connections a read must see. */
   readonly floor: ReadFloor;

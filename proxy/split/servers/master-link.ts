@@ -180,7 +180,9 @@ export class MasterLink implements DrainedLink {
   /** Gives up a session that was lost during a command. The caller decides what to tell the client. */
   lostInUse(session: BackendSession): void {
     if (this.session !== session) return;
-    this.#state = { kind: 'none' };
+    const { epoch, wasClosedByServer } = session.connection;
+    // A transaction that was killed must not be taken for one that was lost in a failover.
+    this.#state = wasClosedByServer && this.#parts.client.inTransaction ? { kind: 'closed', epoch } : { kind: 'none' };
     this.#on.forget(session);
     this.drain.advance();
   }
@@ -227,6 +229,29 @@ export class MasterLink implements DrainedLink {
       await this.#open(route.target, route.epoch);
     }
     if (this.#state.kind === 'perhaps killed') this.#state = { kind: 'closed', epoch: this.#state.epoch };
+  }
+
+  /**
+   * Waits for the end of the epoch in which the session was lost. Returns false if that takes longer than a statement
+   * waits for a master. Rejects with SessionOver if that master goes on, because it has then killed the session.
+   */
+  async waitForEndOf(epoch: number): Promise<boolean> {
+    const { host, opener } = this.#parts;
+    const deadline = host.clock.now() + host.limits.writeWaitMs;
+    this.#state = { kind: 'closed', epoch };
+    while (host.view.closedEpoch < epoch) {
+      const leftMs = deadline - host.clock.now();
+      if (opener.closed || host.stopping || leftMs <= 0) return false;
+      // A drain ends its last sessions a moment before it refuses logins.
+      if (host.drain === null) await this.checkForKill();
+      if (host.view.closedEpoch < epoch) await host.nextView(Math.min(leftMs, RETRY_MS));
+    }
+    return host.view.closed === undefined;
+  }
+
+  /** Waits until it is clear that no KILL has ended the idle session on the master. Rejects with SessionOver. */
+  async ruleOutKill(): Promise<void> {
+    if ('epoch' in this.#state) await this.waitForEndOf(this.#state.epoch);
   }
 
   #wasClosedIn(epoch: number): boolean {

@@ -29,6 +29,8 @@ export class Servers implements Killer {
     this.identity = identity;
     this.state = state;
     this.tableLocks = new SessionTableLocks(host.floor.tableLocks);
+    state.outlivesTransactions = () =>
+      host.limits.answersLostTransactions && host.commitSearch !== null && host.view.appends !== undefined;
     const opener = new SessionOpener(host, identity, state);
     this.#opener = opener;
     const forget = (backend: BackendSession): void => {

@@ -12,6 +12,7 @@ import {
   WORDS_BEFORE_PARENTHESIS,
 } from './sql-functions.ts';
 import { type TableName, tableNames } from './table-names.ts';
+import { type TransactionEffect, transactionEffect } from './transaction-effect.ts';
 
 /**
  * In doubt, a statement goes to the master and counts as leaving state. What the server reports afterwards is not
@@ -22,6 +23,7 @@ export type Statement = Readonly<{
   route: 'read' | 'follow' | 'master';
   /** It certainly only reads, so running it twice does no harm. */
   replayable: boolean;
+  effect: TransactionEffect;
   /** The rate limit that it counts against. */
   cost: 'read' | 'write' | 'none';
   /** Why the session's later reads must stay on the master, or '' if they need not. */
@@ -79,6 +81,7 @@ const NO_USER_VARIABLES: UserVariables = { read: [], set: [] };
 const NONE: Statement = {
   route: 'master',
   replayable: false,
+  effect: 'other',
   cost: 'none',
   whyOnlyMaster: '',
   whyEndsWithMaster: '',
@@ -199,7 +202,8 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
       collation: judged.length === 1 ? judged[0]!.collation : null,
     };
     if (lexed.doubt === '' || lexed.doubt === 'an executable comment') return all;
-    if (lexed.doubt === TOO_MANY_TOKENS && !several && isOfRows(firstWord(lexed.tokens))) return all;
+    if (lexed.doubt === TOO_MANY_TOKENS && !several && isOfRows(firstWord(lexed.tokens)))
+      return { ...all, effect: firstWord(lexed.tokens) === 'SELECT' ? 'other' : 'inside' };
     const why = `text with ${lexed.doubt}`;
     // A single SELECT that is refused has done nothing. The mysql client sends `select $$` after each login.
     const stepwise = sql.includes(';') || firstWord(lexed.tokens) !== 'SELECT';
@@ -209,10 +213,11 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
       locksTables: all.locksTables,
     };
   }
-  const statement = judgeOne(sql, parts[0] ?? [], known);
+  const [tokens = []] = parts;
+  const statement = { ...judgeOne(sql, tokens, known), effect: transactionEffect(sql, firstWord(tokens), tokens) };
   if (lexed.hint === 'master') return { ...statement, route: 'master' };
-  if (lexed.hint === 'slave' && mayBeHinted(parts[0] ?? [])) {
-    return { ...NONE, route: 'read', replayable: true, cost: 'read' };
+  if (lexed.hint === 'slave' && mayBeHinted(tokens)) {
+    return { ...NONE, route: 'read', replayable: true, effect: 'inside', cost: 'read' };
   }
   if (statement.route === 'master' || statement.cost !== 'read') return statement;
   const tables = tableNames(sql, lexed.tokens, mode);

@@ -13,6 +13,7 @@ import { LastStatement } from './last-statement.ts';
 import { LostLocks } from './lost-locks.ts';
 import { LostVariables } from './lost-variables.ts';
 import { isRestored } from './restored-variables.ts';
+import { TransactionRecord } from './transaction-record.ts';
 
 /** The settings that decide what SQL text means: the database, and variables in the order in which to set them. */
 export type TextContext = Readonly<{ database: string; variables: Readonly<Record<string, string>> }>;
@@ -57,6 +58,9 @@ export class SessionState {
   readonly lastStatement = new LastStatement();
   readonly lostLocks = new LostLocks();
   readonly lostVariables = new LostVariables();
+  readonly transaction = new TransactionRecord();
+  /** Whether the session may go on after it has lost a transaction with its master. */
+  outlivesTransactions: () => boolean = () => false;
   /** SET NAMES ... COLLATE also sets the collation in the metadata of results, which no variable shows. */
   #resultsCollation = '';
   /** The INITIAL_VARIABLES as assignments, with the values that the session began with. */
@@ -123,9 +127,11 @@ export class SessionState {
 
   /** Why the session would end with its master, or '' if it could go on with the next one. */
   get lostWithMaster(): string {
-    if (this.inTransaction) return 'a transaction was open';
+    const { inTransaction } = this;
+    if (inTransaction && (!this.outlivesTransactions() || this.transaction.mayBeCommitted))
+      return 'a transaction was open';
     if (this.tablesLocked) return 'tables were locked';
-    if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
+    if (this.characteristics !== '' && !inTransaction) return 'SET TRANSACTION was in effect';
     if (this.tracking.loan !== null) return SETTINGS_UNKNOWN;
     return (
       this.whyEndsWithMaster ||
@@ -186,13 +192,25 @@ export class SessionState {
           break;
       }
     }
-    this.status = ok.status & SESSION_STATUS_FLAGS;
+    this.status = this.withLostTransaction(ok.status) & SESSION_STATUS_FLAGS;
     // One flag stands for all changes, so a reported variable or schema does not rule out a temporary table beside it.
     const explained = !this.unreported && (statement === null || statement.selfContained[result] === true);
     this.unreported = false;
     if (changed && !explained && ruleHolds('hidden-change-keeps-reads-on-master'))
       this.leave(UNKNOWN_CHANGE, UNKNOWN_CHANGE);
     return gtids;
+  }
+
+  /** A lost transaction looks open until the client is told, because drivers send no COMMIT if none seems to be. */
+  withLostTransaction(status: number): number {
+    return this.transaction.isLost ? status | (this.status & TRANSACTION_FLAGS) : status;
+  }
+
+  /** The client is being told how its lost transaction has ended. */
+  endLostTransaction(): void {
+    this.transaction.reset();
+    this.status &= ~TRANSACTION_FLAGS;
+    this.characteristics = '';
   }
 
   /** `named` is the collation in the statement's text, '' for the character set's default, or null if it says none. */
@@ -220,6 +238,7 @@ export class SessionState {
   forget(backend: BackendSession, now: number): void {
     this.lastStatement.forget(backend);
     if (!backend.isMaster) return;
+    this.transaction.isLost = this.inTransaction;
     this.lostVariables.masterLost();
     this.lostLocks.masterLost(now);
     if (this.insertId === 'on the master' && this.savedInsertId === null) this.insertId = 'lost';
@@ -240,6 +259,7 @@ export class SessionState {
     this.unreported = false;
     this.collation = 'reported';
     this.tracking.reset();
+    this.transaction.reset();
     this.tablesLocked = false;
     this.characteristics = '';
     this.whyOnlyMaster = '';
@@ -298,11 +318,13 @@ export class SessionState {
         ansiQuotes: modes.includes('ANSI_QUOTES') || modes.includes('ANSI'),
       };
     }
+    if (name === 'completion_type') this.transaction.commitDoesMore = value !== 'NO_CHAIN';
     if (name === 'character_set_client') this.#textMode = { ...this.#textMode, charset: kindOfCharset(value) };
   }
 }
 
 const SETTINGS_UNKNOWN = 'the settings of the session were not known yet';
+const TRANSACTION_FLAGS = SERVER_STATUS.IN_TRANS | SERVER_STATUS.IN_TRANS_READONLY;
 const UNKNOWN_CHANGE = 'a change of the session that this port does not know';
 
 /** An assignment for a SET statement. */

@@ -1,4 +1,4 @@
-// Decides whether a read whose server was lost may run on another one.
+// Decides whether a statement whose server was lost may run on another one.
 
 import type { BackendSession } from '../connections/backend-session.ts';
 import { ServerConnection, ServerRefused } from '../connections/server-connection.ts';
@@ -22,7 +22,7 @@ export class LostServers {
     this.#count = 0;
   }
 
-  /** Notes that `backend` was lost during the read. Returns why the read must not be repeated, or '' if it may be. */
+  /** Notes that `backend` was lost during the statement. Returns why that must not be repeated, or '' if it may be. */
   async note(backend: BackendSession): Promise<string> {
     const { clock, view } = this.#servers.host;
     const ranMs = clock.now() - backend.usedAt;

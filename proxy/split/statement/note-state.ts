@@ -15,6 +15,7 @@ import { holdsNoLock } from '../state/lost-locks.ts';
 
 /** These commands are no statements. Their OK packet repeats the warning count of the last statement. */
 const KEEP_WARNINGS: ReadonlySet<number> = new Set([COMMAND.PING, COMMAND.SET_OPTION, COMMAND.INIT_DB]);
+const MAY_COMMIT: ReadonlySet<number> = new Set([COMMAND.QUERY, COMMAND.STMT_EXECUTE, COMMAND.REFRESH]);
 /** These errors mean that the statement has done nothing. */
 const NOTHING_DONE: ReadonlySet<number> = new Set([1046, 1064, 1305]);
 
@@ -30,6 +31,8 @@ export class AnswerNotes {
   readonly #backend: BackendSession;
   readonly #statement: Statement | null;
   readonly #keepsWarnings: boolean;
+  readonly #mayCommit: boolean;
+  readonly #wasOpen: boolean;
   #warning: Buffer | undefined;
   #results = 0;
   /** Whether the last result listed the server's executed GTIDs. */
@@ -48,6 +51,8 @@ export class AnswerNotes {
     this.#backend = backend;
     this.#statement = statement;
     this.#keepsWarnings = keepsWarnings(command);
+    this.#mayCommit = backend.isMaster && MAY_COMMIT.has(command.payload[0]!);
+    this.#wasOpen = servers.state.inTransaction;
   }
 
   /**
@@ -85,7 +90,9 @@ export class AnswerNotes {
     // The port's warning replaces MySQL's, unless those may be about rows that were changed.
     if (ok.warnings > 0 && ok.counts[0] !== 0) this.#warning = undefined;
     if (this.#warning !== undefined) return { ...ok, warnings: 1 };
-    const status = this.#backend.isMaster ? ok.status : (ok.status & ~SESSION_STATUS_FLAGS) | state.status;
+    const status = this.#backend.isMaster
+      ? state.withLostTransaction(ok.status)
+      : (ok.status & ~SESSION_STATUS_FLAGS) | state.status;
     const hasOtherCount = this.#keepsWarnings && !state.lastStatement.isCountedBy(this.#backend);
     const warnings = hasOtherCount ? state.lastStatement.warningCount : ok.warnings;
     return status === ok.status && warnings === ok.warnings ? ok : { ...ok, status, warnings };
@@ -101,7 +108,10 @@ export class AnswerNotes {
   }
 
   answerEnded(shape: ReplyShape, failed: boolean): void {
-    const { lastStatement } = this.#servers.state;
+    const { lastStatement, transaction, inTransaction: isOpen } = this.#servers.state;
+    const statement = this.#statement;
+    if (this.#mayCommit && statement !== null)
+      transaction.answered({ statement, failed, listed: this.#listed, wasOpen: this.#wasOpen, isOpen });
     notePosition(this.#servers, this.#backend, this.#listed && !failed);
     if (this.#keepsWarnings && !failed) return;
     lastStatement.listedWarnings = this.#statement?.asksWarnings === true;

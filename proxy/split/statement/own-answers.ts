@@ -2,17 +2,24 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
-import { encodeOk, parseErr } from '../../../mysql/protocol/result.ts';
+import { encodeErr, encodeOk, parseErr } from '../../../mysql/protocol/result.ts';
 import { portError } from '../accounts/login-errors.ts';
 import { type ClientChannel, type Command, endsCommand } from '../connections/client-channel.ts';
 import { literal } from '../connections/own-sql.ts';
 import type { Reply } from '../connections/reply.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
 import type { Servers } from '../servers/servers.ts';
+import type { Statement } from '../sql/classify.ts';
 
 /** SIGNAL takes no longer message. */
 const SIGNAL_TEXT_MAX = 128;
 const ER_SP_BAD_SQLSTATE = 1407;
+/** Some frameworks, such as Laravel, recognise a deadlock only by MySQL's words. */
+const TRANSACTION_LOST = encodeErr({
+  errno: 1213,
+  sqlState: '40001',
+  message: `Deadlock found when trying to get lock; try restarting transaction (phxsql: the master was lost, and the transaction was rolled back)`,
+});
 
 export class OwnAnswers {
   readonly #channel: ClientChannel;
@@ -25,6 +32,24 @@ export class OwnAnswers {
 
   ok(): void {
     this.#channel.write(encodePacket(encodeOk({ status: this.#servers.state.status }), 1));
+  }
+
+  /** Answers the COMMIT of a transaction that the log has, although its master was lost before it could say so. */
+  committed(): void {
+    this.#servers.state.endLostTransaction();
+    this.ok();
+  }
+
+  /**
+   * Tells the client that its transaction was lost with the master. Applications know from deadlocks that this error
+   * has rolled everything back. `reply` is the answer of which the client may have a part.
+   */
+  async rolledBack(statement: Statement, command: Command, reply: Reply | null = null): Promise<void> {
+    // Frameworks ignore a failed SHOW WARNINGS, so the next statement has to get the error too.
+    if (!statement.asksWarnings) this.#servers.state.endLostTransaction();
+    if (reply?.passed !== true) return this.refuse(command, TRANSACTION_LOST);
+    this.#servers.state.lastStatement.refused(TRANSACTION_LOST);
+    this.#channel.write(reply.errorPacket(TRANSACTION_LOST));
   }
 
   /** Answers with an error that is marked as the port's own. */

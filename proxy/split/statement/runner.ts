@@ -28,6 +28,7 @@ import {
   openReplica,
   whatIsLost,
 } from './choose-server.ts';
+import { fateOf } from './lost-command.ts';
 import { LostServers } from './lost-servers.ts';
 import { keepsWarnings, mayAskCollation, noteNamedLocks, noteServer, noteText } from './note-state.ts';
 import { OwnAnswers } from './own-answers.ts';
@@ -50,9 +51,10 @@ const ANSWERED_ERRORS: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE'
  *
  * If the master is lost during a command:
  *
- *   a read, nothing sent on, no session state lost   it runs on the next master (lost-servers.ts)
- *   a read, whole packets sent on                    the result ends with an error
- *   anything else                                    the connection closes without an error, because the outcome
+ *   a read outside a transaction, nothing sent on    it runs on the next master (lost-servers.ts)
+ *   such a read, whole packets sent on               the result ends with an error
+ *   a statement whose fate is certain                it gets OK or error 1213, or runs again (lost-command.ts)
+ *   anything else, or session state is lost          the connection closes without an error, because the outcome
  *                                                    is unknown and nothing may run twice
  */
 export class Runner {
@@ -73,6 +75,7 @@ export class Runner {
 
   /** Runs a command on the right server and answers the client. Rejects with SessionOver. */
   run(statement: Statement, shape: ReplyShape, job: Job): Promise<void> {
+    if (this.#endsLostTransaction(shape)) return this.#endLostTransaction(statement, shape, job);
     const ownError = this.#servers.state.lastStatement.takeOwnError();
     if (ownError !== null && (statement.asksWarnings || keepsWarnings(job.command))) {
       return this.answers.addToWarnings(ownError).then((query) => {
@@ -93,6 +96,24 @@ export class Runner {
       case 'error':
         return this.answers.error(job.command, 1105, 'HY000', choice.why);
     }
+  }
+
+  // --- after a lost transaction
+
+  /** Only a statement gets the news. Drivers ignore the errors of other commands, and go on with half a transaction. */
+  #endsLostTransaction(shape: ReplyShape): boolean {
+    return shape === 'results' && this.#servers.state.transaction.isLost;
+  }
+
+  async #endLostTransaction(statement: Statement, shape: ReplyShape, job: Job): Promise<void> {
+    const { master, state } = this.#servers;
+    await master.ruleOutKill();
+    this.endIfDue();
+    // The master's last answer may have been read only after the master was lost.
+    if (state.lostWithMaster !== '') throw new SessionOver(`the master was lost, and ${state.lostWithMaster}`);
+    if (statement.effect !== 'rollback') return this.answers.rolledBack(statement, job.command);
+    state.endLostTransaction();
+    return this.run(statement, shape, job);
   }
 
   // --- on a replica
@@ -204,10 +225,12 @@ export class Runner {
       let master: BackendSession | null = null;
       let outcome: Outcome;
       const { lostWithMaster } = state;
+      let appends: number | undefined;
       try {
         this.endIfDue();
         master = servers.master.usable ?? (await servers.master.ready());
         // The previous master may have been lost only while the command waited.
+        if (this.#endsLostTransaction(shape)) return this.#endLostTransaction(statement, shape, job);
         const lost = whatIsLost(servers, statement);
         if (lost !== '') return this.answers.error(command, 1105, 'HY000', lost);
         if (repeats && (await mayHaveWritten(servers, statement, master))) return this.#channel.destroy();
@@ -220,6 +243,7 @@ export class Runner {
         if (!statement.follows && !statement.locksRows && !masterHasReached(servers, master))
           await waitOnMaster(servers, master, statement);
         if (statement.locksTables) servers.tableLocks.take();
+        appends = servers.host.view.appends;
         outcome = await this.relay.run(master, shape, statement, job);
         servers.master.locks.mayHaveChanged();
         const { error, passed } = outcome.reply;
@@ -229,9 +253,12 @@ export class Runner {
         if (master !== null && master.lost !== null) {
           // The server has run nothing of the command.
           servers.master.lostInUse(master);
-          if (lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${lostWithMaster}`);
-          if (command.long === null) continue;
+          const why = lostWithMaster || (state.inTransaction ? state.lostWithMaster : '');
+          if (why !== '') throw new SessionOver(`${master.lost}, and ${why}`);
+          if (command.long === null && !this.#endsLostTransaction(shape)) continue;
         }
+        if (error instanceof PhxError && command.long === null && this.#endsLostTransaction(shape))
+          return this.#endLostTransaction(statement, shape, job);
         if (error instanceof ServerRefused) return this.answers.refuse(command, error.err);
         if (!(error instanceof PhxError) || !ANSWERED_ERRORS.has(error.code)) throw error;
         return this.answers.error(command, 1053, '08S01', error.message);
@@ -240,10 +267,17 @@ export class Runner {
       if (outcome.kind === 'too large') return this.#endTooLarge(reply, outcome.sequence);
       if (outcome.kind === 'server lost') {
         servers.master.lostInUse(master);
-        if (!statement.replayable || lostWithMaster !== '' || command.long !== null) return this.#channel.destroy();
-        if (reply.passed) return this.answers.cutOff(reply, outcome.reason);
-        repeats = true;
+        if (lostWithMaster !== '' || command.long !== null) return this.#channel.destroy();
+        const isHarmless = statement.replayable && !this.#endsLostTransaction(shape);
+        if (isHarmless && reply.passed) return this.answers.cutOff(reply, outcome.reason);
+        repeats = isHarmless;
         const refusal = await this.#lost.note(master);
+        const fate = isHarmless ? 'not run' : await fateOf(servers, { master, statement, reply, appends });
+        if (fate === 'unknown') return this.#channel.destroy();
+        if (fate === 'committed') return this.answers.committed();
+        if (fate === 'rolled back' && statement.effect !== 'rollback')
+          return this.answers.rolledBack(statement, command, reply);
+        if (fate === 'rolled back') state.endLostTransaction();
         if (refusal === '') continue;
         return this.answers.error(command, 1053, '08S01', `${outcome.reason}; ${refusal}`);
       }

@@ -108,12 +108,10 @@ describe('the statement-aware port of a cluster', () => {
       await inside!.beginTransaction();
       await inside!.query('REPLACE INTO t VALUES (302, 1)');
       await fragile!.query('SET @a = 1');
-      const heard = [inside!, fragile!].map(
-        (connection) => new Promise<Error & { code?: string }>((resolve) => connection.on('error', resolve as never)),
-      );
+      const heard = new Promise<Error>((resolve) => fragile!.on('error', resolve as never));
       await cluster.killMysqld(master!);
-      for (const error of await Promise.all(heard))
-        expect(error.message).toMatch(/phxsql: session closed|closed state|lost/);
+      expect((await heard).message).toMatch(/phxsql: session closed|closed state|lost/);
+      await expect(inside!.commit()).rejects.toMatchObject({ errno: 1213, message: expect.stringMatching(/was lost/) });
       const next = await promisedWithin(FAILOVER_MS, 'another master', async () => {
         const status = await cluster.status();
         return status.master !== null && status.epoch > 0 && status.master !== master && status.master;
@@ -132,7 +130,7 @@ describe('the statement-aware port of a cluster', () => {
         { id: 300, v: 2 },
         { id: 301, v: 2 },
       ]);
-      for (const connection of [calm, prepared]) await connection!.end();
+      for (const connection of [calm, prepared, inside]) await connection!.end();
       await cluster.healthy();
     });
 

@@ -1,0 +1,122 @@
+// Tests the doubts and the setting of the answer after a lost master. test/e2e/proxy has the cases with real servers.
+
+import { createConnection } from 'mysql2/promise';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { switchOff } from '../../../../base/rules.ts';
+import { COMMAND } from '../../../../mysql/protocol/command.ts';
+import { encodeErr } from '../../../../mysql/protocol/result.ts';
+import { noAnswer } from '../../../../proxy/routing/commit-search.ts';
+import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
+import { classify } from '../../../../proxy/split/sql/classify.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
+import { TestWorker, until } from '../fakes.ts';
+import { FakeMysqld, LOG, ok } from './fake-mysqld.ts';
+
+const IN_TRANSACTION = ok([], 3);
+const FOUND = { doubt: '', gtids: [`${LOG}:5`], gtidSet: `${LOG}:1-5` };
+const ABSENT = { ...FOUND, gtids: [''] };
+
+type Story = Readonly<{
+  before?: readonly string[];
+  reply?: typeof FOUND | ReturnType<typeof noAnswer>;
+  limits?: Partial<SplitLimits>;
+  defaults?: readonly (readonly [string, string])[];
+  isFenced?: boolean;
+  hasOlderSupervisor?: boolean;
+}>;
+
+/** Loses the master during a COMMIT, and returns what the client gets. */
+async function answerTo({ before = ['BEGIN'], reply = FOUND, defaults = [], ...story }: Story) {
+  await using master = await FakeMysqld.start('master', (sql) => {
+    if (sql === 'COMMIT') return null;
+    if (sql.startsWith('DROP')) return encodeErr({ errno: 1051, sqlState: '42S02', message: 'Unknown table' });
+    if (sql.includes('sql_mode=@@SESSION')) return ok([['character_set_client', 'utf8mb4'], ...defaults]);
+    return sql === 'BEGIN' ? IN_TRANSACTION : undefined;
+  });
+  const limits = { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: story.isFenced === false ? 200 : 10_000, ...story.limits };
+  await using proxy: TestWorker = await TestWorker.start(
+    {},
+    {
+      split: { limits, settings: DEFAULT_SPLIT_SETTINGS },
+      send: (message) => message.kind === 'lastCommits' && proxy.worker.commitSearch.answered(message.ticket, reply),
+    },
+  );
+  if (!story.hasOlderSupervisor) proxy.set({ appends: 3 });
+  proxy.master(1, master.port, 1);
+  const client = await createConnection({ host: '127.0.0.1', port: proxy.worker.ports.split, user: 'app' });
+  client.on('error', () => {});
+  for (const sql of before) await client.query(sql).catch(() => {});
+  const answer = client.query('COMMIT').then(
+    () => 'ok',
+    ({ errno }) => (errno > 0 ? errno : 'closed'),
+  );
+  await until(() => master.statements.includes('COMMIT'), 'the COMMIT');
+  if (story.isFenced === false) await master[Symbol.asyncDispose]();
+  else proxy.fenced(1);
+  return await answer.finally(() => client.destroy());
+}
+
+describe('a COMMIT whose master is lost', () => {
+  it.each<[string, Story, unknown]>([
+    ['gets OK if the log has it', {}, 'ok'],
+    ['gets error 1213 if the log lacks it', { reply: ABSENT }, 1213],
+    ['is closed if the log cannot tell', { reply: noAnswer('purged') }, 'closed'],
+    ['is closed if the epoch does not end', { reply: ABSENT, isFenced: false }, 'closed'],
+    ['is closed if the setting says so', { limits: { answersLostTransactions: false } }, 'closed'],
+    ['is closed under a supervisor that cannot ask', { reply: ABSENT, hasOlderSupervisor: true }, 'closed'],
+    ['is closed if it should have begun another transaction', { defaults: [['completion_type', 'CHAIN']] }, 'closed'],
+  ])('%s', async (_, story, answer) => {
+    expect(await answerTo(story)).toBe(answer);
+  });
+
+  it('is not mistaken for a commit that the master did not report', async () => {
+    const story = { before: ['BEGIN', 'BEGIN'] };
+    expect(await answerTo(story)).toBe('closed');
+    onTestFinished(switchOff('unlisted-commit-leaves-a-doubt'));
+    expect(await answerTo(story)).toBe('ok');
+  });
+
+  it('is not called rolled back after failed DDL, which has committed the transaction', async () => {
+    const story = { before: ['BEGIN', 'DROP TABLE missing'], reply: ABSENT };
+    expect(await answerTo(story)).toBe('closed');
+    onTestFinished(switchOff('failed-statement-may-have-committed'));
+    expect(await answerTo(story)).toBe(1213);
+  });
+});
+
+it('a session that is killed during a prepare does not take that for a failover', async () => {
+  await using master = await FakeMysqld.start('master', (sql, socket) => {
+    if (sql !== 'BEGIN') return undefined;
+    socket.prependListener('data', (chunk) => chunk[4] === COMMAND.STMT_PREPARE && socket.destroy());
+    return IN_TRANSACTION;
+  });
+  await using proxy = await TestWorker.start(
+    {},
+    { split: { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS } },
+  );
+  proxy.set({ appends: 3 });
+  proxy.master(1, master.port, 1);
+  const client = await createConnection({ host: '127.0.0.1', port: proxy.worker.ports.split, user: 'app' });
+  client.on('error', () => {});
+  await client.query('BEGIN');
+  await expect(client.prepare('DO 1')).rejects.toThrow(/had ended the session/);
+  client.destroy();
+});
+
+it.each(
+  Object.entries({
+    inside: ['(SELECT 1)', 'update t set a = 1', 'SAVEPOINT s', 'ROLLBACK WORK TO s', '/*phxsql:slave*/ SELECT 1'],
+    begin: ['BEGIN WORK', 'START TRANSACTION READ ONLY'],
+    set: ['SET autocommit=1', 'SET sql_mode = @@GLOBAL.sql_mode'],
+    commit: ['COMMIT', '/* traced */ commit work;'],
+    rollback: ['ROLLBACK', 'ROLLBACK AND CHAIN'],
+    other: [
+      ...['COMMIT AND CHAIN', 'COMMIT RELEASE', 'COMMIT; COMMIT', 'COMMIT /*! RELEASE */', "XA COMMIT 'x'", 'CALL p()'],
+      ...['SET GLOBAL a = 1', 'SET a = 1, @@persist.b = 2', "SET PASSWORD = 'x'", 'START REPLICA', 'TRUNCATE t'],
+      ...["SELECT 1 INTO OUTFILE 'f'", "LOAD DATA INFILE 'f' INTO TABLE t", 'LOCK TABLES t READ', 'EXECUTE s'],
+    ],
+  }),
+)('the effect of these statements on a transaction is "%s"', (effect, statements) => {
+  const mode = { backslashEscapes: true, ansiQuotes: false, charset: 'utf8' } as const;
+  expect(statements.filter((sql) => classify(Buffer.from(sql), mode).effect !== effect)).toEqual([]);
+});
