@@ -32,7 +32,7 @@ const DID_NOT_HAPPEN: ReadonlySet<number> = new Set([
   1091, // cannot drop: does not exist
   1146, // no such table
   1205, // lock wait timeout: the statement was rolled back
-  1213, // deadlock: the transaction was rolled back
+  1213, // deadlock, or a lost master on the statement-aware port: the transaction was rolled back
   1290, // --super-read-only: refused before anything is logged
   1792, // in a read-only transaction
   1836, // read-only mode

@@ -1,6 +1,7 @@
 import type { Step } from '../checkers/append/transactions.ts';
 import type { Link } from '../target/link.ts';
-import { type Asked, Client, type Stage, transaction, type Workload } from './workload.ts';
+import type { PortKind } from '../target/target.ts';
+import { type Asked, Client, type Stage, transaction, type Workload, writerPort } from './workload.ts';
 
 // This workload appends to lists and reads them in transactions, to test the isolation levels.
 
@@ -17,7 +18,7 @@ const KEYS_PER_LAST_READ = 100;
  */
 export class AppendWorkload implements Workload {
   readonly name: 'append' | 'append-rr';
-  readonly ports = ['rw', 'ro'] as const;
+  readonly ports = ['rw', 'third', 'ro'] as const;
   readonly tables: readonly string[];
   readonly #writers: number;
   readonly #isolation: string;
@@ -35,7 +36,7 @@ export class AppendWorkload implements Workload {
 
   clients(stage: Stage): readonly Promise<void>[] {
     const writers = Array.from({ length: this.#writers }, (_, i) => {
-      const client = this.#client(stage, 'rw', i);
+      const client = this.#client(stage, writerPort(stage, i), i);
       return client.run(() => this.#next(client, 2));
     });
     const reader = this.#client(stage, 'ro', 0);
@@ -66,7 +67,7 @@ export class AppendWorkload implements Workload {
     client.link.drop();
   }
 
-  #client(stage: Stage, kind: 'rw' | 'ro', i: number): Client {
+  #client(stage: Stage, kind: PortKind, i: number): Client {
     const begin = [
       `SET SESSION TRANSACTION ISOLATION LEVEL ${kind === 'ro' ? 'REPEATABLE READ' : this.#isolation}`,
       'SET SESSION innodb_lock_wait_timeout = 5',

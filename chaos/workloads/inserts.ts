@@ -1,5 +1,5 @@
 import { toRanges } from '../checkers/ranges.ts';
-import { type Asked, askEveryNode, Client, type Stage, type Workload } from './workload.ts';
+import { type Asked, askEveryNode, Client, type Stage, transaction, type Workload, writerPort } from './workload.ts';
 
 // This workload inserts numbered rows, to test that no acknowledged write is lost.
 
@@ -7,12 +7,12 @@ import { type Asked, askEveryNode, Client, type Stage, type Workload } from './w
 const LOOK_BACK = 50;
 
 /**
- * Inserts numbered rows with one autocommitted INSERT each. It reads them through the read-write and read-only ports,
- * and at the end from every mysqld.
+ * Inserts numbered rows with one INSERT each, of which every other one is in an explicit transaction. It reads them
+ * through the read-write and read-only ports, and at the end from every mysqld.
  */
 export class InsertsWorkload implements Workload {
   readonly name = 'inserts';
-  readonly ports = ['rw', 'ro', 'node'] as const;
+  readonly ports = ['rw', 'third', 'ro', 'node'] as const;
   readonly tables = ['CREATE TABLE inserts (client INT, n INT, pad VARCHAR(100), PRIMARY KEY (client, n))'];
   readonly #count: number;
   readonly #newest: number[];
@@ -24,7 +24,7 @@ export class InsertsWorkload implements Workload {
 
   clients(stage: Stage): readonly Promise<void>[] {
     const writers = Array.from({ length: this.#count }, (_, i) => {
-      const client = new Client(stage, this.name, 'rw', i);
+      const client = new Client(stage, this.name, writerPort(stage, i), i);
       let n = 0;
       return client.run(() => {
         n += 1;
@@ -47,7 +47,9 @@ export class InsertsWorkload implements Workload {
       f: 'insert',
       value: [client, n],
       work: async (link) => {
-        await link.query("INSERT INTO inserts VALUES (?, ?, REPEAT('x', 100))", [client, n], 'commit');
+        const sql = "INSERT INTO inserts VALUES (?, ?, REPEAT('x', 100))";
+        if (n % 2 === 1) await link.query(sql, [client, n], 'commit');
+        else await transaction(link, () => link.query(sql, [client, n], 'none'));
         this.#newest[client] = Math.max(this.#newest[client] ?? 0, n);
         return [client, n];
       },

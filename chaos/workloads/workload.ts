@@ -124,6 +124,13 @@ export class Client {
   }
 }
 
+/**
+ * Every other writer uses the statement-aware port, if the target has one. That port answers a transaction whose master
+ * is lost with OK or error 1213, and the checkers take both at their word (I11).
+ */
+export const writerPort = ({ target }: Stage, writer: number): PortKind =>
+  writer % 2 === 1 && target.endpoints('third').length > 0 ? 'third' : 'rw';
+
 /** Runs `body` in a transaction. If it fails before COMMIT is sent, it has certainly not happened. */
 export async function transaction<T>(link: Link, body: () => Promise<T>): Promise<T> {
   await link.query('START TRANSACTION', [], 'none');

@@ -4,6 +4,7 @@ import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { ClusterWatch } from '../../proxy/routing/cluster-watch.ts';
+import { CommitSearch, type SentCommand } from '../../proxy/routing/commit-search.ts';
 import { LeaseGuard } from '../../proxy/routing/lease-guard.ts';
 import { ReadConfirmer, type ReadHolder } from '../../proxy/routing/read-confirmer.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
@@ -14,17 +15,20 @@ import type { SimProcess } from './machine/process.ts';
 import { type ClientSession, LostConnection } from './mysqld/client.ts';
 import type { MysqldNode } from './mysqld/node.ts';
 import { SqlError } from './mysqld/sql-error.ts';
-import type { SimNode } from './node.ts';
+import { type SimNode, simLogger } from './node.ts';
 import type { Tally } from './tally.ts';
 
 const KEYS = 4;
 /** A client gives up on a statement after this long. The outcome of the statement is then unknown. */
 const PATIENCE_MS = 4000;
+/** The pauses before the questions about a write whose answer was lost. */
+const ASK_AFTER_MS = [0, 500, 2000, 4000];
 
 const isExpected = (error: unknown): boolean =>
   error instanceof LostConnection || error instanceof SqlError || error instanceof PhxError;
 
-type Session = Readonly<{ epoch: number; node: number; session: ClientSession }>;
+/** `isOfEpoch` says that the lease covered the answer to the login, as production requires. */
+type Session = Readonly<{ epoch: number; node: number; session: ClientSession; isOfEpoch: boolean }>;
 
 export type ProxyOptions = Readonly<{
   kernel: Kernel;
@@ -49,11 +53,14 @@ export type ProxyOptions = Readonly<{
  *
  * With quorum reads, the production confirmer asks a majority and the guard is skipped. Production asks both, but the
  * majority alone must be enough for users who cannot trust their clocks.
+ *
+ * If the answer to a write is lost, the production search asks the log about it, as on the statement-aware port (I11).
  */
 export class SimRwPort {
   readonly #o: ProxyOptions;
   readonly #guard: LeaseGuard;
   readonly #confirmer: ReadConfirmer;
+  readonly #search: CommitSearch;
   #view: ProxyView;
 
   constructor(options: ProxyOptions) {
@@ -62,6 +69,11 @@ export class SimRwPort {
     this.#guard = new LeaseGuard(process.clock);
     this.#confirmer = new ReadConfirmer(process.clock, (ticket) => {
       void watch.confirmEpoch().then((confirmation) => this.#confirmer.answered(ticket, confirmation));
+    });
+    this.#search = new CommitSearch(process.clock, simLogger(options.kernel, process.name), (question) => {
+      void watch.answer(question).then((answer) => {
+        if (answer?.kind === 'lastCommits') this.#search.answered(answer.ticket, answer.reply);
+      });
     });
     this.#view = watch.view;
     watch.onView((view) => {
@@ -126,7 +138,7 @@ export class SimRwPort {
     const mysqld = master === null ? undefined : mysqlds.get(master.node);
     if (master === null || mysqld === undefined || !this.#reaches(master.node)) return null;
     const session = await this.#patient(mysqld.connect(process));
-    return { epoch, node: master.node, session };
+    return { epoch, node: master.node, session, isOfEpoch: this.#guard.mayForward(epoch) };
   }
 
   async #write(by: string, open: Session): Promise<void> {
@@ -135,11 +147,32 @@ export class SimRwPort {
     const value = `v${unique()}`;
     if (!this.#reaches(open.node)) throw new LostConnection('no route to the master');
     history.invoke({ key, value, by }, kernel.now);
-    await this.#patient(open.session.write({ [key]: value }));
-    await this.#pass(open);
+    const { epoch, session } = open;
+    const { appends = 0 } = this.#view;
+    const { listed } = session;
+    try {
+      await this.#patient(session.write({ [key]: value }));
+      await this.#pass(open);
+    } catch (error) {
+      const sent = { epoch, connectionId: session.id, appends, listed: `${listed}`, mayHaveUnlistedCommit: false };
+      if (error instanceof LostConnection && open.isOfEpoch) void this.#learnOutcome(value, sent);
+      throw error;
+    }
     kernel.trace(by, () => `wrote ${key} = ${value}`);
     history.ack(value, kernel.now);
     tally.add('write acknowledged');
+  }
+
+  /** Production waits for the end of the epoch before it asks. This asks at once too, which must be just as safe. */
+  async #learnOutcome(value: string, sent: SentCommand): Promise<void> {
+    const { process, history, tally } = this.#o;
+    for (const ms of ASK_AFTER_MS) {
+      await delay(process.clock, ms);
+      const { kind } = await this.#search.verdictOn(sent);
+      if (kind === 'unknown') continue;
+      history.told(value, kind === 'committed');
+      return tally.add(`lost write found ${kind}`);
+    }
   }
 
   async #read(by: string, open: Session): Promise<void> {

@@ -37,6 +37,8 @@ const HAPPENS = [
   'append behind another in flight',
   'append failed with others behind it',
   'promise sent in parts',
+  'lost write found committed',
+  'lost write found not committed',
   'snapshot installed',
   'cloned',
   'instances purged',

@@ -26,6 +26,8 @@ export const CLIENT_KEY = 'k';
 export class History {
   readonly #writes = new Map<string, Write>();
   readonly #reads: Read[] = [];
+  /** The writes of which a client was told that they were rolled back. */
+  readonly #rolledBack: string[] = [];
   readonly #log: LogChecker;
   #acked = 0;
   #ackedUpTo = 0;
@@ -62,6 +64,12 @@ export class History {
     this.#ackedUpTo = Math.max(this.#ackedUpTo, this.#log.transactions[place]?.instance ?? 0);
   }
 
+  /** Records what the log has told about a write whose answer was lost (I11). */
+  told(value: string, isCommitted: boolean): void {
+    if (!isCommitted) this.#rolledBack.push(value);
+    else check(this.#log.placeOf(value) !== undefined, () => `${value} was called committed, but no log has it`);
+  }
+
   read(read: Read): void {
     this.#reads.push(read);
   }
@@ -93,6 +101,8 @@ export class History {
 
   /** Checks the whole history against the order of the log. */
   verify(): void {
+    for (const value of this.#rolledBack)
+      check(this.#log.placeOf(value) === undefined, () => `${value} was called rolled back, but is in the log`);
     const orders = new Map<string, Write[]>();
     for (const { gtid, writes } of this.#log.transactions) {
       for (const [key, value] of Object.entries(writes)) {

@@ -1,3 +1,4 @@
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
@@ -13,6 +14,8 @@ export class LostConnection extends Error {
  * statement certainly had no effect.
  */
 export class ClientSession {
+  /** What the server had executed at the session's last commit, as `session_track_gtids` reports it. */
+  listed = GtidSet.EMPTY;
   readonly #connection: Connection;
 
   private constructor(connection: Connection) {
@@ -24,6 +27,10 @@ export class ClientSession {
     return new ClientSession(await Connection.open(mysqld, client, { name: 'app', privileged: false }, lost));
   }
 
+  get id(): number {
+    return this.#connection.id;
+  }
+
   get alive(): boolean {
     return !this.#connection.closed;
   }
@@ -33,11 +40,12 @@ export class ClientSession {
   }
 
   /** Runs one transaction and resolves when its COMMIT returns. */
-  write(writes: Writes): Promise<void> {
+  async write(writes: Writes): Promise<void> {
     const connection = this.#connection;
-    return connection.ask(() =>
-      connection.mysqld.write(writes, { alive: () => connection.known, session: connection.id }),
-    );
+    this.listed = await connection.ask(async () => {
+      await connection.mysqld.write(writes, { alive: () => connection.known, session: connection.id });
+      return connection.mysqld.executed;
+    });
   }
 
   /** Reads the committed value. Transactions that wait for an ack are invisible. */

@@ -6,7 +6,7 @@ import type { BinlogLog } from './storage/binlog-log.ts';
 import type { MysqldDisk } from './storage/disk.ts';
 import type { MysqldTimes } from './times.ts';
 
-type Commit = { readonly writes: Writes; readonly committed: () => void; gtid: string };
+type Commit = { readonly writes: Writes; readonly connectionId: number; readonly committed: () => void; gtid: string };
 
 export type CommitOptions = Readonly<{
   process: SimProcess;
@@ -58,9 +58,9 @@ export class CommitPipeline {
   }
 
   /** Resolves when the engine has committed. Without an ack it never resolves. */
-  submit(writes: Writes): Promise<void> {
+  submit(writes: Writes, connectionId = 0): Promise<void> {
     return new Promise((resolve) => {
-      this.#queue.push({ writes, committed: resolve, gtid: '' });
+      this.#queue.push({ writes, connectionId, committed: resolve, gtid: '' });
       void this.#flush();
     });
   }
@@ -104,7 +104,7 @@ export class CommitPipeline {
           const gno = this.#number();
           const gtid = `${uuid()}:${gno}`;
           disk.engine.prepare({ gtid, writes: commit.writes }, flushLog() === 1);
-          const position = binlog.append(uuid(), gno, commit.writes);
+          const position = binlog.append(uuid(), gno, commit.writes, commit.connectionId);
           return { ...commit, gtid, end: { file: binlog.name, position } };
         });
       });

@@ -209,7 +209,7 @@ export class ScriptedMysqld {
       await this.process.io('statement', this.times.statement(), () => {});
       if (kind.alive?.() === false || this.stopping) throw new SqlError(1317, 'Query execution was interrupted');
       writer.phase = 'commit';
-      await this.commits.submit(writes);
+      await this.commits.submit(writes, kind.session);
     } finally {
       this.#active -= 1;
       this.writers.delete(writer);

@@ -104,14 +104,13 @@ export class BinlogLog {
   }
 
   /** Writes a transaction without syncing it, and returns its end position. */
-  append(uuid: string, gno: number, writes: Writes): number {
+  append(uuid: string, gno: number, writes: Writes, connectionId = 0): number {
     this.#sequence += 1;
     const { file } = this;
     const serverId = this.#serverId;
     const timestamp = this.#seconds();
-    file.append(
-      encodeTransaction({ uuid, gno, writes, serverId, timestamp, sequence: this.#sequence, start: file.length }),
-    );
+    const place = { sequence: this.#sequence, start: file.length };
+    file.append(encodeTransaction({ uuid, gno, writes, serverId, timestamp, connectionId, ...place }));
     this.logged = this.logged.add(`${uuid}:${gno}`);
     return file.length;
   }
