@@ -15,11 +15,21 @@ import { Watermark } from './watermark.ts';
  */
 export class ReadPosition {
   #seen = Watermark.NONE;
+  #login: Watermark | null = null;
   #master: 'reported' | 'unreported' = 'reported';
   #replica: 'reported' | 'unreported' | 'lost unreported' = 'reported';
 
   get seen(): Watermark {
     return this.#seen;
+  }
+
+  /** It covers the privileges that the client got at its login. It is null until a master has told. */
+  get login(): Watermark | null {
+    return this.#login;
+  }
+
+  loggedInAt(executed: Watermark): void {
+    this.#login = executed;
   }
 
   get master(): 'reported' | 'unreported' {

@@ -7,7 +7,7 @@ import type { BackendSession } from '../connections/backend-session.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
 import type { SessionState } from '../state/session-state.ts';
 import type { ServersHost } from './host.ts';
-import type { SessionOpener } from './session-opener.ts';
+import { type SessionOpener, SessionOver } from './session-opener.ts';
 
 /**
  * A replica that refuses the client may lack its account or database so far, so none is tried for a while.
@@ -17,8 +17,11 @@ import type { SessionOpener } from './session-opener.ts';
  */
 type State =
   | Readonly<{ kind: 'none' }>
-  | Readonly<{ kind: 'open'; session: BackendSession }>
+  | Readonly<{ kind: 'open'; session: BackendSession; hasPrivileges: boolean }>
   | Readonly<{ kind: 'refused'; until: number }>;
+
+/** Which of the account's privileges a replica has. Without a master, that may be unknown. */
+export type Privileges = 'as at the login' | 'older' | 'unknown';
 
 type ReplicaEvents = Readonly<{
   forget: (replica: BackendSession) => void;
@@ -32,6 +35,8 @@ export class ReplicaLink {
   readonly #opener: SessionOpener;
   readonly #on: ReplicaEvents;
   #state: State = { kind: 'none' };
+  /** How many of the client's USE commands the open session has followed. */
+  #uses = 0;
 
   constructor(host: ServersHost, client: SessionState, opener: SessionOpener, on: ReplicaEvents) {
     this.#host = host;
@@ -44,8 +49,9 @@ export class ReplicaLink {
     return this.#state.kind === 'open' ? this.#state.session : null;
   }
 
-  /** The open session, if its replica is healthy and lags at most `lagMsMax`. */
-  healthy(lagMsMax = this.#host.limits.lagMsMax): BackendSession | null {
+  /** The open session, if its replica is healthy and does not lag too much. */
+  healthy(): BackendSession | null {
+    const { lagMsMax } = this.#host.limits;
     const { session } = this;
     if (session === null || session.lost !== null || this.#host.readsOnMaster) return null;
     const { elected, replicas } = this.#host.view;
@@ -53,9 +59,14 @@ export class ReplicaLink {
     return node !== elected && replicas.some((each) => each.node === node && each.lagMs <= lagMsMax) ? session : null;
   }
 
-  /** Returns a session on a healthy replica, which it opens if necessary, or null if there is none. */
-  async ready(): Promise<BackendSession | null> {
-    const open = this.healthy();
+  /** The session began while no master could say which privileges it must have. Now one can. */
+  get #isSuperseded(): boolean {
+    return this.#state.kind === 'open' && !this.#state.hasPrivileges && this.#host.routeMaster().kind === 'target';
+  }
+
+  /** Returns a session on a healthy replica, which it opens if necessary, or null. Rejects with SessionOver. */
+  async ready(beforeLogin: (replica: Backend) => Promise<Privileges>): Promise<BackendSession | null> {
+    const open = this.#isSuperseded ? null : this.healthy();
     // DROP DATABASE can leave the client without a database, and no command brings another session into that state.
     if (open !== null && (this.#client.database !== '' || open.database === '')) return open;
     if (this.hasCursor) return null;
@@ -65,11 +76,14 @@ export class ReplicaLink {
     if (route.kind === 'wait') return null;
     let session: BackendSession | null = null;
     try {
+      const privileges = await beforeLogin(route.target);
+      if (privileges === 'older') return null;
       session = await this.#opener.open(await this.#opener.dial(route.target, 0));
       await this.#opener.restore(session);
-      this.adopt(session);
+      this.adopt(session, privileges === 'as at the login');
       return session;
     } catch (error) {
+      if (error instanceof SessionOver && !this.#opener.closed) throw error;
       // The client need not hear of this, because the master can answer.
       session?.connection.close();
       if (!this.#opener.closed) this.giveUp(route.target, error);
@@ -77,16 +91,21 @@ export class ReplicaLink {
     }
   }
 
-  adopt(session: BackendSession): void {
+  adopt(session: BackendSession, hasPrivileges: boolean): void {
     session.connection.onLost = () => {
       if (this.session === session) this.drop();
     };
-    this.#state = { kind: 'open', session };
+    this.#state = { kind: 'open', session, hasPrivileges };
+    // Its login may have come before the replica had the privileges of the client's last USE.
+    this.#uses = 0;
   }
 
-  /** Whether `session` has the database and the variables of the client's session. */
+  /** Whether `session` has the database, the variables and the privileges of the client's session. */
   isUpToDate({ copied, autocommit }: BackendSession): boolean {
-    return copied === this.#client.version && autocommit === this.#client.autocommit;
+    const client = this.#client;
+    return (
+      copied === client.version && autocommit === client.autocommit && this.#uses === client.uses && !this.#isSuperseded
+    );
   }
 
   /** Rejects as a query does. */
@@ -97,8 +116,9 @@ export class ReplicaLink {
       session.noteCopied('nothing');
     }
     if (this.isUpToDate(session)) return;
-    const { database } = this.#client;
-    if (session.database !== database && database !== '') await session.use(database);
+    const { database, uses } = this.#client;
+    if ((session.database !== database || this.#uses !== uses) && database !== '') await session.use(database);
+    this.#uses = uses;
     await this.#opener.restore(session);
   }
 

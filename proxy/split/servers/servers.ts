@@ -50,8 +50,13 @@ export class Servers implements Killer {
   async logIn(backend: BackendSession): Promise<Buffer | null> {
     const refused = await this.#opener.openFirst(backend);
     if (refused !== null) return refused;
-    if (backend.isMaster) await this.master.readOnly?.open(backend);
-    (backend.isMaster ? this.master : this.replica).adopt(backend);
+    if (!backend.isMaster) {
+      this.replica.adopt(backend, false);
+      return null;
+    }
+    if (!this.state.tracking.wantsOwnGtids && !backend.executed.isNone) this.position.loggedInAt(backend.executed);
+    await this.master.readOnly?.open(backend);
+    this.master.adopt(backend);
     return null;
   }
 

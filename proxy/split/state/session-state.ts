@@ -30,6 +30,8 @@ export type TextContext = Readonly<{ database: string; variables: Readonly<Recor
  */
 export class SessionState {
   database: string;
+  /** Counts the client's USE commands. Each one reloads the session's privileges for its database. */
+  uses = 0;
   /** The SESSION_STATUS_FLAGS of the master's last answer. */
   status: number = SERVER_STATUS.AUTOCOMMIT;
   /** LOCK TABLES is in effect. */
@@ -171,6 +173,7 @@ export class SessionState {
           break;
         case 'schema':
           this.database = change.name;
+          this.uses += 1;
           this.version += 1;
           break;
         case 'variable':

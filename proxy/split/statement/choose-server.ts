@@ -7,6 +7,7 @@ import { Watermark } from '../consistency/watermark.ts';
 import type { Servers } from '../servers/servers.ts';
 import { isSystemSchema, type Statement } from '../sql/classify.ts';
 import { REACH, type Reach, type Reader } from '../state/views.ts';
+import { waitBeforeLogin } from './wait-before-login.ts';
 
 export type Choice =
   /** A read. It still has to wait for its position, and the master runs it if no replica gets there. */
@@ -76,7 +77,7 @@ export async function chooseReplica(servers: Servers): Promise<BackendSession | 
   const { master, replica, state } = servers;
   if (master.perhapsKilled) await master.checkForKill();
   if (state.lostLocks.suspect) await master.checkLocks();
-  return servers.closed || state.lostLocks.suspect ? null : replica.ready();
+  return servers.closed || state.lostLocks.suspect ? null : replica.ready((target) => waitBeforeLogin(servers, target));
 }
 
 // --- views, which may reach more than the text of a read shows

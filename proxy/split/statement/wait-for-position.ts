@@ -5,10 +5,12 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
+import type { Backend } from '../../routing/view.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { select, waitForGtids } from '../connections/own-sql.ts';
 import { wasInterrupted } from '../connections/server-connection.ts';
 import { Watermark } from '../consistency/watermark.ts';
+import type { ServersHost } from '../servers/host.ts';
 import type { Servers } from '../servers/servers.ts';
 import type { Statement } from '../sql/classify.ts';
 import { learnFromOwnQuery, readPendingState } from '../state/master-reports.ts';
@@ -17,7 +19,7 @@ import { notePosition } from './note-state.ts';
 /** Only with 'reached' may the replica answer. In every other case the master runs the read. */
 export type ReplicaWait = 'reached' | 'behind' | 'position unknown' | 'session stays on the master';
 
-const EXECUTED_QUERY = select(['@@GLOBAL.gtid_executed']);
+export const EXECUTED_QUERY = select(['@@GLOBAL.gtid_executed']);
 const NO_LOG_END = 'no majority of the nodes confirms where the log ends';
 const WAIT_SLICE_MS = 25;
 /** Views report a replica's lag only to this precision. */
@@ -51,12 +53,15 @@ export async function waitOnReplica(servers: Servers, replica: BackendSession): 
   const required = position.seen.with(floor);
   if (replica.executed.covers(required)) return 'reached';
   if (paused) return 'behind';
-  // A replica that is known to be far behind is only asked how far it is.
-  const { replicaWaitMs } = host.limits;
-  const isClose = servers.replica.healthy(replicaWaitMs + LAG_STEP_MS) !== null;
-  if (await waitFor(host.clock, replica, required, isClose ? replicaWaitMs : 0)) return 'reached';
+  if (await waitFor(host.clock, replica, required, patienceWith(host, replica.target))) return 'reached';
   host.pauseReplica(node);
   return 'behind';
+}
+
+/** Returns how long a read waits for a replica. One that is known to be far behind is only asked how far it is. */
+export function patienceWith({ view, limits: { replicaWaitMs } }: ServersHost, { node }: Backend): number {
+  const isClose = view.replicas.some((each) => each.node === node && each.lagMs <= replicaWaitMs + LAG_STEP_MS);
+  return isClose && node !== view.elected ? replicaWaitMs : 0;
 }
 
 function mustAskMaster({ host, state, position, master: { session } }: Servers): boolean {
@@ -69,7 +74,7 @@ function mustAskMaster({ host, state, position, master: { session } }: Servers):
 }
 
 /** Asks the master for its executed GTIDs. Returns false if it is gone or does not say. Rejects with SessionOver. */
-async function askMaster(servers: Servers): Promise<boolean> {
+export async function askMaster(servers: Servers): Promise<boolean> {
   const { state } = servers;
   const master = servers.master.session;
   if (master === null) return false;
@@ -150,7 +155,12 @@ async function askLogEnd({ host, position }: Servers): Promise<boolean> {
  * earlier GTIDs only up to 200 ms after it has committed them. So the wait is cut into slices, and the later GTID that
  * ends the batch, which comes with the OK of a slice, counts too.
  */
-async function waitFor(clock: Clock, backend: BackendSession, required: Watermark, ms: number): Promise<boolean> {
+export async function waitFor(
+  clock: Clock,
+  backend: BackendSession,
+  required: Watermark,
+  ms: number,
+): Promise<boolean> {
   const deadline = clock.now() + ms;
   do {
     const leftMs = Math.ceil(deadline - clock.now());

@@ -118,6 +118,7 @@ describe('where a statement goes', () => {
     await readAfter(5000);
     await at.connection.query("SELECT GET_LOCK('a', 1)");
     for (const ms of [900, 100, 900, 100]) await readAfter(ms);
-    expect(asked).toEqual([0, 0, 1, 1, 2]);
+    // The first read asks for the position of the login, because this master listed no GTIDs then.
+    expect(asked).toEqual([1, 1, 2, 2, 3]);
   });
 });
