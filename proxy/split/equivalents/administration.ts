@@ -13,7 +13,7 @@ export function kill(refused: Refused): Verdict {
     /^KILL (?:(QUERY|CONNECTION) )?(\d+)$/.exec(
       refused.tokens.map((each) => unquoted(refused, each).toUpperCase()).join(' '),
     ) ?? [];
-  return id === undefined ? null : { sql: killCall(what, id) };
+  return id === undefined ? null : { calls: [{ sql: killCall(what, id) }], needsNoSession: true, sql: NOTHING };
 }
 
 export function flush({ tokens }: Refused): Verdict {
@@ -26,7 +26,7 @@ export function flush({ tokens }: Refused): Verdict {
     else if (part === 'PRIVILEGES') calls.push('CALL mysql.phxsql_flush_privileges()');
     else return null;
   }
-  return { before: calls, needsNoSession: true, sql: NOTHING };
+  return { calls: calls.map((sql) => ({ sql })), needsNoSession: true, sql: NOTHING };
 }
 
 const REFRESH_FLAGS = Object.entries({ PRIVILEGES: 1, LOGS: 2 });

@@ -2,7 +2,7 @@
 
 import { type TextMode, type Token, textOf } from '../../../mysql/sql/tokenizer.ts';
 
-/** A single statement that MySQL has refused, and that has therefore done nothing. */
+/** A single statement that MySQL has refused. It has done nothing, except that a SET has computed some of its values. */
 export type Refused = Readonly<{
   sql: Buffer;
   tokens: readonly Token[];
@@ -14,10 +14,13 @@ export type Refused = Readonly<{
 
 export type Warning = Readonly<{ errno: number; message: string }>;
 
+/** A CALL of one of our procedures. `undo` is the CALL that takes it back if a later part of the equivalent fails. */
+export type Call = Readonly<{ sql: string; undo?: string }>;
+
 export type Equivalent = Readonly<{
   /** These run first, and the client does not see their answers. Running them twice must do no harm. */
-  before?: readonly string[];
-  /** `before` changes nothing in the session, so another session of the same account can run it. */
+  calls?: readonly Call[];
+  /** The calls change nothing in the session, so another session of the same account can run them. */
   needsNoSession?: true;
   /** The client gets the answer to this statement. */
   sql: Buffer | string;

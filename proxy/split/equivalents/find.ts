@@ -9,6 +9,7 @@ import { allPrivileges, flush, kill, show } from './administration.ts';
 import { ENGINE_ERRORS, withInnodb } from './engines.ts';
 import type { Refused, Verdict } from './equivalent.ts';
 import { set } from './variables.ts';
+import { withoutVersionComments } from './version-comments.ts';
 
 type Rule = Readonly<{ errors: readonly number[]; find: (refused: Refused) => Verdict | Promise<Verdict> }>;
 
@@ -34,15 +35,17 @@ export const mayHaveEquivalent = (err: Buffer): boolean => ERRORS.has(err.readUI
 /** These errors say that the session cannot call one of our procedures. The client then gets its first error. */
 export const isRefusedByProcedure = (err: Buffer): boolean => [1100, 1305, 1370, 1644].includes(err.readUInt16LE(1));
 
-export async function findEquivalent(refused: Omit<Refused, 'tokens'>): Promise<Verdict> {
-  const { sql, mode, errno } = refused;
+export async function findEquivalent(refused: Omit<Refused, 'tokens'>, serverVersion: string): Promise<Verdict> {
+  const { mode, errno } = refused;
   // In such a character set, the port cannot tell where a string ends.
-  if (mode.charset === 'other' && sql.some((byte) => byte >= 0x80)) return null;
+  if (mode.charset === 'other' && refused.sql.some((byte) => byte >= 0x80)) return null;
+  const sql = withoutVersionComments(refused.sql, mode, serverVersion);
+  if (sql === null) return null;
   const tokens = [...tokensOf(sql, mode)];
   while (tokens.at(-1)?.key === ';') tokens.pop();
   const rule = RULES.get(tokens[0]?.key ?? '');
   if (!rule?.errors.includes(errno) || tokens.some(({ key }) => key === ';')) return null;
-  return rule.find({ ...refused, tokens });
+  return rule.find({ ...refused, sql, tokens });
 }
 
 /** Clients keep 511 bytes of a message, which begins at offset 9. */

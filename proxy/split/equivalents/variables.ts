@@ -6,7 +6,8 @@ import type { Token } from '../../../mysql/sql/tokenizer.ts';
 import { SESSION_VARIABLES } from '../../../mysqld/accounts/admin-procedures.ts';
 import { refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
 import { literal, select } from '../connections/own-sql.ts';
-import { keysOf, NOTHING, ownWarning, type Refused, unquoted, type Verdict } from './equivalent.ts';
+import { READ_FUNCTIONS } from '../sql/sql-functions.ts';
+import { type Call, keysOf, NOTHING, ownWarning, type Refused, unquoted, type Verdict } from './equivalent.ts';
 
 /** mysqldump saves sql_log_bin in this variable before it turns that off. */
 const SAVED = '@MYSQLDUMP_TEMP_LOG_BIN';
@@ -16,6 +17,7 @@ const LOG_BIN_REMEDY =
   'Every change has to reach the other nodes. Remove this statement, or load the file with phxsql import.';
 const EXPRESSION_REMEDY =
   'Compute the value with SELECT, and give it to phxsql config set, which changes it on all nodes.';
+const LIST_REMEDY = 'Give the restricted variable a SET statement of its own.';
 const SYSTEM_TABLES_REMEDY =
   "This dump would replace MySQL's system tables, with all accounts. Load it with phxsql import.";
 
@@ -25,14 +27,16 @@ export async function set(refused: Refused): Promise<Verdict> {
   const ofDump = await inDump(refused);
   if (ofDump !== null) return ofDump;
   const all = assignmentsIn(refused);
-  const calls: string[] = [];
-  const others: string[] = [];
+  const calls: Call[] = [];
+  /** The present values of the variables that the calls change. */
+  const before = new Map<string, string>();
+  const others: Assignment[] = [];
   const commands: string[] = [];
   for (const assignment of all) {
-    const { name, isGlobal, text } = assignment;
+    const { name, isGlobal } = assignment;
     const hasProcedure = !isGlobal && Object.hasOwn(SESSION_VARIABLES, name);
     if (name === '' || !(isGlobal || hasProcedure || name === 'sql_log_bin' || all.length === 1)) {
-      others.push(text);
+      others.push(assignment);
       continue;
     }
     const wanted = await wantedValue(refused, assignment);
@@ -47,20 +51,39 @@ export async function set(refused: Refused): Promise<Verdict> {
       continue;
     }
     if (name === 'sql_log_bin') return { remedy: LOG_BIN_REMEDY };
-    if (!hasProcedure || wanted === null) return null;
-    calls.push(`CALL mysql.phxsql_set_session(${literal(name)}, ${literal(wanted)})`);
+    if (!hasProcedure || !isOnlyOne || wanted === null || present === null) return null;
+    calls.push({ sql: setCall(name, wanted), undo: setCall(name, present) });
+    before.set(name, present);
   }
   if (commands.length > 0) return { remedy: `To change it on all nodes, run: ${commands.join(' && ')}` };
   if (others.length === all.length) return null;
-  // The other assignments run last, and must not see the new values, as in `SET @old = @@x, x = 0`.
-  const saving = others.filter((text) => /^@\w+\s*:?=\s*@@[\w.]+$/.test(text));
-  const rest = others.filter((text) => !saving.includes(text));
-  if (calls.length > 0 && rest.some((text) => /@@(?!(session\.|global\.)?sql_mode\b)/i.test(text.replace(/^@@/, ''))))
-    return null;
-  return {
-    before: [...saving.map((text) => `SET ${text}`), ...calls],
-    sql: rest.length === 0 ? NOTHING : Buffer.from(`SET ${rest.join(', ')}`, 'latin1'),
-  };
+  const rest = others.map((other) => (onlyComputes(other) ? withValuesFrom(before, other) : null));
+  if (rest.includes(null)) return { remedy: LIST_REMEDY };
+  return { calls, sql: rest.length === 0 ? NOTHING : Buffer.from(`SET ${rest.join(', ')}`, 'latin1') };
+}
+
+const setCall = (name: string, value: string): string =>
+  `CALL mysql.phxsql_set_session(${literal(name)}, ${literal(value)})`;
+
+/** MySQL may have computed the value before it refused the list, so computing it again must have no effect. */
+function onlyComputes({ name, value }: Assignment): boolean {
+  // The tokens of a user variable's assignment include its own := sign.
+  const firstSign = name === '' ? value.findIndex(({ key }) => key === '=') : -1;
+  return value.every(({ key }, i) => {
+    if (key === ':') return i + 1 === firstSign;
+    return key !== '(' || (READ_FUNCTIONS.has(value[i - 1]?.key ?? '') && value[i - 2]?.key !== '.');
+  });
+}
+
+/**
+ * The other assignments run after the calls, but must see the values from `before`, as in `SET @old = @@x, x = 0`.
+ * Returns null if one uses them in any other way.
+ */
+function withValuesFrom(before: ReadonlyMap<string, string>, { text }: Assignment): string | null {
+  const [, target, name = ''] = /^(@\w+\s*:?=\s*)@@(?:session\.|local\.)?(\w+)$/i.exec(text) ?? [];
+  const saved = before.get(name.toLowerCase());
+  if (saved !== undefined) return `${target}${saved}`;
+  return before.keys().some((each) => text.toLowerCase().includes(each)) ? null : text;
 }
 
 /** Nobody has chosen the lines that mysqldump writes by default. The author of any other may rely on them. */

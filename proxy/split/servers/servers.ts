@@ -95,8 +95,15 @@ export class Servers implements Killer {
     return this.#opener.visit(target, act);
   }
 
+  /** Runs queries that read tables, which must neither open a transaction of the client nor become part of one. */
+  visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
+    const mayHaveTransaction = this.state.isInWork || !this.state.autocommit;
+    const onMaster = target.node === this.master.session?.target.node;
+    return onMaster && mayHaveTransaction ? this.visitAside(target, act) : this.inOwnSession(target, act);
+  }
+
   /** Uses the client's own session on `target` if it has one, and otherwise opens one for the occasion. */
-  async visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
+  async inOwnSession<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
     const sessions = [this.master.session, this.replica.session];
     const own = sessions.find((each) => each?.target.node === target.node && each.lost === null);
     if (!own) return this.#opener.visit(target, act);

@@ -3,6 +3,8 @@
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { LastResults } from './last-results.ts';
 
+type Saved = Pick<LastResults, 'rowCount' | 'warnings'>;
+
 export class LastStatement {
   #ranOn: BackendSession | 'nowhere' | 'a lost server' = 'nowhere';
   /** Where a statement has been prepared since then. Preparing replaces the warnings, but not the row counts. */
@@ -12,7 +14,7 @@ export class LastStatement {
   #warningCount = 0;
   /** The server whose OK packets repeat that count by themselves. */
   #countedBy: BackendSession | null = null;
-  #saved: LastResults | null = null;
+  #saved: Saved | null = null;
   /** FOUND_ROWS() outlasts statements such as COMMIT, so its server may be an earlier one. */
   #foundRowsOn: BackendSession | 'nowhere' | 'a lost server' = 'nowhere';
   #savedFoundRows: string | null = null;
@@ -34,8 +36,8 @@ export class LastStatement {
     return this.#warningCount > 0 || this.listedWarnings;
   }
 
-  /** The results of the last statement, if they were saved when the session left its server. */
-  get saved(): LastResults | null {
+  /** The results of the last statement, if no server of the session has them. */
+  get saved(): Saved | null {
     return this.#saved;
   }
 
@@ -61,7 +63,7 @@ export class LastStatement {
 
   keep(master: BackendSession, results: LastResults): void {
     if (this.#foundRowsOn === master) this.#savedFoundRows = results.foundRows;
-    if (this.#ranOn === master && this.serverFor(true) === master && this.#ownError === null) this.#saved = results;
+    if (this.#ranOn === master && this.serverFor(true) === master && this.#ownError === null) this.#saved ??= results;
   }
 
   /** The port has answered SHOW WARNINGS from the saved results. Like any result set, that replaces the row count. */
@@ -98,6 +100,14 @@ export class LastStatement {
     this.#saved = null;
     this.#countedBy = null;
     this.#warningCount = 1;
+  }
+
+  /** The port itself has carried out a statement, which leaves no warnings and changes no rows. */
+  succeeded(): void {
+    this.#ownError = null;
+    this.#saved = { rowCount: '0', warnings: null };
+    this.#countedBy = null;
+    this.#warningCount = 0;
   }
 
   takeOwnError(): Buffer | null {

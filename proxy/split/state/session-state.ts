@@ -26,7 +26,7 @@ export type TextContext = Readonly<{ database: string; variables: Readonly<Recor
  *   `whyOnlyMaster`                              says why every read stays on the master from now on
  *   `whyEndsWithMaster`                          says why the session ends with its master
  *
- * COM_RESET_CONNECTION and COM_CHANGE_USER clear all of it.
+ * COM_RESET_CONNECTION and COM_CHANGE_USER clear all of it, except that a reset keeps SET ROLE.
  */
 export class SessionState {
   database: string;
@@ -38,6 +38,8 @@ export class SessionState {
   tablesLocked = false;
   /** The characteristics of the current transaction, or those that SET TRANSACTION has set for the next. */
   characteristics = '';
+  /** There may be a savepoint although the master reports no transaction (early-savepoint.ts). */
+  earlySavepoint = false;
   whyOnlyMaster = '';
   #whyEndsWithMaster = '';
   /** The session may hold a named lock. Unlike the other reasons to end with the master, this one can pass. */
@@ -63,6 +65,8 @@ export class SessionState {
   readonly transaction = new TransactionRecord();
   /** Whether the session may go on after it has lost a transaction with its master. */
   outlivesTransactions: () => boolean = () => false;
+  /** The active roles outlast COM_RESET_CONNECTION. */
+  #hasSetRole = false;
   /** SET NAMES ... COLLATE also sets the collation in the metadata of results, which no variable shows. */
   #resultsCollation = '';
   /** The INITIAL_VARIABLES as assignments, with the values that the session began with. */
@@ -122,9 +126,14 @@ export class SessionState {
     return this.collation === 'unknown' || this.tracking.loan !== null;
   }
 
+  /** It has a transaction, the characteristics for the next one, or locked tables. */
+  get isInWork(): boolean {
+    return this.inTransaction || this.earlySavepoint || this.tablesLocked || this.characteristics !== '';
+  }
+
   /** The client is in the middle of something that it is going to end, and that no other master could continue. */
   get hasOpenWork(): boolean {
-    return this.inTransaction || this.tablesLocked || this.characteristics !== '' || this.hasOnlyNamedLocks;
+    return this.isInWork || this.hasOnlyNamedLocks;
   }
 
   /** Why the session would end with its master, or '' if it could go on with the next one. */
@@ -132,6 +141,7 @@ export class SessionState {
     const { inTransaction } = this;
     if (inTransaction && (!this.outlivesTransactions() || this.transaction.mayBeCommitted))
       return 'a transaction was open';
+    if (this.earlySavepoint) return 'a savepoint was set';
     if (this.tablesLocked) return 'tables were locked';
     if (this.characteristics !== '' && !inTransaction) return 'SET TRANSACTION was in effect';
     if (this.tracking.loan !== null) return SETTINGS_UNKNOWN;
@@ -196,6 +206,7 @@ export class SessionState {
       }
     }
     this.status = this.withLostTransaction(ok.status) & SESSION_STATUS_FLAGS;
+    if (this.inTransaction || this.autocommit) this.earlySavepoint = false;
     // One flag stands for all changes, so a reported variable or schema does not rule out a temporary table beside it.
     const explained = !this.unreported && (statement === null || statement.selfContained[result] === true);
     this.unreported = false;
@@ -227,6 +238,7 @@ export class SessionState {
 
   /** Records what a statement may have left, even if it failed. The first reasons are kept. */
   leave(whyOnlyMaster: string, whyEndsWithMaster: string): void {
+    this.#hasSetRole ||= whyOnlyMaster === SET_ROLE;
     this.whyOnlyMaster ||= whyOnlyMaster;
     this.#whyEndsWithMaster ||= whyEndsWithMaster;
   }
@@ -265,8 +277,9 @@ export class SessionState {
     this.transaction.reset();
     this.tablesLocked = false;
     this.characteristics = '';
-    this.whyOnlyMaster = '';
-    this.#whyEndsWithMaster = '';
+    this.earlySavepoint = false;
+    this.whyOnlyMaster = this.#hasSetRole ? SET_ROLE : '';
+    this.#whyEndsWithMaster = this.whyOnlyMaster;
     this.namedLocks = false;
     this.#variables.clear();
     this.#resultsCollation = '';
@@ -328,6 +341,7 @@ export class SessionState {
 
 const SETTINGS_UNKNOWN = 'the settings of the session were not known yet';
 const TRANSACTION_FLAGS = SERVER_STATUS.IN_TRANS | SERVER_STATUS.IN_TRANS_READONLY;
+const SET_ROLE = 'SET ROLE';
 const UNKNOWN_CHANGE = 'a change of the session that this port does not know';
 
 /** An assignment for a SET statement. */

@@ -11,6 +11,7 @@ import type { Command } from '../connections/client-channel.ts';
 import type { ReplyShape } from '../connections/reply.ts';
 import type { Servers } from '../servers/servers.ts';
 import type { Statement } from '../sql/classify.ts';
+import { leavesSavepoint } from '../state/early-savepoint.ts';
 import { holdsNoLock } from '../state/lost-locks.ts';
 
 /** These commands are no statements. Their OK packet repeats the warning count of the last statement. */
@@ -169,6 +170,12 @@ export function noteText(
   state.lostLocks.ran(statement);
   if (error !== null && statement.selfContained.includes(false)) state.unreported = true;
   if (statement.redefines) host.views.invalidate(master.executed);
+}
+
+/** Called after a statement on the master. */
+export function noteSavepoint({ state }: Servers, job: Readonly<{ sql?: () => Buffer | null }>, failed: boolean): void {
+  const sql = state.autocommit || state.inTransaction ? null : job.sql?.();
+  if (sql) state.earlySavepoint = leavesSavepoint(sql, state.textMode, state.earlySavepoint, failed);
 }
 
 /** Whether the collation is worth asking for now. That would clear the statement's warnings, so then it waits. */

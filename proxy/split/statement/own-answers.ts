@@ -10,6 +10,7 @@ import type { Reply } from '../connections/reply.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
 import type { Servers } from '../servers/servers.ts';
 import type { Statement } from '../sql/classify.ts';
+import { keepsWarnings } from './note-state.ts';
 
 /** SIGNAL takes no longer message. */
 const SIGNAL_TEXT_MAX = 128;
@@ -20,6 +21,11 @@ const TRANSACTION_LOST = encodeErr({
   sqlState: '40001',
   message: `Deadlock found when trying to get lock; try restarting transaction (phxsql: the master was lost, and the transaction was rolled back)`,
 });
+const WARNING_STATE = '01000';
+
+/** Whether a command depends on the port's last error or warning. An error also makes ROW_COUNT() -1. */
+export const mustRaise = (err: Buffer, { asksWarnings, follows }: Statement, command: Command): boolean =>
+  asksWarnings || keepsWarnings(command) || (follows && parseErr(err).sqlState !== WARNING_STATE);
 
 export class OwnAnswers {
   readonly #channel: ClientChannel;
@@ -50,6 +56,12 @@ export class OwnAnswers {
     if (reply?.passed !== true) return this.refuse(command, TRANSACTION_LOST);
     this.#servers.state.lastStatement.refused(TRANSACTION_LOST);
     this.#channel.write(reply.errorPacket(TRANSACTION_LOST));
+  }
+
+  /** Answers a statement that the port has carried out itself. */
+  done(): void {
+    this.#servers.state.lastStatement.succeeded();
+    this.ok();
   }
 
   /** Answers with an error that is marked as the port's own. */
@@ -96,10 +108,10 @@ export class OwnAnswers {
     const signal = `SIGNAL SQLSTATE '${sqlState}' SET MYSQL_ERRNO = ${errno}, MESSAGE_TEXT = ${text}`;
     lastStatement.ranOn(backend);
     try {
-      await servers.visit(backend.target, (own) => own.query(signal));
+      await servers.inOwnSession(backend.target, (own) => own.query(signal));
     } catch (error) {
       if (error instanceof ServerRefused && error.errno === ER_SP_BAD_SQLSTATE)
-        return `SELECT '${sqlState === '01000' ? 'Warning' : 'Error'}' AS Level, ${errno} AS Code, ${text} AS Message LIMIT 1`;
+        return `SELECT '${sqlState === WARNING_STATE ? 'Warning' : 'Error'}' AS Level, ${errno} AS Code, ${text} AS Message LIMIT 1`;
       if (!(error instanceof PhxError)) throw error;
     }
     return null;

@@ -10,7 +10,7 @@ import type { BackendSession } from '../connections/backend-session.ts';
 import type { ClientChannel, Command } from '../connections/client-channel.ts';
 import type { Reply, ReplyShape } from '../connections/reply.ts';
 import { QUERY_INTERRUPTED, ServerRefused, wasInterrupted } from '../connections/server-connection.ts';
-import { isRefusedByProcedure, mayHaveEquivalent } from '../equivalents/find.ts';
+import { mayHaveEquivalent } from '../equivalents/find.ts';
 import type { Servers } from '../servers/servers.ts';
 import { SessionOver } from '../servers/session-opener.ts';
 import type { Statement } from '../sql/classify.ts';
@@ -30,8 +30,8 @@ import {
 } from './choose-server.ts';
 import { fateOf } from './lost-command.ts';
 import { LostServers } from './lost-servers.ts';
-import { keepsWarnings, mayAskCollation, noteNamedLocks, noteServer, noteText } from './note-state.ts';
-import { OwnAnswers } from './own-answers.ts';
+import { keepsWarnings, mayAskCollation, noteNamedLocks, noteSavepoint, noteServer, noteText } from './note-state.ts';
+import { mustRaise, OwnAnswers } from './own-answers.ts';
 import { type Job, type Outcome, Relay } from './relay.ts';
 import { secondTry } from './second-try.ts';
 import { hasReached, masterHasReached, waitOnMaster, waitOnReplica } from './wait-for-position.ts';
@@ -77,7 +77,7 @@ export class Runner {
   run(statement: Statement, shape: ReplyShape, job: Job): Promise<void> {
     if (this.#endsLostTransaction(shape)) return this.#endLostTransaction(statement, shape, job);
     const ownError = this.#servers.state.lastStatement.takeOwnError();
-    if (ownError !== null && (statement.asksWarnings || keepsWarnings(job.command))) {
+    if (ownError !== null && mustRaise(ownError, statement, job.command)) {
       return this.answers.addToWarnings(ownError).then((query) => {
         if (query === null || job.command.payload[0] !== COMMAND.QUERY || !isShowWarnings(String(job.sql?.())))
           return this.run(statement, shape, job);
@@ -247,8 +247,11 @@ export class Runner {
         outcome = await this.relay.run(master, shape, statement, job);
         servers.master.locks.mayHaveChanged();
         const { error, passed } = outcome.reply;
-        if (error !== null && !passed && outcome.kind === 'answered' && mayHaveEquivalent(error))
-          outcome = (await this.#runEquivalent(master, statement, job, error)) ?? outcome;
+        if (error !== null && !passed && outcome.kind === 'answered' && mayHaveEquivalent(error)) {
+          // A refused SET may have taken a lock or set a user variable all the same.
+          noteText(servers, master, statement, error);
+          outcome = (await secondTry(servers, this.relay, { master, statement, job, err: error })) ?? outcome;
+        }
       } catch (error) {
         if (master !== null && master.lost !== null) {
           // The server has run nothing of the command.
@@ -281,19 +284,9 @@ export class Runner {
         if (refusal === '') continue;
         return this.answers.error(command, 1053, '08S01', `${outcome.reason}; ${refusal}`);
       }
+      noteSavepoint(servers, job, reply.error !== null);
       return this.#answeredByMaster(master, reply, statement, shape, command);
     }
-  }
-
-  /** Returns null if the statement has no equivalent. Rejects with ServerRefused, or as a query does. */
-  async #runEquivalent(master: BackendSession, statement: Statement, job: Job, err: Buffer): Promise<Outcome | null> {
-    const instead = job.command.long === null ? await secondTry(this.#servers, master, statement, job, err) : null;
-    if (instead === null) return null;
-    const outcome = await this.relay.run(master, 'results', statement, instead);
-    const { error } = outcome.reply;
-    if (error !== null && isRefusedByProcedure(error) && !statement.redefines)
-      throw new ServerRefused('statement', err);
-    return outcome;
   }
 
   async #checkVariables(statement: Statement, master: BackendSession): Promise<void> {
