@@ -134,7 +134,7 @@ export class Commands implements CommandSession {
     // As in MySQL, a session that kills itself hears that its KILL was interrupted.
     const self = sessionId === servers.identity.sessionId;
     const err = self ? INTERRUPTED : refusal;
-    if (err === null) runner.answers.ok();
+    if (err === null) runner.answers.done();
     else await runner.answers.refuse(job.command, err);
     if (self && what === 'CONNECTION') channel.end(null);
   }
