@@ -547,7 +547,7 @@ export class ServerConnection implements ReadHolder {
       if (waiting !== null) waiting.resolve(packet.payload);
       else if (this.#activity.kind !== 'asking' && isErr(packet.payload)) this.#farewell = Buffer.from(packet.payload);
       else this.#inbox.push(packet.payload);
-      if (this.#inbox.length > INBOX_MAX)
+      if (this.#activity.kind !== 'asking' && this.#inbox.length > INBOX_MAX)
         throw new PhxError('MYSQL_PROTOCOL', 'the server sent packets that answer no command');
     }
   }
