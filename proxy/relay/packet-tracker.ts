@@ -7,13 +7,13 @@ import { PacketWalk } from './packet-walk.ts';
 
 const HEADER_BYTES = 4;
 const COMPRESSED = CAPABILITY.COMPRESS | CAPABILITY.ZSTD_COMPRESSION_ALGORITHM;
-/** With any of these capabilities, the bytes after the handshake are not packets that we can follow. */
-const OPAQUE = CAPABILITY.SSL | COMPRESSED | CAPABILITY.OPTIONAL_RESULTSET_METADATA;
+/** With any of these capabilities, the bytes after the login are not packets that we can follow. */
+const OPAQUE_AFTER_LOGIN = COMPRESSED | CAPABILITY.OPTIONAL_RESULTSET_METADATA;
 
 /** The header and the capability flags of the client's first packet. */
 const FLAGS_BYTES = 8;
 const LOGIN_BYTES_MIN = HEADER_BYTES + 32;
-/** A login over TLS takes at least this many answers after the SSLRequest. With compression alone it takes one. */
+/** A login over TLS takes at least this many answers after the SSLRequest. */
 const TLS_ANSWERS_MIN = 2;
 /**
  * Inside TLS, a client that has had more answers than this is logged in. TLS itself takes up to three (a retry, the
@@ -32,6 +32,8 @@ const LOGIN_ANSWERS_MAX = 5;
 export class PacketTracker {
   #opaque = false;
   #compressed = false;
+  #turnsOpaque = false;
+  #sawLoginAccepted = false;
   /**
    * The beginning of the client's first packet while that is incomplete. `#firstLeft` is -1 until its length is known.
    */
@@ -73,7 +75,7 @@ export class PacketTracker {
   }
 
   /**
-   * True once the server has accepted the login. For an opaque session, true once the client's first packet is
+   * True once the server has accepted the login. If the login is opaque, true once the client's first packet is
    * complete.
    */
   get loggedIn(): boolean {
@@ -84,12 +86,12 @@ export class PacketTracker {
    * True if the server has probably accepted the login. That excludes a client that asks for TLS and then stays silent.
    */
   get mayBeIn(): boolean {
-    return this.#loggedIn && (!this.#opaque || this.#answers >= this.#answersMin);
+    return this.#sawLoginAccepted || (this.#loggedIn && this.#answers >= this.#answersMin);
   }
 
   /** True if the server has certainly accepted the login, so that its connect_timeout no longer applies. */
   get letIn(): boolean {
-    return this.#opaque ? this.#answers > LOGIN_ANSWERS_MAX : this.#loggedIn;
+    return this.#sawLoginAccepted || this.#answers > LOGIN_ANSWERS_MAX;
   }
 
   fromServer(chunk: Buffer): void {
@@ -105,7 +107,11 @@ export class PacketTracker {
     } catch {
       this.#opaque = true; // The packet is too short for its kind.
     }
-    if (this.#stage.idle) this.#loggedIn = true;
+    if (!this.#loggedIn && this.#stage.idle) {
+      this.#loggedIn = true;
+      this.#sawLoginAccepted = true;
+      this.#opaque ||= this.#turnsOpaque;
+    }
     this.#server.quietBelow = this.#stage.quietBelow;
   }
 
@@ -129,9 +135,10 @@ export class PacketTracker {
       const length = HEADER_BYTES + head.readUIntLE(0, 3);
       const flags = head.readUInt32LE(4);
       const login = length >= LOGIN_BYTES_MIN && head[3] === 1 && (flags & CAPABILITY.PROTOCOL_41) !== 0;
-      if (!login || (flags & OPAQUE) !== 0 || head.length > length) this.#opaque = true;
+      if (!login || (flags & CAPABILITY.SSL) !== 0 || head.length > length) this.#opaque = true;
       if ((flags & CAPABILITY.SSL) !== 0) this.#answersMin = TLS_ANSWERS_MIN;
       this.#compressed = (flags & COMPRESSED) !== 0;
+      this.#turnsOpaque = (flags & OPAQUE_AFTER_LOGIN) !== 0;
       this.#stage.eofPackets = !hasCapability(flags, CAPABILITY.DEPRECATE_EOF);
       this.#firstLeft = Math.max(0, length - head.length);
     }

@@ -48,6 +48,17 @@ describe('PacketTracker', () => {
     expect(saysNow(tracker)).toBeNull();
   });
 
+  it.each([CAPABILITY.COMPRESS, CAPABILITY.ZSTD_COMPRESSION_ALGORITHM])('sees a login before compression', (flag) => {
+    const tracker = new PacketTracker();
+    tracker.fromServer(GREETING);
+    tracker.fromClient(withFlags(flag));
+    tracker.fromServer(encodePacket(Buffer.from([1, 4]), 2));
+    expect([tracker.mayBeIn, tracker.letIn]).toEqual([false, false]);
+    tracker.fromClient(encodePacket(Buffer.from('password'), 3));
+    tracker.fromServer(encodePacket(OK.subarray(4), 4));
+    expect([tracker.letIn, tracker.state]).toEqual([true, null]);
+  });
+
   it('stays silent when the first packet is short, garbage or of an old client', () => {
     const old = Buffer.from(LOGIN);
     old.writeUInt32LE(0, 4);
