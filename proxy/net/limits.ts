@@ -17,6 +17,8 @@ export type ProxyLimits = AdmissionLimits &
   Readonly<{
     /** How many connections of one address, on all ports together, may have reached a server without logging in. */
     addressLoginsMax: number;
+    /** A login inside TLS that mysqld has not confirmed counts as finished after this time (relay/login-checks.ts). */
+    unseenLoginMs: number;
     /** How many connections per port may wait for a server. */
     waitingMax: number;
     /** How long a read-write connection waits for a master. Clients commonly give up after 10 s. */
@@ -43,6 +45,7 @@ export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
   handshakeMs: 10_000,
   allowFrom: [],
   addressLoginsMax: 64,
+  unseenLoginMs: 1_500,
   waitingMax: 10_000,
   writeWaitMs: 8_000,
   readWaitMs: 2_000,

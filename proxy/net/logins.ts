@@ -31,6 +31,11 @@ export class Logins {
     this.#clock = clock;
   }
 
+  /** How many logins each address may have in progress. */
+  get slots(): number {
+    return this.#limits.addressLoginsMax;
+  }
+
   isFull(address: string): boolean {
     return this.#counts.of(address) >= this.#limits.addressLoginsMax;
   }

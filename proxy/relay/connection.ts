@@ -20,6 +20,7 @@ import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import type { Route } from '../routing/router.ts';
 import type { Backend } from '../routing/view.ts';
 import type { GateOptions } from './gate.ts';
+import type { LoginChecks, UnseenLogin } from './login-checks.ts';
 import { Splice } from './splice.ts';
 
 /**
@@ -60,6 +61,7 @@ export interface ConnectionHost {
   readonly limits: ProxyLimits;
   readonly guard: LeaseGuard;
   readonly logins: Logins;
+  readonly loginChecks: LoginChecks;
   readonly ids: ConnectionIds;
   /** Set if the master's answers are held back until a majority has confirmed its epoch. */
   readonly confirmer: ReadConfirmer | null;
@@ -113,6 +115,8 @@ export class ProxyConnection implements WireOwner {
   #wasCut = false;
   /** The connection counts among its address's logins in progress. */
   #loggingIn = false;
+  /** Set once a login inside TLS may have finished. */
+  #unseenLogin: UnseenLogin | null = null;
   /** Set while the connection waits for another login from its address to finish. */
   #place: QueuePlace | null = null;
   #clientStarted = false;
@@ -169,6 +173,10 @@ export class ProxyConnection implements WireOwner {
   /** The node that it is connected or connecting to, or 0. */
   get node(): number {
     return this.#target?.node ?? 0;
+  }
+
+  get target(): Backend | null {
+    return this.#target;
   }
 
   /** Its session on a mysqld, or null if it has none. */
@@ -294,7 +302,17 @@ export class ProxyConnection implements WireOwner {
   #endLogin(hasLoggedIn = false): void {
     if (!this.#loggingIn) return;
     this.#loggingIn = false;
+    if (this.#unseenLogin !== null) this.#host.loginChecks.delete(this.#unseenLogin);
+    this.#unseenLogin = null;
     this.#host.logins.end(this.#admitted.source.address, hasLoggedIn);
+  }
+
+  #checkLogin(splice: Splice): void {
+    const connectionId = this.#connectionId;
+    if (connectionId === null || !this.#loggingIn) return;
+    const { address } = this.#admitted.source;
+    this.#unseenLogin ??= { address, node: this.node, connectionId, confirm: () => splice.confirmLogin() };
+    this.#host.loginChecks.add(this.#unseenLogin);
   }
 
   #leaveQueue(): void {
@@ -470,7 +488,7 @@ export class ProxyConnection implements WireOwner {
     this.#startClient();
     this.#move('spliced');
     this.#cancelDeadline();
-    const splice = new Splice({
+    const splice: Splice = new Splice({
       client: this.#client,
       server: backend,
       early: this.#early,
@@ -479,6 +497,8 @@ export class ProxyConnection implements WireOwner {
       readBuffer,
       clock,
       handshakeMs: limits.handshakeMs,
+      unseenLoginMs: limits.unseenLoginMs,
+      mayBeIn: () => this.#checkLogin(splice),
       loggedIn: () => {
         this.#endLogin(true);
         this.#admitted.loggedIn();

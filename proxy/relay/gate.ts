@@ -2,12 +2,16 @@
 
 import type { TransactionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
+import type { Work } from '../routing/open-work.ts';
+import { KnownExchanges } from './known-exchanges.ts';
 import type { PacketTracker } from './packet-tracker.ts';
 
 /** Some commands get no answer, such as COM_STMT_CLOSE. After this time mysqld is taken to have read them. */
 const UNANSWERED_MS = 100;
 /** mysql2 decompresses in the background, and drops an answer if the connection closes before it has finished. */
 const DECOMPRESS_MS = 250;
+/** After a known exchange, mysqld is asked all the same if the client is silent for this long. */
+const SILENT_MS = 20;
 /** mysqld still shows a statement for a moment after its answer. The pause before the next question doubles. */
 const ASK_AGAIN_MS_MIN = 1;
 const ASK_AGAIN_MS_MAX = 100;
@@ -27,6 +31,8 @@ export type GateOptions = Readonly<{
   clock: Clock;
   /** Returns what mysqld says about the session at some moment after the call. It never rejects. */
   ask: () => Promise<TransactionState>;
+  /** Answers much sooner than `ask`, but its null proves nothing. It never rejects. */
+  askQuickly: () => Promise<Work | null>;
   /** Says whether a drain has to wait for the session. */
   setBusy: (isBusy: boolean) => void;
 }>;
@@ -42,6 +48,9 @@ export type GateOptions = Readonly<{
  *
  * If the packets show no open work and mysqld cannot tell, the session is held until it ends with its server. It then
  * begins nothing new, and passes no lock on to a waiter.
+ *
+ * Once mysqld has called the session open, a later answer is first followed by the quick question whether it still is,
+ * or by none if the exchange is known (known-exchanges.ts). So a long transaction keeps most of its speed.
  */
 export class Gate {
   readonly #session: GatedSession;
@@ -53,6 +62,10 @@ export class Gate {
   #reported: TransactionState | null = null;
   /** Counts the chunks that were passed, because each one outdates a question that is under way. */
   #chunks = 0;
+  #wasOpen = false;
+  readonly #exchanges = new KnownExchanges();
+  /** What takes the place of the full question after the last answer. */
+  #shortcut: 'quick question' | 'known exchange' | null = null;
   #answeredAt = 0;
   #isAsking = false;
   #mayPass = false;
@@ -70,6 +83,8 @@ export class Gate {
 
   /** An overdue gate passes nothing more, and only waits for the answer that is under way. */
   setOverdue(isOverdue: boolean): void {
+    // The quick question does not tell whether a statement still runs.
+    if (isOverdue && !this.#isOverdue && this.#wasOpen) this.#outdate();
     this.#isOverdue = isOverdue;
     this.poll();
   }
@@ -80,11 +95,13 @@ export class Gate {
   }
 
   /** Called after bytes of mysqld were passed to the client. */
-  answered(): void {
+  answered(bytes: number): void {
     this.#answeredAt = this.#options.clock.now();
-    this.#mayPass = false;
     this.#askAgainMs = ASK_AGAIN_MS_MIN;
     this.#outdate();
+    const isKnown = this.#exchanges.answered(bytes) && this.#session.tracker.opaque;
+    if (this.#wasOpen && !this.#isOverdue) this.#shortcut = isKnown ? 'known exchange' : 'quick question';
+    this.#mayPass = this.#shortcut === 'known exchange';
     this.poll();
   }
 
@@ -141,18 +158,34 @@ export class Gate {
   #ask(): void {
     if (this.#isAsking) return;
     const { clock, ask } = this.#options;
+    if (this.#shortcut === 'quick question') {
+      this.#shortcut = null;
+      void this.#await(this.#askQuickly());
+      return;
+    }
     const waitMs = this.#quietAt() - clock.now();
     if (waitMs > 0) {
       this.#cancelTimer = clock.after(waitMs, () => this.poll());
       return;
     }
+    void this.#await(ask());
+  }
+
+  async #askQuickly(): Promise<'open' | null> {
+    const chunks = this.#chunks;
+    const work = await this.#options.askQuickly();
+    if (chunks === this.#chunks) this.#exchanges.learn(work?.transaction ?? 0);
+    return work === null ? null : 'open';
+  }
+
+  async #await(answer: Promise<TransactionState | null>): Promise<void> {
     const chunks = this.#chunks;
     this.#isAsking = true;
-    void ask().then((state) => {
-      this.#isAsking = false;
-      if (chunks === this.#chunks) this.#reported = state;
-      this.poll();
-    });
+    const state = await answer;
+    this.#isAsking = false;
+    this.#wasOpen ||= state === 'open';
+    if (chunks === this.#chunks) this.#reported = state;
+    this.poll();
   }
 
   /** A session looks idle to mysqld while a request or an answer is on its way. Returns when that can be ruled out. */
@@ -161,7 +194,8 @@ export class Gate {
     if (tracker.state === 'idle') return 0;
     if (this.isHolding) return 0; // A client that sends more is not waiting for an answer.
     if (!tracker.answered) return sentAt() + UNANSWERED_MS;
-    return tracker.compressed ? Math.max(sentAt(), this.#answeredAt) + DECOMPRESS_MS : 0;
+    if (tracker.compressed) return Math.max(sentAt(), this.#answeredAt) + DECOMPRESS_MS;
+    return this.#shortcut === 'known exchange' ? this.#answeredAt + SILENT_MS : 0;
   }
 
   #askLater(): void {
@@ -171,11 +205,15 @@ export class Gate {
 
   #release(): void {
     this.#outdate();
-    for (const bytes of this.#held.splice(0)) this.#session.pass(bytes);
+    for (const bytes of this.#held.splice(0)) {
+      this.#exchanges.sent(bytes.length);
+      this.#session.pass(bytes);
+    }
   }
 
   #outdate(): void {
     this.#chunks += 1;
     this.#reported = null;
+    this.#shortcut = null;
   }
 }

@@ -58,7 +58,7 @@ export class PortDrain {
       return async () => {
         const isIdle = (await state) === 'idle' && connection.looksIdleSince(idleSince);
         if (!isIdle || !samePhase(this.#view.drainNotice, notice)) return;
-        const options = { clock: this.#clock, ask: () => state, setBusy: () => {} };
+        const options = { clock: this.#clock, ask: () => state, askQuickly: async () => null, setBusy: () => {} };
         connection.closeBetweenTransactions(switchingOver(notice), false, options);
         closed += 1;
         if (closed % BATCH_MAX === 0) await this.#untilEnded(node, session.connectionId);
@@ -87,7 +87,7 @@ export class PortDrain {
 
   #setGates(): void {
     for (const connection of [...this.#connections]) {
-      const { node, guarded, session } = connection;
+      const { node, guarded, session, target } = connection;
       const reason = this.whyClosing(node);
       if (reason === '') {
         connection.keepOpen();
@@ -97,6 +97,7 @@ export class PortDrain {
       connection.closeBetweenTransactions(reason, isOverdue, {
         clock: this.#clock,
         ask: async () => (session === null ? 'unknown' : this.#states.of(node, session.connectionId)),
+        askQuickly: async () => (session && target ? this.#states.openWork.of(target, session.connectionId) : null),
         setBusy: (isBusy) => (guarded ? this.#onMaster : this.#onReplicas).set(connection, isBusy),
       });
     }

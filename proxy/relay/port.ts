@@ -26,6 +26,7 @@ import {
 import type { SessionStates } from '../routing/session-states.ts';
 import { NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
+import { LoginChecks } from './login-checks.ts';
 import { NODE_STOPS, PortDrain } from './port-drain.ts';
 
 /** When many sessions are closed, only those reached within this time get an error packet, which doubles the cost. */
@@ -85,6 +86,7 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   readonly limits: ProxyLimits;
   readonly guard: LeaseGuard;
   readonly logins: Logins;
+  readonly loginChecks: LoginChecks;
   readonly ids: ConnectionIds;
   readonly confirmer: ReadConfirmer | null;
   readonly readBuffer: Buffer;
@@ -118,6 +120,7 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     this.limits = options.limits;
     this.guard = options.guard;
     this.logins = options.logins;
+    this.loginChecks = new LoginChecks(options.logins, options.sessionStates, options.clock);
     this.ids = options.ids;
     this.confirmer = options.confirmer;
     this.readBuffer = options.readBuffer;

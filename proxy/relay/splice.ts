@@ -13,11 +13,6 @@ import { Gate, type GatedSession, type GateOptions } from './gate.ts';
 import { LastAlert } from './last-alert.ts';
 import { PacketTracker } from './packet-tracker.ts';
 
-/**
- * Inside TLS, a successful login followed by silence looks like a slow login. After this time it counts as finished, so
- * that a pool of a hundred connections is back soon after a failover.
- */
-const OPAQUE_LOGIN_MS = 1_500;
 /** How long a server may go on answering a client that has closed its side. A client that is gone looks the same. */
 const HALF_CLOSED_MS = 60_000;
 const QUIT = encodePacket(Buffer.of(COMMAND.QUIT), 0);
@@ -33,6 +28,9 @@ export type SpliceOptions = Readonly<{
   readBuffer: Buffer;
   clock: Clock;
   handshakeMs: number;
+  unseenLoginMs: number;
+  /** Called after each answer that may have ended a login whose packets cannot be read. */
+  mayBeIn: () => void;
   /** Called once when the server has accepted the login, or would have closed the connection by now. */
   loggedIn: () => void;
   /** Called when the client is gone. */
@@ -186,7 +184,7 @@ export class Splice implements WireOwner, ReadHolder {
     if (written === 'queued')
       this.#server.pause(); // `onDrained` resumes it.
     else if (written === 'failed') this.#options.over();
-    this.#gate?.answered();
+    this.#gate?.answered(bytes.length);
   }
 
   /** Releases what a majority has confirmed, or ends the session if the epoch is over. */
@@ -205,12 +203,15 @@ export class Splice implements WireOwner, ReadHolder {
   }
 
   #lookAtLogin(): void {
-    if (this.#tracker.letIn) this.#isIn();
-    else if (this.#cancelOpaque === null && this.#tracker.mayBeIn)
-      this.#cancelOpaque = this.#options.clock.after(OPAQUE_LOGIN_MS, () => this.#isIn());
+    const { clock, unseenLoginMs, mayBeIn } = this.#options;
+    if (this.#tracker.letIn) this.confirmLogin();
+    else if (this.#tracker.mayBeIn) {
+      this.#cancelOpaque ??= clock.after(unseenLoginMs, () => this.confirmLogin());
+      mayBeIn();
+    }
   }
 
-  #isIn(): void {
+  confirmLogin(): void {
     if (this.#letIn) return;
     this.#letIn = true;
     this.#options.loggedIn();
@@ -237,7 +238,7 @@ export class Splice implements WireOwner, ReadHolder {
 
   #afterHandshakeMs(): void {
     if (this.#tracker.mayBeIn) {
-      this.#isIn();
+      this.confirmLogin();
       return;
     }
     const { handshakeMs, ended } = this.#options;

@@ -2,6 +2,7 @@
 
 import type { TransactionState } from '../../base/messages/drain.ts';
 import type { Clock } from '../../base/ports.ts';
+import { OpenWork, type OwnQuery } from './open-work.ts';
 import type { StatesQuestion } from './view.ts';
 
 /** The supervisor gives up before this, so the timeout only matters when a message is lost. */
@@ -19,6 +20,8 @@ type Asker = Readonly<{ id: number; resolve: (state: TransactionState | null) =>
  * event loop share it.
  */
 export class SessionStates {
+  /** The quick question about a session that `of` has called open. */
+  readonly openWork: OpenWork;
   readonly #clock: Clock;
   readonly #send: (question: StatesQuestion) => void;
   readonly #byNode = new Map<number, Asker[]>();
@@ -26,7 +29,8 @@ export class SessionStates {
   #ticket = 0;
   #isClosed = false;
 
-  constructor(clock: Clock, send: (question: StatesQuestion) => void) {
+  constructor(clock: Clock, send: (question: StatesQuestion) => void, query: OwnQuery = async () => null) {
+    this.openWork = new OpenWork(query, clock);
     this.#clock = clock;
     this.#send = send;
   }

@@ -173,17 +173,21 @@ describe('connections of one address', () => {
     await next.read(GREETING.length);
   });
 
-  it('count as logged in within TLS after a silence, as in an idle pool', async () => {
+  it('count as logged in within TLS after a silence, if mysqld cannot be asked', async () => {
     const request = Buffer.from(LOGIN);
     request.writeUInt32LE((request.readUInt32LE(4) | CAPABILITY.SSL) >>> 0, 4);
     await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)));
-    await using proxy = await TestWorker.start({ addressLoginsMax: 1, writeWaitMs: 10_000 });
+    await using proxy = await TestWorker.start({ addressLoginsMax: 1, unseenLoginMs: 100, handshakeMs: 600_000 });
     proxy.master(1, backend.port, 1);
     const pool = [proxy.rw(), proxy.rw(), proxy.rw()];
     for (const client of pool) {
       await client.read(GREETING.length);
-      client.socket.write(request);
+      for (let answers = 1; answers <= 2; answers += 1) {
+        client.socket.write(request);
+        await client.read(GREETING.length + answers * request.length);
+      }
     }
+    expect(proxy.worker.stats.rw.sessions).toEqual({ 1: 3 });
     for (const client of pool) client[Symbol.dispose]();
   });
 
