@@ -8,6 +8,7 @@ import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { killReadOnlySessions } from './sessions.ts';
 
+/** This is the limit for a mysqld that shows no work. Any other gets more time (health/patience.ts). */
 const STATEMENT_MS_MAX = 5_000;
 
 /** True if a promotion would not rotate the binlog first, so that sync may attach at any moment. */

@@ -2,13 +2,14 @@
 
 import { readFileSync } from 'node:fs';
 
-/** Each figure is a total since the process started. It is 0 if the process is gone or the kernel does not count it. */
+/** Each figure but `threads` is a total since the start. It is 0 if the process is gone or the kernel does not count it. */
 export type ProcessWork = Readonly<{
   processorMs: number;
   /** What it has read from disks and written to files. */
   diskBytes: number;
   /** How often its main thread has gone to sleep. */
   sleeps: number;
+  threads: number;
 }>;
 
 /** Linux shows processor time in hundredths of a second, whatever its own tick is. */
@@ -21,6 +22,7 @@ export function workOf(pid: number): ProcessWork {
     processorMs: processorMsOf(pid),
     diskBytes: counter('read_bytes') + counter('write_bytes'),
     sleeps: counter('voluntary_ctxt_switches'),
+    threads: counter('Threads'),
   };
 }
 

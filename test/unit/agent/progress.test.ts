@@ -28,7 +28,7 @@ async function shutDown(
   const worked = (): number => Math.min(now, worksMs);
   const progress = new Progress(
     clock,
-    () => ({ processorMs: cores * worked(), diskBytes: bytesPerMs * worked(), sleeps: now }),
+    () => ({ processorMs: cores * worked(), diskBytes: bytesPerMs * worked(), sleeps: now, threads: 40 }),
     LIMIT_MS,
   );
   return [await progress.until('it', () => now >= endsMs).then(() => 'clean', String), now];
