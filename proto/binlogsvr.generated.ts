@@ -1003,6 +1003,8 @@ export interface ProxySession {
   'client': (string);
   'server': (number);
   'connectionId': (number);
+  'readsOnMaster': (string);
+  'endsWithMaster': (string);
 }
 
 export interface ProxySessionsReply {

@@ -9,6 +9,10 @@ export type ProxySession = Readonly<{
   server: number;
   /** The id in the process list of that mysqld. Its greeting gives it in clear, even if TLS follows. */
   connectionId: number;
+  /** Why the statement-aware port sends none of the client's reads to a replica. Otherwise it is '' or absent. */
+  readsOnMaster?: string;
+  /** Why that port would close the client's connection at a change of master. Otherwise it is '' or absent. */
+  endsWithMaster?: string;
 }>;
 
 /** The sessions of one node's proxy. Those of `silentWorkers` workers are missing, because they did not answer. */

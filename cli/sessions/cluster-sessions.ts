@@ -25,6 +25,10 @@ export type ClusterSession = Readonly<{
   seconds: number | null;
   state: string | null;
   statement: string | null;
+  /** Why the statement-aware port sends none of the client's reads to a replica. */
+  readsOnMaster: string | null;
+  /** Why that port would close the client's connection at a change of master. */
+  endsWithMaster: string | null;
 }>;
 
 /** A part of a node that has not listed all its sessions. */
@@ -51,6 +55,8 @@ const NOTHING_KNOWN = {
   seconds: null,
   state: null,
   statement: null,
+  readsOnMaster: null,
+  endsWithMaster: null,
 } as const;
 
 const keyOf = ({ node, id }: ClusterSession): string => `${node} ${id}`;
@@ -67,7 +73,10 @@ export async function listClusterSessions(nodes: SessionSources): Promise<Sessio
   const stillOpen = new Set(again.sessions.map(keyOf));
   const joined = servers.sessions.flatMap((session): ClusterSession[] => {
     const origin = origins.get(keyOf(session));
-    if (origin !== undefined) return [{ ...session, client: origin.client, via: origin.via }];
+    if (origin !== undefined) {
+      const { client, via, readsOnMaster, endsWithMaster } = origin;
+      return [{ ...session, client, via, readsOnMaster, endsWithMaster }];
+    }
     if (!stillOpen.has(keyOf(session))) return [];
     if (proxies.missing.length > 0) return [session];
     return [{ ...session, client: session.host, via: { node: session.node, port: 'mysql' } }];
@@ -81,14 +90,15 @@ export async function listClusterSessions(nodes: SessionSources): Promise<Sessio
   };
 }
 
-/** Lists the sessions that the proxies know, with only their `client` and `via`. */
+/** Lists the sessions that the proxies know, without what only the mysqlds know. */
 export async function askProxies(nodes: SessionSources): Promise<SessionList> {
   const answers = await nodes.each((client) => client.proxySessions(nodes.timeoutMs).catch(explainOldRelease));
   const sessions: ClusterSession[] = [];
   const missing = failuresIn(answers, 'proxy');
   for (const { node, value } of answers.filter((answer) => 'value' in answer)) {
-    for (const { server, connectionId, client, port } of value.sessions) {
-      sessions.push({ node: server, id: connectionId, ...NOTHING_KNOWN, client, via: { node, port } });
+    for (const { server, connectionId, client, port, readsOnMaster, endsWithMaster } of value.sessions) {
+      const tie = { readsOnMaster: readsOnMaster || null, endsWithMaster: endsWithMaster || null };
+      sessions.push({ node: server, id: connectionId, ...NOTHING_KNOWN, client, via: { node, port }, ...tie });
     }
     if (value.silentWorkers > 0) {
       missing.push({ node, part: 'proxy', reason: `${countOf(value.silentWorkers, 'worker')} did not answer` });
@@ -112,8 +122,7 @@ function fromProcessList(node: number, session: MysqlSession): ClusterSession {
   return {
     node,
     id: session.connectionId,
-    client: null,
-    via: null,
+    ...NOTHING_KNOWN,
     user: session.user,
     host: session.host,
     database: session.database || null,

@@ -9,7 +9,17 @@ const HEADINGS = ['node', 'id', 'client', 'via', 'user', 'database', 'transactio
 const STATEMENT_CHARS_MAX = 100;
 
 export function sessionsText(sessions: readonly ClusterSession[]): string {
-  return columns([HEADINGS, ...sessions.map((session) => cellsOf(session).map(oneLine))]).join('\n');
+  const rows = [HEADINGS, ...sessions.map(cellsOf)];
+  const ties = sessions.map(tieOf);
+  // The statement stays last, because it is long.
+  const withTies = rows.map((cells, i) => cells.toSpliced(-1, 0, i === 0 ? 'tied to the master' : ties[i - 1] || '-'));
+  return columns((ties.some(Boolean) ? withTies : rows).map((cells) => cells.map(oneLine))).join('\n');
+}
+
+function tieOf({ readsOnMaster, endsWithMaster }: ClusterSession): string {
+  if (readsOnMaster !== null && readsOnMaster === endsWithMaster) return `reads and ends there: ${readsOnMaster}`;
+  const parts = [readsOnMaster && `reads there: ${readsOnMaster}`, endsWithMaster && `ends there: ${endsWithMaster}`];
+  return parts.filter(Boolean).join('; ');
 }
 
 function cellsOf(session: ClusterSession): readonly string[] {

@@ -185,6 +185,11 @@ export const METRICS = {
   phxsql_proxy_connections: gauge('Open client connections', 'port'),
   phxsql_proxy_waiting: gauge('Connections that wait for a server', 'port'),
   phxsql_proxy_sessions: gauge('Client connections that are connected to a server', 'port', 'backend'),
+  phxsql_proxy_tied_sessions: gauge(
+    'Clients of the statement-aware port that read only on the master, or would end with it',
+    'port',
+    'reason',
+  ),
   phxsql_proxy_accepted_total: counter('Connections accepted', 'port'),
   phxsql_proxy_refused_total: counter('Connections refused', 'port'),
   phxsql_proxy_cut_total: counter('Sessions closed because their server may no longer be used', 'port', 'backend'),

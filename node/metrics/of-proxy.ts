@@ -1,5 +1,6 @@
 import type { PortStats } from '../../proxy/relay/port.ts';
 import type { SplitStats } from '../../proxy/split/split-port.ts';
+import { TIE_KINDS } from '../../proxy/split/state/master-tie.ts';
 import type { ProxyStats } from '../../proxy/worker.ts';
 import type { MetricName } from './catalogue.ts';
 import type { Sample } from './measures.ts';
@@ -19,6 +20,13 @@ function splitSamples(stats: SplitStats): readonly Sample[] {
   return [
     ...commonSamples('split', { ...stats, sessions: Object.fromEntries(sessions) }),
     { name: 'phxsql_proxy_unreadable_answers_total', labels: { port: 'split' }, value: stats.unreadable },
+    ...TIE_KINDS.map(
+      (reason): Sample => ({
+        name: 'phxsql_proxy_tied_sessions',
+        labels: { port: 'split', reason },
+        value: stats.tied[reason] ?? 0,
+      }),
+    ),
   ];
 }
 

@@ -21,6 +21,7 @@ import { inLoginSlot, type LoginCheck, logInAtServer } from './login/session-log
 import { passesReadOnlyGate } from './read-only/gate.ts';
 import { Servers } from './servers/servers.ts';
 import { NODE_STOPS, SessionOver } from './servers/session-opener.ts';
+import { type MasterTie, masterTieOf } from './state/master-tie.ts';
 import { PreparedStatements } from './state/prepared.ts';
 import { SessionState } from './state/session-state.ts';
 import { noteUnlockedTables } from './statement/note-state.ts';
@@ -74,12 +75,17 @@ export class SplitSession {
     return { master: servers?.master.session?.target.node ?? 0, replica: servers?.replica.session?.target.node ?? 0 };
   }
 
+  /** Null before the login. */
+  get tie(): MasterTie | null {
+    return this.#account && masterTieOf(this.#account.servers.state, !this.#host.readsOnMaster);
+  }
+
   /** Lists its sessions on the master and on a replica. `port` is where the client came in. */
   listSessions(port: ProxySession['port']): ProxySession[] {
-    const client = clientText(this.#client);
+    const origin = { port, client: clientText(this.#client), ...(port === 'split' && this.tie) };
     return [this.#servers?.master.session, this.#servers?.replica.session]
       .flatMap((backend) => (backend?.lost === null ? backend.connection : []))
-      .map(({ target, greeting }) => ({ port, client, server: target.node, connectionId: greeting.connectionId }));
+      .map(({ target, greeting }) => ({ ...origin, server: target.node, connectionId: greeting.connectionId }));
   }
 
   /** The node whose server caused the session to end, or null. */

@@ -29,6 +29,7 @@ import { type PortCertificate, PortKeys } from './login/port-keys.ts';
 import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
 import { SplitSession } from './session.ts';
 import type { KnownFunctions } from './sql/classify.ts';
+import { kindOfTie, type TieKind } from './state/master-tie.ts';
 import { ViewCache } from './state/views.ts';
 
 /** The administrator's settings for the statement-aware port. */
@@ -57,6 +58,8 @@ export type SplitStats = Readonly<{
   /** The sessions on masters and on replicas, by node. */
   masterSessions: Readonly<Record<number, number>>;
   replicaSessions: Readonly<Record<number, number>>;
+  /** The clients that are tied to the master, by the kind of their reason. */
+  tied: Readonly<Partial<Record<TieKind, number>>>;
   /** Clients that wait for a server. */
   waiting: number;
   /** Sessions that ended because they lost a server, by its node. That is the master's node if they had one. */
@@ -295,8 +298,12 @@ export class SplitPort implements SplitHost, DrainablePort {
   get stats(): SplitStats {
     const masterSessions: Record<number, number> = {};
     const replicaSessions: Record<number, number> = {};
+    const tied: Partial<Record<TieKind, number>> = {};
     let sessions = 0;
     for (const session of this.#sessions.keys()) {
+      const { tie } = session;
+      const kind = tie && kindOfTie(tie);
+      if (kind !== null) tied[kind] = (tied[kind] ?? 0) + 1;
       const { master, replica } = session.nodes;
       if (session.loggedIn) sessions += 1;
       if (master !== 0) masterSessions[master] = (masterSessions[master] ?? 0) + 1;
@@ -309,6 +316,7 @@ export class SplitPort implements SplitHost, DrainablePort {
       sessions,
       masterSessions,
       replicaSessions,
+      tied,
       waiting: this.#waiting.size,
       cut: { ...this.#cut },
       bytes: {

@@ -102,6 +102,7 @@ export function describeSessionList(clusterOf: () => TestCluster): void {
         const [rows] = await reader.connection.query('/*phxsql:slave*/ SELECT 1 FROM DUAL WHERE @@super_read_only');
         return (rows as unknown[]).length > 0;
       });
+      await reader.connection.query('SET @mine = 1');
       const heldMs = Date.now() - heldAt;
       const [{ sessions }, text, doctor] = await Promise.all([
         listSessions(cluster),
@@ -116,6 +117,7 @@ export function describeSessionList(clusterOf: () => TestCluster): void {
       expect(sessions[0]?.transactionMs).toBeGreaterThan(heldMs / 2);
       expect([...of(writer), ...of(prepared)]).toMatchObject([{ statement: update }, { statement: update }]);
       expect(new Set(of(reader).map(({ node }) => node)).size).toBe(2);
+      expect(of(reader)[0]).toMatchObject({ readsOnMaster: null, endsWithMaster: 'user variables' });
       expect(text).toMatch(new RegExp(`${holder.client} +node ${id} rw +listed +listed +\\d.*\\(idle\\)`));
       expect(text).toContain(update);
       expect(text).not.toContain(reader.client);

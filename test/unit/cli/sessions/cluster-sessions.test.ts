@@ -68,3 +68,16 @@ test('with a node down, what only that node knows is shown as unknown', async ()
     '  2     9   a:1     node 1 rw  ?     ?         ?            ?     ?',
   ]);
 });
+
+test('says what ties a session to the master, and nothing for a node that does not report it', async () => {
+  const tied = { ...proxied(1, 7, 'a:1'), readsOnMaster: 'autocommit is off', endsWithMaster: 'user variables' };
+  const { sessions } = await listClusterSessions(
+    clusterOf(nodeWith([tied, proxied(1, 8, 'a:2')], [listed(7), listed(8)])),
+  );
+  expect(sessions).toMatchObject([
+    { readsOnMaster: 'autocommit is off', endsWithMaster: 'user variables' },
+    { readsOnMaster: null, endsWithMaster: null },
+  ]);
+  expect(sessionsText(sessions)).toMatch(/reads there: autocommit is off; ends there: user variables +\(idle\)/);
+  expect(sessionsText(sessions.slice(1))).not.toContain('tied');
+});

@@ -70,7 +70,7 @@ describe('a proxy worker', () => {
     const of = (worker: unknown) => proxySamples({ stats: worker } as Parameters<typeof proxySamples>[0]);
     const ports = (samples: readonly Sample[]) => [...new Set(samples.map(({ labels }) => labels?.['port']))];
     expect(ports(of({ rw: port, ro: port, split: null }))).toEqual(['rw', 'ro']);
-    const samples = of({ rw: port, ro: port, split: { ...split, sessions: 2 } });
+    const samples = of({ rw: port, ro: port, split: { ...split, sessions: 2, tied: { variable: 2 } } });
     expect(ports(samples)).toEqual(['rw', 'ro', 'split']);
     const sessions = samples.filter(
       ({ name, labels }) => name === 'phxsql_proxy_sessions' && labels?.['port'] === 'split',
@@ -79,6 +79,9 @@ describe('a proxy worker', () => {
       { labels: { backend: '1' }, value: 3 },
       { labels: { backend: '2' }, value: 3 },
     ]);
+    const tied = samples.filter(({ name }) => name === 'phxsql_proxy_tied_sessions');
+    expect(tied).toContainEqual(expect.objectContaining({ labels: { port: 'split', reason: 'variable' }, value: 2 }));
+    expect(tied).toContainEqual(expect.objectContaining({ labels: { port: 'split', reason: 'routine' }, value: 0 }));
     expect(samples).toContainEqual({ name: 'phxsql_proxy_cut_total', labels: { port: 'rw', backend: '1' }, value: 2 });
   });
 });
