@@ -1,5 +1,6 @@
 // Step 1 of a statement: decides from its SQL text where it may run and what it may leave in the session.
 
+import { KEYWORDS } from './keywords.ts';
 import { type KillRequest, parseKill } from './kill-statement.ts';
 import { isSign, isWord, lex, type TextMode, TOO_MANY_TOKENS, type Token, textOf } from './lexer.ts';
 import { assignedVariables } from './set-statement.ts';
@@ -9,7 +10,6 @@ import {
   LOCK_FUNCTIONS,
   MASTER_FUNCTIONS,
   READ_FUNCTIONS,
-  WORDS_BEFORE_PARENTHESIS,
 } from './sql-functions.ts';
 import { type TableName, tableNames } from './table-names.ts';
 import { type TransactionEffect, transactionEffect } from './transaction-effect.ts';
@@ -448,7 +448,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
   let asksFoundRows = false;
   let callsReadFunction = false;
   let tracking = NONE.tracking;
-  const table = WRITES_ROWS.has(first) ? targetTable(tokens) : -1;
+  const callsFrom = firstPlaceOfCalls(tokens, first);
   tokens.forEach((token, i) => {
     if (token.kind === 'userVariable') userVariables = true;
     if (token.kind === 'systemVariable') {
@@ -469,7 +469,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
       if (token.text === 'LOCK' && isWord(next, 'IN')) writesOrLocks = true;
       if (token.text === 'PROCEDURE') writesOrLocks = true;
     }
-    if (!isSign(next, '(') || i === table) return;
+    if (!isSign(next, '(') || i < callsFrom) return;
     const called = calledFunction(tokens, i, known);
     if (called === 'master') master = true;
     else if (called === 'follow') follows = true;
@@ -499,12 +499,17 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
   };
 }
 
-/** In INSERT INTO t (a, b), the index of the last part of the table's name, which is no function. */
-function targetTable(tokens: readonly Token[]): number {
+/** Skips the table in INSERT INTO t (a, b), and the definitions before the query of a CREATE TABLE, which call nothing. */
+function firstPlaceOfCalls(tokens: readonly Token[], first: string): number {
+  if (first === 'CREATE' && isWord(tokens[1], 'TABLE'))
+    return tokens.findIndex((token) => isWord(token, 'SELECT', 'VALUES'));
   let at = 1;
-  while (isWord(tokens[at], 'LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'IGNORE', 'INTO')) at += 1;
+  if (first === 'LOAD' || first === 'EXPLAIN') at = tokens.findIndex((token) => isWord(token, 'INTO'));
+  else if (first !== 'INSERT' && first !== 'REPLACE') return 0;
+  if (at < 0 || (first === 'EXPLAIN' && !isWord(tokens[at - 1], 'INSERT', 'REPLACE', 'IGNORE'))) return 0;
+  while (isWord(tokens[at], 'LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'IGNORE', 'INTO', 'TABLE')) at += 1;
   while (isSign(tokens[at + 1], '.')) at += 2;
-  return at;
+  return at + 1;
 }
 
 /** Classifies the name at `i`, which stands before a parenthesis. */
@@ -523,19 +528,18 @@ function calledFunction(
   }
   // A common table expression with names for its columns.
   if (isWord(before, 'WITH', 'RECURSIVE') || (isSign(before, ',') && isCte(tokens, i + 1))) return 'none';
-  // A type: CAST(x AS DATETIME(6)).
+  // The alias of a derived table, or of an inserted row.
   if (isWord(before, 'AS')) return 'none';
   // Names for the columns of a derived table; MATCH (...) AGAINST (...).
   if (isSign(before, ')')) return 'none';
-  // JSON_TABLE(..., '$[*]' COLUMNS (...)).
-  if (before?.kind === 'string' && name === 'COLUMNS') return 'none';
+  // The columns of LOAD DATA may follow its character set.
+  if (isWord(before, 'SET') && isWord(tokens[i - 2], 'CHARACTER')) return 'none';
   if (token.kind === 'quoted') return known.has(name) ? 'declared' : 'unknown';
-  if (WORDS_BEFORE_PARENTHESIS.has(name)) return 'none';
-  if ((name === 'ANY' || name === 'SOME') && isWord(tokens[i + 2], 'SELECT', 'TABLE', 'VALUES')) return 'none';
   if (READ_FUNCTIONS.has(name)) return 'read';
   if (MASTER_FUNCTIONS.has(name)) return 'master';
   if (FOLLOW_FUNCTIONS.has(name)) return 'follow';
   if (LOCK_FUNCTIONS.has(name)) return 'lock';
+  if (KEYWORDS.has(name)) return 'none';
   return known.has(name) ? 'declared' : 'unknown';
 }
 
