@@ -2,29 +2,20 @@
 
 import { INCIDENTS } from '../../base/journal.ts';
 import { countOf } from '../../base/text/wording.ts';
-import { decodeEntry, type JournalEntry } from '../../node/journal/entry.ts';
-import type { NodeClients } from '../../node/status/node-clients.ts';
+import type { JournalEntry } from '../../node/journal/entry.ts';
 import { type Finding, ok, warning } from './finding.ts';
+import type { Journal } from './journals.ts';
 
 const DAY_MS = 86_400_000;
-const ENTRIES_MAX = 10_000;
 
-/** A node that does not answer is left out, because it has been reported as down. */
-export async function askForIncidents(
-  clients: NodeClients,
-  up: readonly number[],
-  now: number,
-  where: string,
-): Promise<readonly Finding[]> {
-  const journals = await clients.each(async (client, { id }) =>
-    up.includes(id) ? await client.events(Math.floor(now - DAY_MS), ENTRIES_MAX, clients.timeoutMs) : null,
+export const judgeLastDay = (journals: readonly Journal[], now: number, where: string): readonly Finding[] =>
+  journals.flatMap(({ node, entries }) =>
+    judgeIncidents(
+      node,
+      entries.filter(({ at }) => at >= now - DAY_MS),
+      where,
+    ),
   );
-  return journals.flatMap((journal) => {
-    if ('error' in journal || journal.value === null) return [];
-    const entries = journal.value.map(decodeEntry).filter((entry) => entry !== null);
-    return judgeIncidents(journal.node, entries, where);
-  });
-}
 
 export function judgeIncidents(node: number, entries: readonly JournalEntry[], where: string): readonly Finding[] {
   const named = (text: string): JournalEntry[] =>

@@ -3,33 +3,16 @@
 import { escape as literal } from 'mysql2/promise';
 import { INCIDENTS } from '../../base/journal.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
-import { decodeEntry, type JournalEntry } from '../../node/journal/entry.ts';
-import type { NodeClients } from '../../node/status/node-clients.ts';
 import { type Finding, ok, warning } from './finding.ts';
+import type { Journal } from './journals.ts';
 
 const DAY_MS = 86_400_000;
-const ENTRIES_MAX = 10_000;
 const NAMED_MAX = 20;
 
-/** A node that has joined later lacks such an entry, so all nodes are asked. */
-export async function askForSubstitutions(
-  clients: NodeClients,
-  up: readonly number[],
-): Promise<readonly JournalEntry[]> {
-  const journals = await clients.each(async (client, { id }) =>
-    up.includes(id) ? await client.events(0, ENTRIES_MAX, clients.timeoutMs) : [],
-  );
-  return journals
-    .flatMap((journal) => ('error' in journal ? [] : journal.value.map(decodeEntry)))
-    .filter((entry): entry is JournalEntry => entry?.what === INCIDENTS.engine);
-}
-
 /** A dump may alter a table right after it has created it. After a day, a newer definition counts as the user's answer. */
-export async function judgeSubstitutions(
-  entries: readonly JournalEntry[],
-  query: Query,
-  now: number,
-): Promise<Finding> {
+export async function judgeSubstitutions(journals: readonly Journal[], query: Query, now: number): Promise<Finding> {
+  // A node that has joined later lacks such an entry, so all journals are searched.
+  const entries = journals.flatMap((journal) => journal.entries.filter(({ what }) => what === INCIDENTS.engine));
   const newest = new Map(
     entries.toSorted((a, b) => a.at - b.at).map((entry) => [`${entry.facts['schema']}.${entry.facts['table']}`, entry]),
   );

@@ -17,7 +17,8 @@ import { withBlockerClients } from '../../doctor/blocker-clients.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { judgeHungDisks } from '../../doctor/hung-disks.ts';
-import { askForIncidents } from '../../doctor/incidents.ts';
+import { judgeLastDay } from '../../doctor/incidents.ts';
+import { askForJournals } from '../../doctor/journals.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeStatus, SEE_WARNING } from '../../doctor/judge-status.ts';
 import { judgeDisk, judgeMysql, judgePrograms, judgeSetAside } from '../../doctor/local.ts';
@@ -25,7 +26,7 @@ import { judgeLogs } from '../../doctor/log-causes.ts';
 import { judgeMysqlSeries } from '../../doctor/mysql-series.ts';
 import { judgePorts } from '../../doctor/ports.ts';
 import { judgeSessionSettings } from '../../doctor/session-settings.ts';
-import { askForSubstitutions, judgeSubstitutions } from '../../doctor/substituted-engines.ts';
+import { judgeSubstitutions } from '../../doctor/substituted-engines.ts';
 import { logsOf } from '../../node-logs.ts';
 import { type Paint, paintFor, print, printJson, worded } from '../../output.ts';
 import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
@@ -66,8 +67,11 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   // A node that does not answer on its rpc port has been reported as down.
   const up = clients.nodes.filter(({ id }) => 'status' in (replies.get(id) as Reply));
   findings.push(...judgeAddresses(up, source.nodes));
-  const upIds = up.map(({ id }) => id);
-  findings.push(...(await askForIncidents(clients, upIds, systemClock.wall(), where)));
+  const journals = await askForJournals(
+    clients,
+    up.map(({ id }) => id),
+  );
+  findings.push(...judgeLastDay(journals, systemClock.wall(), where));
   const kindOf = (id: number) => members.find(({ node }) => node === id)?.kind ?? 'voter';
   findings.push(
     ...(
@@ -77,12 +81,11 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
     ).flat(),
   );
   findings.push(...(await judgeHttpAccess(up, flags)), ...judgeMysqlSeries(replies));
-  const substitutions = await askForSubstitutions(clients, upIds);
   // All nodes have the same tables, so the first one that answers will do.
   const judgeTables = async (query: Query): Promise<readonly Finding[]> =>
     findings.some(({ check }) => check === 'substitutes')
       ? []
-      : [await judgeSubstitutions(substitutions, query, systemClock.wall()), await judgeSessionSettings(query)];
+      : [await judgeSubstitutions(journals, query, systemClock.wall()), await judgeSessionSettings(query)];
   for (const [id, dir] of source.nodeDirs) {
     const isNamed = findings.some(({ check, node }) => check === 'disk' && node === id);
     for (const disk of isNamed ? [] : await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
