@@ -5,11 +5,10 @@
  */
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
-import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../accounts/accounts.ts';
 import { sqlText } from '../sql-text.ts';
 import { endWorkers } from './end-workers.ts';
+import { countExecuted } from './executed-count.ts';
 import { type Progress, SerialPace } from './serial-pace.ts';
 import { type ApplierWorker, firstOf, isDeadlocked, readLockWaits, readWorkers } from './worker-waits.ts';
 
@@ -169,8 +168,7 @@ export class SerialFallback {
   }
 
   async #progress(query: Query): Promise<Progress> {
-    const [row] = await query('SELECT @@GLOBAL.gtid_executed AS gtids');
-    const listed = GtidSet.parse(String(row?.['gtids'] ?? '').replaceAll(/\s/g, ''));
-    return { at: this.#clock.now(), executed: listed.count() + batchHoles(listed).count() };
+    const executed = await countExecuted(query);
+    return { at: this.#clock.now(), executed };
   }
 }

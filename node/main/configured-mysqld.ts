@@ -5,8 +5,8 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import { CALM_BEAT_MS } from '../../base/timing.ts';
-import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
+import { countExecuted } from '../../mysqld/applier/executed-count.ts';
 import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
 import { IS_DECIDED_SQL } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
@@ -84,10 +84,9 @@ export class ConfiguredMysqld extends LocalMysqld {
   }
 
   async #readUnlogged(): Promise<SettingsAt> {
-    const statements = [UNLOGGED_SETTINGS_SQL, 'SELECT @@GLOBAL.gtid_executed AS gtids'];
-    const [rows = [], [executed] = []] = await this.#connection.run(statements, STATEMENT_MS_MAX);
-    const listed = GtidSet.parse(String(executed?.['gtids'] ?? '').replaceAll(/\s/g, ''));
-    return { position: listed.count() + batchHoles(listed).count(), values: unloggedSettingsIn(rows) };
+    const query: Query = async (sql) => (await this.#connection.run([sql], STATEMENT_MS_MAX))[0] ?? [];
+    const values = unloggedSettingsIn(await query(UNLOGGED_SETTINGS_SQL));
+    return { position: await countExecuted(query), values };
   }
 
   /** A new replica gets the marker of the default sql_mode after its start, and `config unset` restores MySQL's own. */
