@@ -10,6 +10,7 @@ export const subjectText = ({ schema, name }: Subject): string => (schema === ''
 /** Identifies a subject, and gives the order of a pass. No name in MySQL holds a NUL. */
 export const subjectKey = ({ schema, name }: Subject): string => `${schema}\0${name}`;
 
+/** `fulltext` also covers the lookups in an index on an expression. */
 export const ASPECTS = ['definition', 'rows', 'fulltext'] as const;
 export type Aspect = (typeof ASPECTS)[number];
 
@@ -101,10 +102,6 @@ export const checkStateOf = (json: string): CheckState =>
 
 export const groupOf = (groups: Groups, node: number): readonly number[] | undefined =>
   groups.find((group) => group.includes(node));
-
-/** The aspect `fulltext` also covers the lookups in an index on an expression. `what` describes the difference. */
-export const searchOf = (what: string): string =>
-  what.includes('its index `') ? 'an indexed read' : 'a FULLTEXT search';
 
 /** A FULLTEXT search is not exact, so a difference in its result is only a warning. */
 export const isAlarm = ({ aspect }: Pick<Finding, 'aspect'>): boolean => aspect !== 'fulltext';

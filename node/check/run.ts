@@ -1,7 +1,7 @@
 /** The main loop of `phxsql verify`. */
 
 import { delay } from '../../base/async.ts';
-import { type Subject, searchOf, subjectText } from '../../base/check/check-state.ts';
+import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { isDisputed, judge } from '../../compare/compare.ts';
@@ -287,7 +287,7 @@ export function differenceText({ node, table, what, from, to }: Difference): str
 }
 
 export const warningText = ({ node, table, what }: Difference): string =>
-  `warning: ${searchOf(what)} of ${table} has another result on node ${node} (${what}); rebuild the index with ALTER TABLE … FORCE`;
+  `warning: an indexed read of ${table} has another result on node ${node} (${what}); rebuild the index with ALTER TABLE … FORCE`;
 
 /** Whether every node, table and kind of stored object was compared. */
 export const isComplete = ({ leftOut, skipped }: VerifyResult): boolean => leftOut.size === 0 && skipped.size === 0;

@@ -9,7 +9,6 @@ import {
   groupOf,
   isAlarm,
   type Skipped,
-  searchOf,
   subjectText,
 } from '../../../base/check/check-state.ts';
 import { countOf, durationText, nodeList, shellWord, timeText } from '../../../base/text/wording.ts';
@@ -119,7 +118,7 @@ export function alarmOf(
   const { table, groups, what } = difference;
   if (!isAlarm(difference)) {
     return {
-      what: `${searchOf(what)} of ${table} has different results on the nodes, although the rows are equal (${what})`,
+      what: `an indexed read of ${table} has different results on the nodes, although the rows are equal (${what})`,
       next: 'Rebuild the index on all nodes with ALTER TABLE … FORCE.',
     };
   }

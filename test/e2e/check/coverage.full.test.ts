@@ -161,7 +161,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
     expect(verified).toMatchObject({ differences: [], warnings: [{ node, what }] });
     expect((await cluster.node(node)).reason).not.toContain('maintenance');
     expect((await cluster.status()).check?.differing).toEqual([]);
-    expect(await cluster.cli(['status'])).toContain('warning: A FULLTEXT search of x.posts has different results');
+    expect(await cluster.cli(['status'])).toContain('warning: An indexed read of x.posts has different results');
     const { host, port } = (await cluster.master()).http;
     const metrics = await (await fetch(`http://${host}:${port}/metrics`)).text();
     expect(metrics).toMatch(/^phxsql_check_differences\S* 0$/m);
