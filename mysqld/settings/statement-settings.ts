@@ -18,23 +18,34 @@ export const FULL_TEXT = [
 
 export const EXPLICIT_DEFAULTS = 'explicit_defaults_for_timestamp';
 
-/** The binlog does not record these, or not always, so an applier uses its own server's values. */
-const UNLOGGED: readonly string[] = [
-  ...FULL_TEXT,
-  'automatic_sp_privileges',
-  'block_encryption_mode',
-  'default_week_format',
-  'div_precision_increment',
-  EXPLICIT_DEFAULTS,
-  'innodb_default_row_format',
-  'innodb_file_per_table',
-  'innodb_ft_user_stopword_table',
-  'max_allowed_packet',
-  'regexp_stack_limit',
-  'regexp_time_limit',
-  'restrict_fk_on_non_standard_key',
-  'time_zone',
-];
+/**
+ * The binlog does not record these, or not always, so an applier uses its own server's values. Each has MySQL's default
+ * here, or null if a cluster chooses the value whatever server its data came from.
+ */
+export const UNLOGGED_DEFAULTS: Readonly<Record<string, string | null>> = {
+  automatic_sp_privileges: 'ON',
+  block_encryption_mode: 'aes-128-ecb',
+  default_week_format: '0',
+  div_precision_increment: '4',
+  [EXPLICIT_DEFAULTS]: 'ON',
+  innodb_default_row_format: 'dynamic',
+  innodb_file_per_table: null,
+  innodb_ft_enable_stopword: 'ON',
+  innodb_ft_max_token_size: '84',
+  innodb_ft_min_token_size: '3',
+  innodb_ft_server_stopword_table: '',
+  innodb_ft_user_stopword_table: '',
+  max_allowed_packet: null,
+  ngram_token_size: '2',
+  regexp_stack_limit: '8000000',
+  regexp_time_limit: '32',
+  restrict_fk_on_non_standard_key: 'ON',
+  time_zone: 'SYSTEM',
+};
+const UNLOGGED: readonly string[] = Object.keys(UNLOGGED_DEFAULTS);
+
+/** Returns the name under which [mysqld] and the command line set this variable. */
+export const optionOf = (variable: string): string => (variable === 'time_zone' ? 'default_time_zone' : variable);
 
 /** These are limits and choices of storage, which an operator may have to change while a node is down. */
 const HARMLESS = /^(innodb_(default_row_format|file_per_table)|max_allowed_packet|regexp_.*|restrict_fk_.*)$/;
@@ -90,7 +101,7 @@ export const knownSettings = (values: UnloggedSettings): readonly (readonly [nam
 export function applierArgs(values: UnloggedSettings): readonly string[] {
   const recorded = knownSettings(values)
     .filter(([, value]) => value !== '')
-    .map(([name, value]) => `--loose-${name === 'time_zone' ? 'default_time_zone' : name}=${value}`);
+    .map(([name, value]) => `--loose-${optionOf(name)}=${value}`);
   return [...ddlArgs({}), ...recorded];
 }
 

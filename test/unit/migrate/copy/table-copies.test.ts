@@ -57,7 +57,8 @@ it('keeps the foreign keys between copied tables, and the names of constraints t
 it('names the settings in which a standby would differ from its source', () => {
   const source = { innodb_ft_enable_stopword: 'OFF', ngram_token_size: '2', port: '1' };
   expect(unusualSettings(source)).toEqual([['innodb_ft_enable_stopword', 'OFF']]);
-  expect(unusualSettings({ time_zone: '+09:00' })).toEqual([]);
+  expect(unusualSettings({ time_zone: '+09:00', default_time_zone: '+09:00', max_allowed_packet: '1' })).toEqual([]);
+  expect(unusualSettings({ automatic_sp_privileges: 'OFF' })).toEqual([['automatic_sp_privileges', 'OFF']]);
   expect(differingSettings({ time_zone: '+09:00' }, {})).toEqual(['default_time_zone = "+09:00"']);
   expect(differingSettings(source, {})).toEqual(['innodb_ft_enable_stopword = "OFF"']);
   expect(differingSettings(source, { 'innodb-ft-enable-stopword': false, ngram_token_size: 3 })).toEqual([
