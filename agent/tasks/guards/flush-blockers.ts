@@ -5,6 +5,7 @@
  */
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import type { ApplierWorker } from '../../../mysqld/applier/worker-waits.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
 import { type Blocker, blockerIn, OF_A_CLIENT, SESSION } from './applier-guard.ts';
 
 const ROWS_MAX = 1_000;
@@ -17,7 +18,8 @@ const wantedSql = (thread: number): string =>
 
 /** performance_schema counts in picoseconds. */
 const holdersSql = (waitedMs: number): string =>
-  `SELECT STRAIGHT_JOIN h.OBJECT_SCHEMA AS db, h.OBJECT_NAME AS name, ${OF_A_CLIENT} AS isClient, ${SESSION}
+  `SELECT STRAIGHT_JOIN CONCAT(h.OBJECT_SCHEMA, '.', h.OBJECT_NAME) AS object, h.OBJECT_NAME AS tableName,
+      s.NAME AS name, s.PROCESSLIST_TIME AS seconds, ${OF_A_CLIENT} AS isClient, ${SESSION}
      FROM performance_schema.metadata_locks h
      JOIN performance_schema.threads s ON s.THREAD_ID = h.OWNER_THREAD_ID
      LEFT JOIN performance_schema.events_statements_current e ON e.THREAD_ID = s.THREAD_ID AND e.NESTING_EVENT_LEVEL = 0
@@ -25,6 +27,18 @@ const holdersSql = (waitedMs: number): string =>
       AND (h.LOCK_TYPE IN ('SHARED', 'SHARED_READ_ONLY', 'SHARED_NO_WRITE', 'SHARED_NO_READ_WRITE')
         OR s.PROCESSLIST_COMMAND <> 'Sleep' AND IFNULL(e.TIMER_WAIT / 1e9, 1000 * s.PROCESSLIST_TIME) >= ${Math.floor(waitedMs)})
     LIMIT ${ROWS_MAX}`;
+
+/**
+ * Returns the threads that may keep a table open for which `thread` has waited for `waitedMs`, the oldest first. If the
+ * waiter names none of their tables, as in a plain FLUSH TABLES, all of them count.
+ */
+export async function readTableHolders(query: Query, thread: number, waitedMs: number): Promise<readonly Row[]> {
+  const texts = (await query(wantedSql(thread))).map(({ text }) => String(text ?? '').toLowerCase());
+  const names = new Set(texts.flatMap((text) => [text, ...text.split('`'), ...text.split(/[\s,.;]+/)]));
+  const holders = await query(holdersSql(waitedMs));
+  const named = holders.filter(({ tableName }) => names.has(String(tableName).toLowerCase()));
+  return (named.length > 0 ? named : holders).toSorted((a, b) => Number(b['seconds']) - Number(a['seconds']));
+}
 
 export class FlushBlockers {
   /** The transaction that waits, and when that was first seen. */
@@ -35,12 +49,8 @@ export class FlushBlockers {
     const worker = workers.find(({ state }) => state === WAITS_FOR_FLUSH);
     if (worker?.gtid !== this.#wait?.gtid) this.#wait = worker === undefined ? null : { gtid: worker.gtid, since: now };
     if (worker === undefined || this.#wait === null) return [];
-    const texts = (await query(wantedSql(worker.thread))).map(({ text }) => String(text ?? '').toLowerCase());
-    const names = new Set(texts.flatMap((text) => [text, ...text.split('`'), ...text.split(/[\s,.;]+/)]));
-    const holders = await query(holdersSql(now - this.#wait.since));
-    const named = holders.filter(({ name }) => names.has(String(name).toLowerCase()));
-    return (named.length > 0 ? named : holders)
+    return (await readTableHolders(query, worker.thread, now - this.#wait.since))
       .filter(({ isClient }) => Number(isClient) === 1)
-      .map((row) => blockerIn(row, `${row['db']}.${row['name']}`));
+      .map((row) => blockerIn(row, String(row['object'])));
   }
 }

@@ -3,6 +3,7 @@
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { readLockWaits } from '../../../mysqld/applier/worker-waits.ts';
 import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import { readTableHolders } from '../guards/flush-blockers.ts';
 import { excludes } from '../guards/lock-conflicts.ts';
 
 export type ReplicationThread = Readonly<{
@@ -68,18 +69,6 @@ const metadataLocksSql = (thread: number): string => `${SELECT} ${SESSION}, w.OB
  WHERE w.OWNER_THREAD_ID = ${thread} AND w.LOCK_STATUS = 'PENDING'
  ORDER BY status = 'GRANTED' DESC, s.PROCESSLIST_TIME DESC LIMIT ${ROWS_MAX}`;
 
-/**
- * MySQL does not record for whom a flush waits. A table is kept open by LOCK TABLES, or by a statement that is older
- * than the wait. An idle transaction keeps its metadata locks, but has closed its tables.
- */
-const openTablesSql = (seconds: number): string => `${SELECT} ${SESSION},
-    CONCAT(h.OBJECT_SCHEMA, '.', h.OBJECT_NAME) AS object
-  FROM performance_schema.metadata_locks h JOIN ${SESSIONS} s ON s.THREAD_ID = h.OWNER_THREAD_ID
- WHERE h.OBJECT_TYPE = 'TABLE' AND h.LOCK_STATUS = 'GRANTED' AND s.NAME NOT RLIKE '/(replica|slave)_'
-   AND (h.LOCK_TYPE IN ('SHARED_READ_ONLY', 'SHARED_NO_READ_WRITE')
-     OR s.PROCESSLIST_COMMAND <> 'Sleep' AND s.PROCESSLIST_TIME >= ${seconds})
- ORDER BY s.PROCESSLIST_TIME DESC LIMIT 1`;
-
 const sessionSql = (thread: number): string =>
   `SELECT ${SESSION} FROM performance_schema.threads s WHERE s.THREAD_ID = ${thread}`;
 
@@ -97,8 +86,10 @@ export type Blocker = Readonly<{
   client: number | null;
 }>;
 
+const isReplication = ({ name }: Row): boolean => /\/(replica|slave)_/.test(String(name));
+
 function blockerOf(session: Row, text: string): Blocker {
-  const isClient = Boolean(session['user']) && !/\/(replica|slave)_/.test(String(session['name']));
+  const isClient = Boolean(session['user']) && !isReplication(session);
   return { text, client: isClient ? Number(session['id']) : null };
 }
 
@@ -117,7 +108,7 @@ export async function readBlocker(query: Query, waiter: ReplicationThread, ms: n
     return blockerOf(holder ?? {}, `${who} holds a row lock`);
   }
   if (!/table flush/i.test(waiter.state)) return null;
-  const [reader] = await query(openTablesSql(Math.floor(ms / 1000)));
+  const reader = (await readTableHolders(query, waiter.thread, ms)).find((each) => !isReplication(each));
   if (reader === undefined) return null;
   const opened = `${sessionOf(reader)} keeps ${String(reader['object'])} open`;
   return blockerOf(reader, `${opened}, and blocks it if the flush includes that table`);
