@@ -61,8 +61,8 @@ export function addToExecuted(holes: string, probe: Probe): string {
 
 /**
  * The log cannot always tell whether mysqld has executed what was purged. On an unsynced master, and while XA is in
- * use, the agent keeps a note of what mysqld has on disk (tasks/upkeep/executed-note.ts). Returns the purged GTIDs that mysqld does
- * not list, if that note covers all of them.
+ * use, the agent keeps a note of what mysqld has on disk (upkeep/executed-note.ts). Returns the purged GTIDs that mysqld
+ * does not list, if that note covers all of them.
  */
 async function purgedAndNoted({ views, server }: AgentContext, executed: GtidSet): Promise<GtidSet> {
   const purged = GtidSet.parse(views.view?.purged ?? '').subtract(executed);

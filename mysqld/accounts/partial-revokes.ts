@@ -5,7 +5,7 @@
  * global privilege can be revoked for one schema. A cluster has the one or the other:
  *
  *        what keeps root from damaging the cluster's accounts    which clusters
- *   OFF  the master repairs them (tasks/guards/account-guard.ts)        new ones; after `phxsql account wildcards enable`
+ *   OFF  the master repairs them (guards/account-guard.ts)       new ones; after `phxsql account wildcards enable`
  *   ON   root's writes to schema mysql are revoked               older ones; new ones with [server] partial_revokes
  *
  * The choice is part of the data and not of the configuration, so that it travels with the log and with a clone.
