@@ -1,10 +1,12 @@
 // Tells the operator which histograms the master lacks.
 
+import type { Subject } from '../base/check/check-state.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { oneLine } from '../base/text/one-line.ts';
+import { subjectIn } from '../compare/dictionary.ts';
 import { type Histograms, histogramLines, histogramsToRebuild, readHistograms } from '../node/check/histograms.ts';
 import type { StatusCollector, StatusSource } from '../node/status/status-collector.ts';
-import { say } from './output.ts';
+import { say, sayInFull } from './output.ts';
 
 const ASK_MS = 1_000;
 
@@ -19,15 +21,17 @@ export class LostHistograms {
   }
 
   /** A former master is offline for a few seconds after a switchover, so it has to be asked before. */
-  async learnFrom(whom: 'master' | 'all'): Promise<void> {
-    this.#known = (await this.#read(whom)) ?? [];
+  async learnFrom(whom: 'master' | 'all', counts = (_table: Subject) => true): Promise<void> {
+    this.#known = ((await this.#read(whom)) ?? []).filter((row) => counts(subjectIn(row)));
   }
 
   /** Returns the statements that build what the master lacks now. */
   async tell(master?: number): Promise<readonly string[]> {
-    const own = this.#known.length === 0 ? null : await this.#read(master ?? 'master');
+    if (this.#known.length === 0) return [];
+    const own = await this.#read(master ?? 'master');
+    if (own === null) say('warning: The master did not list its histograms in time, and may lack some.');
     const statements = own === null ? [] : histogramsToRebuild(own, this.#known);
-    for (const line of histogramLines(statements.map(oneLine))) say(line);
+    if (statements.length > 0) await sayInFull(histogramLines(statements.map(oneLine)).join('\n'));
     return statements;
   }
 

@@ -26,6 +26,11 @@ export const printJson = (value: unknown): Promise<void> => print(JSON.stringify
 /** Writes a message to stderr, so that the stdout which a script reads stays clean. */
 export const say = (line: string): void => void process.stderr.write(`${worded(line)}\n`);
 
+/** Writes a long message to stderr. Like print(), it resolves when the text is written. */
+export function sayInFull(text: string): Promise<void> {
+  return new Promise((resolve) => process.stderr.write(`${text}\n`, () => resolve()));
+}
+
 /** Reports what a command has done, as JSON on stdout or as a message on stderr. */
 export async function report(json: true | undefined, value: unknown, text: string): Promise<void> {
   if (json) await printJson(value);

@@ -11,9 +11,10 @@ import { quotedName } from '../../mysql/sql/quoted-name.ts';
 
 const ASK_MS_MAX = 2_000;
 
+/** It has no ORDER BY, because one large histogram would not fit into MySQL's sort buffer. */
 const HISTOGRAMS_SQL = `SELECT SCHEMA_NAME AS s, TABLE_NAME AS t, COLUMN_NAME AS c, HISTOGRAM->>'$."last-updated"' AS at,
     HISTOGRAM->>'$."number-of-buckets-specified"' AS buckets, HISTOGRAM->>'$."auto-update"' AS automatic
-  FROM information_schema.COLUMN_STATISTICS ORDER BY 1, 2, 3`;
+  FROM information_schema.COLUMN_STATISTICS`;
 
 export type Histograms = readonly Row[];
 
@@ -44,7 +45,6 @@ const columnOf = ({ s, t, c }: Row): string =>
   `${quotedName(String(s))}.${quotedName(String(t))} UPDATE HISTOGRAM ON ${quotedName(String(c))}`;
 
 export function histogramLines(statements: readonly string[]): readonly string[] {
-  if (statements.length === 0) return [];
   const why =
     'warning: MySQL does not replicate histograms, and the master lacks these. Run this on the read-write port, unless you have dropped them:';
   return [why, ...statements.map((sql) => `  ${sql}`)];

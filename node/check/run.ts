@@ -292,10 +292,15 @@ export const warningText = ({ node, table, what }: Difference): string =>
 /** Whether every node, table and kind of stored object was compared. */
 export const isComplete = ({ leftOut, skipped }: VerifyResult): boolean => leftOut.size === 0 && skipped.size === 0;
 
+const selects = (name: string, table: Subject): boolean =>
+  [table.schema, subjectText(table), nameOf(table)].includes(name);
+
+export const isSelected = (table: Subject, names: readonly string[]): boolean =>
+  names.length === 0 || names.some((name) => selects(name, table));
+
 /** Returns the tables that any of `names` selects, or all without names. @throws PhxError if a name selects none */
 export function tablesNamed<T extends Subject>(tables: readonly T[], names: readonly string[]): T[] {
-  const selects = (name: string, table: T): boolean => [table.schema, subjectText(table), nameOf(table)].includes(name);
   const unknown = names.find((name) => !tables.some((table) => selects(name, table)));
   if (unknown !== undefined) throw new PhxError('CONFIG_INVALID', `verify: there is no table ${unknown}`);
-  return tables.filter((table) => names.length === 0 || names.some((name) => selects(name, table)));
+  return tables.filter((table) => isSelected(table, names));
 }

@@ -11,6 +11,7 @@ import { remedies, remedy } from '../../../node/check/remedy.ts';
 import {
   differenceText,
   isComplete,
+  isSelected,
   isTableName,
   Verification,
   type VerifyResult,
@@ -97,7 +98,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   file.remove();
   const tookMs = Math.round(systemClock.now() - began);
   const lost = new LostHistograms(source, collector);
-  await lost.learnFrom('all');
+  await lost.learnFrom('all', (table) => isSelected(table, only));
   const histograms = await lost.tell();
   const heldMsMax = Math.round(result.heldMsMax);
   const [leftOut, skipped] = [Object.fromEntries(result.leftOut), Object.fromEntries(result.skipped)];

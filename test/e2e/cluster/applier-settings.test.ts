@@ -145,18 +145,21 @@ test('an engine that InnoDB cannot stand for is refused on the statement-aware p
 
 test('a switchover names the histograms that the new master lacks, and its statement builds them', async () => {
   await run(
-    'INSERT INTO e.part VALUES (1)',
-    'ALTER TABLE e.part ADD c INT',
-    'ANALYZE TABLE e.part UPDATE HISTOGRAM ON c WITH 7 BUCKETS',
+    // This histogram is larger than MySQL's sort buffer.
+    'ALTER TABLE e.part ADD c VARCHAR(99)',
+    `INSERT INTO e.part WITH RECURSIVE ids (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM ids WHERE id < 1000)
+      SELECT id, CONCAT(id, REPEAT('😀', 50)) FROM ids`,
+    'ANALYZE TABLE e.part UPDATE HISTOGRAM ON c WITH 999 BUCKETS',
   );
   const [statement = ''] =
     /ANALYZE .*/.exec(await runToEnd(process.execPath, [program(), 'switchover', '--dir', cluster.dir], WAIT_MS_MAX)) ??
     [];
-  expect(statement).toBe('ANALYZE TABLE `e`.`part` UPDATE HISTOGRAM ON `c` WITH 7 BUCKETS;');
-  const missing = async () =>
-    /"histograms": (\[.*?\])/s.exec(await cluster.cli(['verify', '--table', 'e', '--json']))?.[1];
+  expect(statement).toBe('ANALYZE TABLE `e`.`part` UPDATE HISTOGRAM ON `c` WITH 999 BUCKETS;');
+  const missing = async (tables = 'e') =>
+    /"histograms": (\[.*?\])/s.exec(await cluster.cli(['verify', '--table', tables, '--json']))?.[1];
   await eventually('all serve', async () => (await cluster.converged()).nodes.every(({ serving }) => serving));
   expect(JSON.parse((await missing())!)).toEqual([statement]);
+  expect(await missing('e.kept')).toBe('[]');
   await run(statement);
   expect(await missing()).toBe('[]');
 });
