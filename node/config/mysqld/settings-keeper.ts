@@ -55,6 +55,9 @@ const CLONE_PACKET_BYTES_MIN = 2 * 1024 * 1024;
 /** Options whose variable has another name. */
 const VARIABLE_OF: Readonly<Record<string, string>> = { default_time_zone: 'time_zone' };
 
+/** For these, DEFAULT means the value that mysqld has started with, which may be another on each node. */
+const COMPILED_DEFAULTS: Readonly<Record<string, string>> = { default_time_zone: 'SYSTEM' };
+
 /** A value that SET GLOBAL did not take. `reason` is null if a restart will take it. */
 type Refused = Readonly<{ value: UserSettingValue | undefined; reason: string | null }>;
 
@@ -246,7 +249,7 @@ export class SettingsKeeper {
   /** '' on success, null if only a restart can set it, else mysqld's reason. Rejects if mysqld cannot be reached. */
   async #setGlobal(variable: string, value: UserSettingValue | undefined): Promise<string | null> {
     if (typeof value === 'object') return null;
-    const given = value ?? DEFAULTS.find(({ name }) => name === variable)?.value;
+    const given = value ?? DEFAULTS.find(({ name }) => name === variable)?.value ?? COMPILED_DEFAULTS[variable];
     const text = typeof given === 'boolean' ? (given ? 'ON' : 'OFF') : String(given);
     const number = /^-?\d+(\.\d+)?$/.test(text) ? text : parseSize(text);
     const literals = given === undefined ? ['DEFAULT'] : [...(number === null ? [] : [number]), sqlText(text)];

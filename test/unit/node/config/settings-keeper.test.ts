@@ -120,6 +120,12 @@ describe('cluster-wide options of mysqld', () => {
     ]);
   });
 
+  it('leave a time zone for that of the system, and not for the one that mysqld has started with', async () => {
+    const keeper = await serving({});
+    await setForCluster(keeper, { default_time_zone: '+09:00' });
+    expect(await setForCluster(keeper, {})).toEqual(["time_zone = 'SYSTEM'"]);
+  });
+
   it('wait for a restart if they are read-only, and are reported if mysqld refuses them', async () => {
     const keeper = await serving({});
     errors = [
