@@ -23,6 +23,7 @@ export class Reporter {
     const { watch, clock } = context;
     if (copyBase !== '' || data.gaveUp !== '') this.#reported.forget();
     const settings = context.options.settings?.();
+    const isOutdated = tasks.housekeeping.applier.isOutdated || follower.isOutdated;
     return composeReport(context, {
       reason: state.reason,
       gtidExecuted: this.#reported.report(watch.probe?.gtidExecuted, watch.unsynced, clock.now()),
@@ -48,7 +49,7 @@ export class Reporter {
         ...tasks.housekeeping.warnings,
         ...(settings?.warnings ?? []),
       ],
-      settings: settings === undefined ? null : inEffect(settings.report, tasks.housekeeping.applier.isOutdated),
+      settings: settings === undefined ? null : inEffect(settings.report, isOutdated),
       following: follower.report,
       ...tasks.housekeeping.findings,
       applierError: data.applierStop.error,

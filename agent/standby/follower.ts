@@ -117,6 +117,11 @@ export class SourceFollower {
     };
   }
 
+  /** The workers that apply the source's log still have settings that mysqld has changed since. */
+  get isOutdated(): boolean {
+    return this.#context.watch.standby && !this.#isOpen && this.#channel?.applier === true && this.#noticeSettings();
+  }
+
   get warnings(): readonly string[] {
     const { error = '', source = '' } = this.report ?? {};
     const remedy = this.#stoppedAt === '' ? '' : '; phxsql skip-transaction can leave that transaction out';
@@ -248,9 +253,14 @@ export class SourceFollower {
       (ms: number): Query =>
       async (sql) =>
         (await this.#run([sql], ms, signal))[0] ?? [];
-    this.#fallback.isOutdatedFor(this.#context.options.settings?.().report.unloggedChanges ?? '');
+    this.#noticeSettings();
     await this.#fallback.poll(within(POLL_MS_MAX));
     await this.#fallback.restart(within(STATEMENT_MS_MAX));
+  }
+
+  /** Returns whether the applier has to be restarted for new settings. */
+  #noticeSettings(): boolean {
+    return this.#fallback.isOutdatedFor(this.#context.options.settings?.().report.unloggedChanges ?? '');
   }
 
   /** `skip` is the number of addresses to move on by. */

@@ -226,23 +226,47 @@ async function validate(
   requireNoFaults({ faults, warnings: warnings.filter(isAboutChange) }, say);
 }
 
-/** The binlog does not record these settings, so every replica must get them at about the master's position. */
-function requireAllCurrent({ members, settings }: Cluster, after: ClusterSettings): void {
-  const [old, wanted] = [byVariable(mysqldOptionsOf(settings.values)), byVariable(mysqldOptionsOf(after.values))];
-  const changed = [...new Set([...old.keys(), ...wanted.keys()])].filter(
+/** Returns the changed settings that decide values or definitions, and that the binlog does not record. */
+function changingValues(before: ClusterSettings, after: ClusterSettings): readonly string[] {
+  const [old, wanted] = [byVariable(mysqldOptionsOf(before.values)), byVariable(mysqldOptionsOf(after.values))];
+  return [...new Set([...old.keys(), ...wanted.keys()])].filter(
     (name) => changesValues(name) && old.get(name) !== wanted.get(name),
   );
+}
+
+const wronglyApplied = (changed: readonly string[]): string =>
+  `apply some transactions with the wrong ${changed.join(' and ')}`;
+
+/** Every applier must get such settings at about the position of the server whose log it applies. */
+function requireAllCurrent({ members }: Cluster, changed: readonly string[]): void {
   const listed = members.flatMap(({ status }) => status?.members ?? []);
   const views = members.flatMap(({ status }) => status?.view ?? []);
   const behind = members
     .filter(({ address }) => !listed.some(({ node, kind }) => node === address.id && kind === 'witness'))
     .filter((member) => outcomeOf(member, 0, views).state === 'down' || (member.status?.view.lagMs ?? 0) > LAG_MS_MAX)
     .map(({ address }) => address.id);
-  if (changed.length === 0 || behind.length === 0) return;
-  const why = `${nodeList(behind)} ${behind.length === 1 ? 'is' : 'are'} down or behind, and would apply some transactions with the wrong ${changed.join(' and ')}`;
-  throw new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}.`, {
-    hint: 'Wait until `phxsql status` shows all nodes in service. Or give --force, and run `phxsql verify` when they are back.',
-  });
+  if (behind.length > 0) {
+    const why = `${nodeList(behind)} ${behind.length === 1 ? 'is' : 'are'} down or behind, and would ${wronglyApplied(changed)}`;
+    throw new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}.`, {
+      hint: 'Wait until `phxsql status` shows all nodes in service. Or give --force, and run `phxsql verify` when they are back.',
+    });
+  }
+  const following = views.flatMap(({ agent }) => agent?.following ?? []);
+  if (following.some(({ state, behindMs = 0 }) => state !== 'following' || behindMs > LAG_MS_MAX)) {
+    const why = `the standby may be behind its source, and would then ${wronglyApplied(changed)}`;
+    throw new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}.`, {
+      hint: 'Wait until `phxsql status` shows that it follows without a lag. If the source already had the new value for the transactions that the standby lacks, give --force.',
+    });
+  }
+}
+
+/** A node can fail or hang after requireAllCurrent has looked at it. */
+function warnOfLateNodes(nodes: readonly NodeOutcome[], changed: readonly string[]): void {
+  const late = nodes.filter(({ state }) => state !== 'applied').map(({ node }) => node);
+  if (changed.length === 0 || late.length === 0) return;
+  say(
+    `warning: ${nodeList(late)} may ${wronglyApplied(changed)}. Run \`phxsql verify\` when all nodes are in service.`,
+  );
 }
 
 async function change(names: readonly string[], set: readonly ClusterSetting[], flags: SetOptions): Promise<void> {
@@ -251,7 +275,8 @@ async function change(names: readonly string[], set: readonly ClusterSetting[], 
   const { settings: before } = cluster;
   const changeOf = replacing(names, set);
   if (set.length > 0) await validate(flags, afterChange(before, changeOf(before)), set);
-  if (!flags.force) requireAllCurrent(cluster, afterChange(before, changeOf(before)));
+  const changed = changingValues(before, afterChange(before, changeOf(before)));
+  if (changed.length > 0 && !flags.force) requireAllCurrent(cluster, changed);
   for (const name of set.length > 0 ? [] : names) {
     if (!before.values.some((each) => plainName(each.name) === name)) say(`${name} is not set for the whole cluster.`);
   }
@@ -273,6 +298,7 @@ async function change(names: readonly string[], set: readonly ClusterSetting[], 
     throw new PhxError('CONFIG_INVALID', `${refusals.join('\n')}\nThe change was undone on all nodes.`);
   }
   await show(flags, (await client.poll()).settings, nodes);
+  warnOfLateNodes(nodes, changed);
   process.exit(nodes.some(({ state }) => state === 'waiting') ? 1 : 0);
 }
 

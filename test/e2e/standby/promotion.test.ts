@@ -53,6 +53,7 @@ test('a promoted standby has every row of its source, and runs only the events t
   expect(await standby.cli(['verify', '--source'])).toMatch(/Compared 2 tables .* and found no difference/);
 
   const gtid = await stopWith(standby, source, 'CREATE TABLE shop.old (id INT) ENGINE=MyISAM');
+  expect(await standby.refused('config', 'set', 'div_precision_increment=9')).toContain('may be behind its source');
   expect(await standby.refused('skip-transaction', gtid)).toContain('again with --discard-its-changes');
   await standby.cli(['skip-transaction', gtid, '--discard-its-changes']);
 
