@@ -18,6 +18,10 @@ const NOT_COPIED: readonly string[] = [optionOf('time_zone'), EXPLICIT_DEFAULTS]
 
 type Variables = Readonly<Record<string, string>>;
 
+/** Returns those of a server's options in which a copy should equal it. */
+export const comparedSettings = (options: Variables): readonly [string, string][] =>
+  Object.entries(options).filter(([name]) => USUAL.has(name));
+
 /** Returns those that do not have their default among the source's global `variables`. */
 export const unusualSettings = (variables: Variables): readonly [string, string][] =>
   Object.entries(variables).filter(

@@ -7,7 +7,7 @@ import { seriesOfFile } from '../../mysqld/host/file-header.ts';
 import { fixedSettingsIn } from '../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { variableName } from '../../node/config/mysqld/option-names.ts';
-import { unusualSettings } from '../copy/source-settings.ts';
+import { comparedSettings } from '../copy/source-settings.ts';
 import type { FoundData } from './find-data.ts';
 
 export type DataSettings = Readonly<{
@@ -26,7 +26,7 @@ export function settingsOf({ datadir, nodeDir }: FoundData): DataSettings {
   ]);
   return {
     fixed: fixedSettingsIn(datadir, record?.good?.settings ?? null),
-    inherited: Object.fromEntries(unusualSettings(Object.fromEntries(variables))),
+    inherited: Object.fromEntries(comparedSettings(Object.fromEntries(variables))),
   };
 }
 

@@ -135,7 +135,12 @@ describe('what the data needs', () => {
   it('is read from its files and from the record of its node', () => {
     const data = node('n');
     write('n/mysql/mysql.ibd', 'LCTN=1;');
-    const settings = { innodb_data_file_path: 'ibdata1:20M:autoextend', 'ngram-token-size': 3, max_connections: 7 };
+    const settings = {
+      innodb_data_file_path: 'ibdata1:20M:autoextend',
+      'ngram-token-size': 3,
+      'default-time-zone': '+09:00',
+      max_connections: 7,
+    };
     write('n/run/mysqld-settings.json', JSON.stringify({ good: { settings }, running: settings }));
     expect(settingsOf(data)).toEqual({
       fixed: {
@@ -143,7 +148,7 @@ describe('what the data needs', () => {
         innodb_page_size: '16384',
         innodb_data_file_path: 'ibdata1:20M:autoextend',
       },
-      inherited: { ngram_token_size: '3' },
+      inherited: { ngram_token_size: '3', default_time_zone: '+09:00' },
     });
     expect(settingsOf({ ...data, nodeDir: null })).toEqual({ fixed: { lower_case_table_names: '1' }, inherited: {} });
   });
