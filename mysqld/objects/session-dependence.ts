@@ -121,8 +121,8 @@ export function timeZoneWarning(found: readonly Dependent[]): string {
 }
 
 const REMEDY =
-  "Name the time zone in the expression: write CAST(ts AT TIME ZONE '+00:00' AS DATETIME) for a TIMESTAMP column ts, " +
-  "and TIMESTAMP '1970-01-01 00:00:00' + INTERVAL n SECOND for FROM_UNIXTIME(n). That changes the stored values to those of UTC. A DATETIME column is safe too";
+  "Use a DATETIME column in the place of a TIMESTAMP, or on MySQL 9.7 write CAST(ts AT TIME ZONE '+00:00' AS DATETIME) for the column ts. " +
+  "Write TIMESTAMP '1970-01-01 00:00:00' + INTERVAL n SECOND for FROM_UNIXTIME(n). These expressions change the stored values to those of UTC";
 
 /** Returns the remedy for this warning, or null if the warning is about something else. */
 export const timeZoneRemedy = (warning: string): string | null => (warning.startsWith(OF_TIME_ZONE) ? REMEDY : null);

@@ -5,10 +5,17 @@ import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { kill, program, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { contentsOf } from '../../support/differential/contents.ts';
 import { beginRestore, contentsAt, differenceOfReplicas } from '../../support/differential/copies.ts';
+import { testMysqlInstall } from '../../support/mysqld.ts';
 import { eventually, WAIT_MS_MAX } from '../../support/wait.ts';
+
+/** The way around that `doctor` gives for this MySQL. */
+const IN_ANY_ZONE = atLeast(parseMysqlVersion(testMysqlInstall().version)!, [9, 7, 0])
+  ? "at TIMESTAMP, day DATE AS (DATE(CAST(at AT TIME ZONE '+00:00' AS DATETIME))) STORED"
+  : 'at DATETIME, day DATE AS (DATE(at)) STORED';
 
 let cluster: TestCluster;
 let home: string;
@@ -26,7 +33,7 @@ beforeAll(async () => {
     VISITS,
     'CREATE TABLE indexed (id INT PRIMARY KEY, at TIMESTAMP, KEY by_day ((DATE(at))))',
     'CREATE TABLE shares (id INT PRIMARY KEY, CHECK (id / 3 < 9))',
-    "CREATE TABLE safe (id INT PRIMARY KEY, at TIMESTAMP, day DATE AS (DATE(CAST(at AT TIME ZONE '+00:00' AS DATETIME))) STORED)",
+    `CREATE TABLE safe (id INT PRIMARY KEY, ${IN_ANY_ZONE})`,
   );
 });
 afterAll(async () => {
