@@ -18,9 +18,10 @@ import { LeaseGuard } from './routing/lease-guard.ts';
 import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
 import { SessionStates } from './routing/session-states.ts';
 import { type FromProxy, NO_VIEW, type ProxyView } from './routing/view.ts';
+import { AccountLookup } from './split/accounts/account-lookup.ts';
 import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
-import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
+import { backendHostOf, SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
 
 /** The most that is read from a socket at once. mysqld itself writes 16 KiB at a time. */
 const READ_BUFFER_BYTES = 64 * 1024;
@@ -50,6 +51,8 @@ export type ProxyWorkerOptions = Readonly<{
   confirm?: (ticket: number) => void;
   /** Sends questions and reports to the supervisor. The answers go to `sessionStates` and `commitSearch`. */
   send?: (message: FromProxy) => void;
+  /** How the worker logs in with its own account. Without it, a drain slows transactions with TLS down. */
+  ownLogin?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
   /** The statement-aware port, if the node has one. */
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
   /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
@@ -83,17 +86,15 @@ export class ProxyWorker implements AsyncDisposable {
   #closing: Promise<void> | undefined;
 
   constructor(options: Omit<ProxyWorkerOptions, 'listen'>) {
-    const { limits, clock, log, confirm, send = () => {} } = options;
-    this.sessionStates = new SessionStates(clock, send);
+    const { limits, clock, log, confirm, ownLogin, send = () => {} } = options;
     this.commitSearch = new CommitSearch(clock, log, send);
     this.#guard = new LeaseGuard(clock);
     this.#confirmer = confirm === undefined ? null : new ReadConfirmer(clock, confirm);
     this.#limits = limits;
     this.#clock = clock;
     this.#ids = new ConnectionIds(clock, log);
-    const common = {
+    const shared = {
       ids: this.#ids,
-      sessionStates: this.sessionStates,
       guard: this.#guard,
       logins: new Logins(limits, clock),
       confirmer: this.#confirmer,
@@ -105,6 +106,11 @@ export class ProxyWorker implements AsyncDisposable {
       clock,
       log,
     };
+    const own =
+      ownLogin &&
+      new AccountLookup(backendHostOf({ ...shared, ...ownLogin }, ownLogin.settings), ownLogin.settings.ownPasswords);
+    this.sessionStates = new SessionStates(clock, send, own && ((target, sql) => own.query(target, sql)));
+    const common = { ...shared, sessionStates: this.sessionStates };
     const { readOnlyFallback } = options;
     this.#fallback =
       readOnlyFallback === undefined ? null : new SplitPort({ ...common, ...readOnlyFallback, readOnly: true });

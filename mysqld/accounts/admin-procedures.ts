@@ -8,10 +8,11 @@
  *   CALL mysql.phxsql_set_session('innodb_strict_mode', 'OFF')
  *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
  */
-import { SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
+import { OPEN_WORK_FUNCTION, SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
 import { DESCRIBE_PROCEDURE, describeProcedureStatements } from './describe-procedure.ts';
 import { callerMay } from './kill-procedures.ts';
 import { lockFunctionStatements } from './lock-function.ts';
+import { openWorkFunctionStatements } from './open-work-function.ts';
 
 /** Raise it with any change of a body, so that the next master of an existing cluster replaces the procedures. */
 export const ADMIN_VERSION = '(version 3)';
@@ -103,6 +104,7 @@ export const ADMIN_PROCEDURES: readonly string[] = [
   ...PROCEDURES.map(({ name }) => name),
   STORED_LOCKS_FUNCTION,
   SESSION_LOCKS_FUNCTION,
+  OPEN_WORK_FUNCTION,
   DESCRIBE_PROCEDURE,
 ];
 
@@ -118,4 +120,8 @@ export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
        ${body}
      END`,
   ],
-).concat(lockFunctionStatements(ADMIN_VERSION), describeProcedureStatements(ADMIN_VERSION));
+).concat(
+  lockFunctionStatements(ADMIN_VERSION),
+  openWorkFunctionStatements(ADMIN_VERSION),
+  describeProcedureStatements(ADMIN_VERSION),
+);

@@ -53,6 +53,7 @@ export async function runProxy(): Promise<void> {
       : {}),
     ...(split === undefined ? {} : { split: { ...relay, floor } }),
     ...(fallsBack ? { readOnlyFallback: fallbackOptions(relay.settings, live, position) } : {}),
+    ownLogin: relay,
     send: request,
     clock: systemClock,
     log,
