@@ -6,7 +6,7 @@ import { InvariantError } from '../base/invariant.ts';
 import { ALERT_BEAT_MS } from '../base/timing.ts';
 import { describeExit, type MysqldExit } from '../mysqld/mysqld-host.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
-import { decide, type Observation } from './decide.ts';
+import { type Action, decide, type Observation } from './decide.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
 import { Observer } from './observer.ts';
 import { type AgentParts, assemble } from './parts.ts';
@@ -20,6 +20,8 @@ import { isSteady } from './shared/steady.ts';
 /** An action's effect takes a moment to reach the view. Deciding again at once would only repeat the action. */
 const SETTLE_MS = 10;
 const STOP_ACTION_MS_MAX = 15_000;
+/** These wait for a mysqld that keeps working. A demotion after a failure does not. */
+const PATIENT_ACTIONS: ReadonlySet<Action['do']> = new Set(['shedReaders', 'promote', 'switchOver', 'retire']);
 
 /**
  * Starts the agent, which manages the node's mysqld.
@@ -97,7 +99,7 @@ class AgentRunner implements Agent {
   }
 
   async shutdown(): Promise<void> {
-    const { context, state, mastership, tasks } = this.#parts;
+    const { context, state, mastership, tasks, patience } = this.#parts;
     const { log } = context;
     if (state.stopping) return await this.#running;
     const epoch = state.role === 'master' || state.role === 'promoting' ? mastership.epoch : 0;
@@ -106,7 +108,8 @@ class AgentRunner implements Agent {
     this.#running = (async () => {
       try {
         if (epoch > 0) await tasks.housekeeping.unlogged.pollBeforeEnd();
-        await stopMysqld(context, state.role === 'master' || state.role === 'promoting' ? epoch : 0);
+        const isMaster = state.role === 'master' || state.role === 'promoting';
+        await patience.during(() => stopMysqld(context, isMaster ? epoch : 0));
         context.become('stopped', 'stopped by the operator');
         // binlogsvr may outlive this agent, and shows its last report until the next agent has started.
         await Promise.all([context.expose({ servingWrites: false, attachEpoch: 0 }), context.views.push()]);
@@ -143,7 +146,7 @@ class AgentRunner implements Agent {
   }
 
   async #run(): Promise<void> {
-    const { context, state, candidacy, data } = this.#parts;
+    const { context, state, candidacy, data, patience } = this.#parts;
     const observe = (): Observation => this.#observer.observe();
     let failures = 0;
     while (!state.stopping) {
@@ -159,7 +162,8 @@ class AgentRunner implements Agent {
       this.#action = new AbortController();
       state.promotes = action.do === 'promote' || action.do === 'resume';
       try {
-        await perform(this.#parts, action, this.#action.signal, observe);
+        const act = (): Promise<void> => perform(this.#parts, action, this.#action.signal, observe);
+        await (PATIENT_ACTIONS.has(action.do) ? patience.during(act) : act());
         state.promotes = false;
         failures = 0;
         state.startFailure = '';

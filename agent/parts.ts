@@ -5,6 +5,7 @@ import { AgentState } from './agent-state.ts';
 import { Candidacy } from './candidacy.ts';
 import { DataKeeper } from './data-keeper.ts';
 import { EventScheduler } from './events/event-scheduler.ts';
+import { Patience } from './health/patience.ts';
 import { Slowdown } from './health/slowdown.ts';
 import { SuspendDetector } from './health/suspend-detector.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
@@ -25,6 +26,7 @@ export type AgentParts = Readonly<{
   tasks: TaskRunner;
   follower: SourceFollower;
   slowdown: Slowdown;
+  patience: Patience;
   suspend: SuspendDetector;
 }>;
 
@@ -36,8 +38,16 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
   const { admin } = server;
   const state = new AgentState(log);
   const slowdown = new Slowdown(clock, options.waitedMs);
-  // A deposed master is closed or killed within the usual time, however slow its host is.
-  admin.allowFor(() => (state.role === 'demoting' ? 1 : slowdown.factor));
+  const patience: Patience = new Patience(clock, () => {
+    const { pid } = context.watch;
+    return pid === null ? undefined : options.workOf?.(pid);
+  });
+  // A deposed master is closed or killed within the usual time, however slow its host is and however hard it works.
+  admin.allowFor(() => {
+    const mayBeDeposed = mastership.isDeposed || mastership.lease.unanswered !== null;
+    const isUrgent = mayBeDeposed && context.watch.probe?.superReadOnly !== true;
+    return Math.max(state.role === 'demoting' ? 1 : slowdown.factor, isUrgent ? 1 : patience.factor);
+  });
   const views = new ViewKeeper({
     client,
     clock,
@@ -68,7 +78,7 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
     say: (reason) => state.say(reason),
     expose: (change) => (state.expose(change) ? views.push() : Promise.resolve()),
   };
-  const mastership = new Mastership(context, slowdown);
+  const mastership: Mastership = new Mastership(context, slowdown);
   const events: EventScheduler = new EventScheduler(context, () => mastership.eventsAreStopped || state.stopping);
   const follower = new SourceFollower(context);
   return {
@@ -80,6 +90,7 @@ export function assemble(options: AgentOptions, loop: Loop): AgentParts {
     tasks: new TaskRunner(context, () => follower.report),
     follower,
     slowdown,
+    patience,
     suspend: new SuspendDetector(clock),
   };
 }

@@ -109,6 +109,7 @@ export class MysqlSide {
         tell: (news) => kernel.trace(process.name, () => JSON.stringify(news)),
       },
       waitedMs: () => process.waitedMs,
+      workOf: (pid) => this.mysqld.alive.get(pid)?.work ?? { processorMs: 0, diskBytes: 0, sleeps: 0, threads: 0 },
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },
       lease,
       syncMaster: this.#o.syncMaster?.() ?? false,

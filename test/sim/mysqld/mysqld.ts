@@ -1,5 +1,6 @@
 // The scripted mysqld process.
 
+import type { ProcessWork } from '../../../base/system/process-work.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { BusyWriter } from '../../../mysqld/stalls/busy-writers.ts';
@@ -63,6 +64,9 @@ export class ScriptedMysqld {
   superReadOnly = true;
   readOnly = true;
   offlineMode = true;
+  /** How long offline_mode takes to end the sessions, and how mysqld works meanwhile. */
+  closing: Readonly<{ ms: number; cores: number; threadsPerS: number }> = { ms: 0, cores: 0, threadsPerS: 0 };
+  #closingSince: number | null = null;
   eventScheduler = false;
   flushLog: 1 | 2 = 1;
   syncBinlog = 1;
@@ -254,10 +258,21 @@ export class ScriptedMysqld {
     });
   }
 
-  setOfflineMode(on: boolean): void {
+  setOfflineMode(on: boolean): Promise<void> | undefined {
     this.offlineMode = on;
     if (!on) return;
     for (const session of [...this.attached.values()]) if (!session.privileged) this.killSession(session.id);
+    if (this.closing.ms === 0) return;
+    this.#closingSince = this.kernel.now;
+    return this.process.io('end the sessions', this.closing.ms, () => {});
+  }
+
+  /** What the kernel counts. The model has no work but that of `closing`. */
+  get work(): ProcessWork {
+    const { ms, cores, threadsPerS } = this.closing;
+    const doneMs = Math.min(ms, this.kernel.now - (this.#closingSince ?? this.kernel.now));
+    const threads = Math.ceil(((ms - doneMs) * threadsPerS) / 1000);
+    return { processorMs: cores * doneMs, diskBytes: 0, sleeps: 0, threads };
   }
 
   /** The client loses its connection at once, but a waiting commit keeps waiting (docs/SCHEDULES.md 9.5). */

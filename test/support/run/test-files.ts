@@ -21,7 +21,7 @@ const BASICS = [
 
 /** The tests of single parts that take ten seconds or more. `npm test` leaves them to CI. */
 const SLOW_PARTS = [
-  'test/sim/{sim,overload,ring,checkers/planted,mysqld/mysql-side}.test.ts',
+  'test/sim/{sim,overload,slow-role-change,ring,checkers/planted,mysqld/mysql-side}.test.ts',
   'test/unit/agent/host/datadir/truncation-power.test.ts',
   'test/unit/binlogsvr/{log/purge,paxos/paxos-sim}.test.ts',
   'test/unit/binlogsvr/store/{log-store,log-store-flip,log-store-power}.test.ts',
