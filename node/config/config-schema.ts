@@ -181,7 +181,7 @@ export const proxySchema = z.strictObject({
     .max(1_000_000)
     .default(DEFAULT_PROXY_LIMITS.addressLoginsMax)
     .describe(
-      "How many connections from one address, over all ports of the node, may be logging in to mysqld at once. Further ones wait. They get error 1040 if no login from that address succeeds for as long as a client waits for a master. This keeps a client without a password from using up mysqld's connections. The proxy cannot see inside TLS, so a TLS connection counts until mysqld has answered six times, or twice followed by silence.",
+      "How many connections from one address, over all ports of the node, may be logging in to mysqld at once. Further ones wait. They get error 1040 if no login from that address succeeds for as long as a client waits for a master. This keeps a client without a password from using up mysqld's connections. The proxy cannot see inside TLS, so it asks mysqld which of those logins have finished. One that mysqld does not confirm counts until 1.5 s after its TLS handshake.",
     )
     .register(RELOADABLE),
   max_waiting: z
