@@ -13,6 +13,9 @@ import { refreshSql } from './equivalents/administration.ts';
 import type { SplitHost } from './host.ts';
 import { serverCapabilities } from './login/greet.ts';
 import { type CommandSession, PreparedCommands, type SessionParts } from './prepared-commands.ts';
+import { withEditedRows } from './process-list/edited-rows.ts';
+import { mergedText, withActivityVariable } from './process-list/merged-tables.ts';
+import { showOf } from './process-list/statements.ts';
 import { isSessionId, killSession, sessionIdOf } from './servers/kill.ts';
 import { classify, classifyLong, type Statement, UNREAD_STATEMENT, WITHOUT_SQL } from './sql/classify.ts';
 import type { KillRequest } from './sql/kill-statement.ts';
@@ -37,6 +40,8 @@ export class Commands implements CommandSession {
   readonly #host: SplitHost;
   readonly #parts: SessionParts;
   readonly #preparedCommands: PreparedCommands;
+  /** What the client meant by the commands whose text the port has replaced. */
+  readonly #meanings = new WeakMap<Command, Statement>();
   #capabilities: number;
 
   constructor(host: SplitHost, parts: SessionParts, capabilities: number) {
@@ -58,6 +63,8 @@ export class Commands implements CommandSession {
   /** Answers one command. Rejects with SessionOver. */
   serve(command: Command): Promise<void> {
     if (command.payload[0] === COMMAND.QUERY) return this.#query(command);
+    if (command.payload[0] === COMMAND.STMT_PREPARE && /processlist/i.test(command.payload.toString('latin1')))
+      return this.#prepareProcessList(command);
     return this.#preparedCommands.serve(command) ?? this.#serveOther(command);
   }
 
@@ -74,12 +81,42 @@ export class Commands implements CommandSession {
     const { kill } = statement;
     if (kill !== null && kill.id !== null) return this.kill(kill.what, kill.id, statement, unchanged(command, text));
     const refused = text === null ? null : this.refusedEngine(statement, text, command);
-    return refused ?? this.limited(statement, command) ?? this.run(statement, unchanged(command, text));
+    const answered = refused ?? this.limited(statement, command);
+    if (answered !== null) return answered;
+    if (statement.processList !== null && text !== null) return this.#listProcesses(statement, command, text);
+    return this.run(statement, unchanged(command, text));
   }
 
   /** Runs a query, or the execution of a prepared statement. */
   run(statement: Statement, job: Job): Promise<void> {
-    return this.#parts.runner.run(statement, 'results', job);
+    const { servers, runner } = this.#parts;
+    return runner.run(
+      statement,
+      'results',
+      statement.processList === 'merged' ? withActivityVariable(servers, job) : job,
+    );
+  }
+
+  async #listProcesses(statement: Statement, command: Command, text: Buffer): Promise<void> {
+    const { servers } = this.#parts;
+    const show = showOf(text, servers.state.textMode);
+    if (show !== null) return this.run(statement, withEditedRows(servers, unchanged(command, text), show === 'full'));
+    const merged = await this.#merged(statement, command, text);
+    return this.run(this.#meanings.get(merged) ?? statement, unchanged(merged, text));
+  }
+
+  async #prepareProcessList(command: Command): Promise<void> {
+    const text = command.payload.subarray(1);
+    await this.#preparedCommands.serve(await this.#merged(this.classify(text, command), command, text));
+  }
+
+  /** Returns the command itself unless it reads the process list. `text` is the end of its payload. */
+  async #merged(statement: Statement, command: Command, text: Buffer): Promise<Command> {
+    const sql = statement.processList === null ? null : await mergedText(this.#parts.servers, text);
+    if (sql === null) return command;
+    const merged = { ...command, payload: Buffer.concat([command.payload.subarray(0, -text.length), sql]) };
+    this.#meanings.set(merged, { ...statement, route: 'master', processList: 'merged' });
+    return merged;
   }
 
   /** Answers a question about a statement that ran just before a switchover. Returns null if it cannot. */
@@ -100,6 +137,8 @@ export class Commands implements CommandSession {
   }
 
   classify(text: Buffer, command: Command): Statement {
+    const meant = command.payload[0] === COMMAND.STMT_PREPARE ? this.#meanings.get(command) : undefined;
+    if (meant !== undefined) return meant;
     const several = hasCapability(this.#capabilities, CAPABILITY.MULTI_STATEMENTS);
     const { textMode } = this.#parts.servers.state;
     return (command.long === null ? classify : classifyLong)(text, textMode, this.#host.functions, several);
@@ -140,7 +179,7 @@ export class Commands implements CommandSession {
   }
 
   async #serveOther(command: Command): Promise<void> {
-    const { runner, prepared } = this.#parts;
+    const { servers, runner, prepared } = this.#parts;
     const { payload } = command;
     const job = unchanged(command);
     switch (payload[0]) {
@@ -152,7 +191,7 @@ export class Commands implements CommandSession {
       case COMMAND.FIELD_LIST:
         return runner.run(WITHOUT_SQL, 'rows', job);
       case COMMAND.PROCESS_INFO:
-        return runner.run(WITHOUT_SQL, 'results', job);
+        return runner.run(WITHOUT_SQL, 'results', withEditedRows(servers, job, false));
       case COMMAND.STATISTICS:
         return runner.run(WITHOUT_SQL, 'text', job);
       case COMMAND.SET_OPTION:

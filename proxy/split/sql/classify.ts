@@ -68,6 +68,8 @@ export type Statement = Readonly<{
   /** Of SET NAMES: the collation, or '' for the character set's default. Null for any other statement. */
   collation: string | null;
   kill: KillRequest | null;
+  /** 'named': it may read the process list. 'merged': its text now needs the replicas' activity (../process-list). */
+  processList: 'named' | 'merged' | null;
 }>;
 
 /** The stored functions of `[split] read_functions`, in upper case, with or without their schema. */
@@ -103,6 +105,7 @@ const NONE: Statement = {
   variables: NO_USER_VARIABLES,
   collation: null,
   kill: null,
+  processList: null,
 };
 
 /** A statement of a kind that this port does not know. */
@@ -287,6 +290,8 @@ function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions):
   const found = lookInto(tokens, first, known);
   let statement = judgeKind(first, tokens, found);
   if (keepsFoundRows(first, tokens)) statement = { ...statement, keepsFoundRows: true };
+  if (found.namesProcessList && (READS.has(first) || first === 'SHOW') && !statement.follows)
+    statement = { ...statement, processList: 'named' };
   if (found.locks) statement = { ...statement, namedLocks: true };
   if (found.userVariables) statement = { ...statement, variables: userVariables(sql, tokens, first) };
   if (first === 'SET' || statement.tracking.length > 0 || statement.follows)
@@ -430,6 +435,7 @@ type Found = Readonly<{
   >;
   userVariables: boolean;
   locks: boolean;
+  namesProcessList: boolean;
   /** SELECT ... INTO, FOR UPDATE and the like. */
   writesOrLocks: boolean;
   /** Only the master has the answer. */
@@ -448,6 +454,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
   let asksFoundRows = false;
   let callsReadFunction = false;
   let tracking = NONE.tracking;
+  let namesProcessList = false;
   const callsFrom = firstPlaceOfCalls(tokens, first);
   tokens.forEach((token, i) => {
     if (token.kind === 'userVariable') userVariables = true;
@@ -461,6 +468,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
       tracking = [...new Set([...tracking, token.text.toLowerCase()])];
     }
     if (token.kind === 'systemVariable') return;
+    if (token.text === 'PROCESSLIST') namesProcessList = true;
     const next = tokens[i + 1];
     if (isSign(next, '.') && SYSTEM_SCHEMAS.has(token.text)) master = true;
     if (token.kind === 'word') {
@@ -494,6 +502,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
     },
     userVariables,
     locks,
+    namesProcessList,
     writesOrLocks,
     master: master || userVariables || locks || why !== '',
   };
