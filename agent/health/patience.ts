@@ -8,7 +8,7 @@ export const WORKING_FACTOR = 12;
 /** The work is judged over at least this time. */
 const WINDOW_MS = 3_000;
 /** The background threads of a mysqld that hangs, and the hurried probes of a promotion, stay below these. */
-const CORES_MIN = 0.1;
+const CORES_MIN = 0.2;
 const DISK_BYTES_MIN = 1024 * 1024;
 
 type Reading = Readonly<{ at: number; work: ProcessWork }>;

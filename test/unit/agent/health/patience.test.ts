@@ -34,7 +34,7 @@ test.each<[string, Work]>([
 });
 
 test('the background threads of a mysqld that hangs get it no time', async () => {
-  expect(await givenUpAfter((ms) => ({ processorMs: ms / 20, diskBytes: 10 * ms }))).toBe(LIMIT_MS);
+  expect(await givenUpAfter((ms) => ({ processorMs: ms / 10, diskBytes: 10 * ms }))).toBe(LIMIT_MS);
 });
 
 test('earlier work buys no time', async () => {
