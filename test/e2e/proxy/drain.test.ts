@@ -4,15 +4,20 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { getPriority, setPriority } from 'node:os';
 import { PassThrough, Readable } from 'node:stream';
+import { createConnection as beginLogin } from 'mysql2';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { CHANGE_USER_MS, MysqldSessions } from '../../../mysql/mysqld-sessions.ts';
 import { COMMAND, encodeQuery } from '../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import { encodeStatementCommand } from '../../../mysql/protocol/statement.ts';
+import { openWorkFunctionStatements } from '../../../mysqld/accounts/open-work-function.ts';
 import { askOwnMysqldOften } from '../../../node/main/own-mysqld.ts';
+import type { ProxyLimits } from '../../../proxy/net/limits.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
+import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestWorker, until } from '../../unit/proxy/fakes.ts';
@@ -27,6 +32,7 @@ let proxy: TestWorker;
 let reports = 0;
 let questions = 0;
 let failingQuestions = 0;
+let ownPassword = '';
 
 async function supervise(message: FromProxy): Promise<void> {
   const { worker } = proxy;
@@ -44,7 +50,10 @@ beforeAll(async () => {
     GLOBAL local_infile = 1; CREATE USER app IDENTIFIED BY 'secret'; GRANT ALL ON d.* TO app;
     GRANT RELOAD, BACKUP_ADMIN ON *.* TO app;
     CREATE USER other IDENTIFIED WITH sha256_password BY 'secret'; GRANT ALL ON d.* TO other;
-    CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)`);
+    CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT EXECUTE ON mysql.* TO phxsql_proxy;
+    CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY);
+    CREATE TABLE d.many (id INT PRIMARY KEY); INSERT INTO d.many VALUES ${Array.from({ length: 100 }, (_, id) => `(${id})`)}`);
+  for (const sql of openWorkFunctionStatements('')) await server.query(sql);
   const { user = '', password = '', socketPath = '' } = server.connectionOptions();
   sessions = new MysqldSessions(askOwnMysqldOften(mysqldSource({ user, password }), socketPath));
   expect(await sessions.list()).toEqual([]);
@@ -52,11 +61,19 @@ beforeAll(async () => {
 afterAll(() => server?.[Symbol.asyncDispose]());
 beforeEach(async () => {
   await server.query('DELETE FROM d.t');
-  proxy = await TestWorker.start({}, { send: (message) => void supervise(message) });
-  proxy.master(1, server.port, 1);
-  [reports, questions, failingQuestions] = [0, 0, 0];
+  await startProxy();
+  [reports, questions, failingQuestions, ownPassword] = [0, 0, 0, 'own'];
 });
 afterEach(() => proxy.worker.close());
+
+async function startProxy(limits: Partial<ProxyLimits> = {}): Promise<void> {
+  const ownLogin = {
+    limits: { ...DEFAULT_SPLIT_LIMITS, backendConnectMs: 60_000 },
+    settings: { ...DEFAULT_SPLIT_SETTINGS, ownPasswords: () => [ownPassword] },
+  };
+  proxy = await TestWorker.start(limits, { ownLogin, send: (message) => void supervise(message) });
+  proxy.master(1, server.port, 1);
+}
 
 async function dial(options: ConnectionOptions, port = proxy.worker.ports.rw): Promise<Connection> {
   const login = { host: '127.0.0.1', port, database: 'd', user: 'app', password: 'secret', multipleStatements: true };
@@ -79,6 +96,18 @@ async function expectClosed(connection: Connection): Promise<void> {
   await expect(connection.query('INSERT INTO t VALUES (99)')).rejects.toThrow();
   await drained();
   expect(await server.query('SELECT id FROM d.t WHERE id = 99')).toEqual([]);
+}
+
+/** Inserts rows until twenty in a row have needed no question to the supervisor. Returns how many that took. */
+async function insertUntilQuick(connection: Connection): Promise<number> {
+  let inserts = 0;
+  await eventually('statements without a question', async () => {
+    const before = questions;
+    for (const end = inserts + 20; inserts < end; inserts += 1)
+      await connection.query(`INSERT INTO t VALUES (${1000 + inserts})`);
+    return questions === before;
+  });
+  return inserts;
 }
 
 describe.each([
@@ -111,6 +140,63 @@ describe.each([
     }
     await expectClosed(connection);
     expect(await rows()).toBe(1);
+  });
+
+  it.each([
+    ['BEGIN', 'COMMIT'],
+    ["DO GET_LOCK('long', 0)", "DO RELEASE_LOCK('long')"],
+  ])('does not wait for the supervisor before each statement after %s', async (first, last) => {
+    const connection = await dial(options);
+    await connection.query(first);
+    drain();
+    const inserts = await insertUntilQuick(connection);
+    await connection.query(last);
+    await expectClosed(connection);
+    expect(await rows()).toBe(inserts);
+  });
+
+  it('is closed although its COMMIT looks like an earlier statement', async () => {
+    const connection = await dial(options);
+    await connection.query('BEGIN');
+    drain();
+    const inserts = await insertUntilQuick(connection);
+    for (const sql of ['DO 1+1', 'COMMIT']) await connection.query(sql);
+    await drained();
+    await expectClosed(connection);
+    expect(await rows()).toBe(inserts);
+  });
+
+  it('begins at most one more transaction after such a COMMIT', async () => {
+    const connection = await dial(options);
+    await connection.query('BEGIN');
+    drain();
+    await insertUntilQuick(connection);
+    for (const sql of ['DO 1+1', 'COMMIT']) await connection.query(sql);
+    const transact = async (): Promise<void> => {
+      for (const sql of ['BEGIN', 'DO 1+1', 'COMMIT']) await connection.query(sql);
+    };
+    await expect(transact().then(transact)).rejects.toThrow();
+    await drained();
+  });
+
+  it('gets the whole answer within a transaction, and then sends no COMMIT, if the drain becomes overdue', async () => {
+    const [holder, connection] = [await dial({}, server.port), await dial(options)];
+    await holder.query("DO GET_LOCK('go', 10)");
+    await connection.query('BEGIN');
+    drain();
+    await insertUntilQuick(connection);
+    const { toClients } = proxy.worker.stats.rw.bytes;
+    const answer = connection.query("SELECT HEX(RANDOM_BYTES(1000)) FROM many UNION ALL SELECT GET_LOCK('go', 60)");
+    await until(() => proxy.worker.stats.rw.bytes.toClients > toClients, 'the first rows');
+    await running();
+    drain(true);
+    await running();
+    expect(reports).toBe(0);
+    await holder.end();
+    await answer;
+    connection.commit().catch(() => {});
+    await drained();
+    expect(await rows()).toBe(0);
   });
 
   it('keeps a transaction that a failed statement has begun', async () => {
@@ -177,6 +263,58 @@ describe.each([
     undo();
     await commit;
     expect((await (await next).query('SELECT id FROM t'))[0]).toEqual([{ id: 1 }]);
+  });
+});
+
+it('lets a transaction with TLS finish although the proxy cannot log in itself', async () => {
+  ownPassword = 'outdated';
+  const connection = await dial(TLS);
+  await connection.query('BEGIN');
+  drain();
+  await connection.query(INSERT);
+  await connection.commit();
+  await expectClosed(connection);
+  expect(await rows()).toBe(1);
+});
+
+describe('the login slots of an address', () => {
+  const NEVER_MS = 3_600_000;
+  const tls = (maxVersion: string): ConnectionOptions => ({ ssl: { ...TLS.ssl, maxVersion } });
+  const kinds = [tls('TLSv1.2'), tls('TLSv1.3'), { compress: true }, { ...TLS, compress: true }];
+
+  // No slot comes free because time has passed.
+  beforeEach(async () => {
+    await proxy.worker.close();
+    const times = { unseenLoginMs: NEVER_MS, handshakeMs: NEVER_MS, writeWaitMs: NEVER_MS, readWaitMs: NEVER_MS };
+    await startProxy({ addressLoginsMax: 4, ...times });
+    proxy.replicas({ node: 3, port: server.port });
+    await server.query('SET GLOBAL connect_timeout = 3600');
+  });
+
+  it.each(kinds)('are given back by an idle pool with %j', async (options) => {
+    const { rw, ro } = proxy.worker.ports;
+    await Promise.all(Array.from({ length: 20 }, (_, i) => dial({ ...options, connectTimeout: 0 }, i % 2 ? ro : rw)));
+    expect([proxy.worker.stats.rw.sessions, proxy.worker.stats.ro.sessions]).toEqual([{ 1: 10 }, { 3: 10 }]);
+  });
+
+  it.each(kinds)('are kept by clients with %j that never send their password', async (options) => {
+    const stalled: ReturnType<typeof beginLogin>[] = [];
+    for (let i = 0; i < 4; i += 1) {
+      await new Promise<void>((asked) => {
+        const never = (): Promise<Buffer> => new Promise(() => asked());
+        const authPlugins = { sha256_password: () => never };
+        const login = { host: '127.0.0.1', port: proxy.worker.ports.rw, user: 'other', authPlugins, connectTimeout: 0 };
+        stalled.push(beginLogin({ ...options, ...login }).on('error', () => {}));
+      });
+    }
+    const next = dial({ ...options, connectTimeout: 0 });
+    await until(() => proxy.worker.stats.rw.waiting === 1, 'the next client to wait');
+    if ('ssl' in options) await until(() => questions > 0, 'a question');
+    // This answer comes after those to the proxy's questions.
+    expect(await sessions.list()).not.toContainEqual(expect.objectContaining({ account: 'other' }));
+    expect(proxy.worker.stats.rw).toMatchObject({ waiting: 1, sessions: { 1: 4 } });
+    for (const client of stalled) client.destroy();
+    await next;
   });
 });
 
