@@ -10,13 +10,13 @@ import { logIn } from '../../../compare/node-reader.ts';
 import { hasPassed, proofLines, THE_SOURCE } from '../../../migrate/proof/proof.ts';
 import { proveStandby } from '../../../migrate/proof/standby-proof.ts';
 import { type Standby, StandbySnapshots } from '../../../migrate/proof/standby-snapshots.ts';
+import { hasPrivilege } from '../../../migrate/source/source-faults.ts';
+import { SourceSession } from '../../../migrate/source/source-session.ts';
+import { parseSourceUrl } from '../../../migrate/source/source-url.ts';
 import { unsealPassword } from '../../../mysqld/host/sealed-password.ts';
 import { encodeSource, type Source } from '../../../mysqld/standby-source.ts';
 import { readSecret } from '../../../node/config/secret-file.ts';
 import { print, printJson, say as sayLines } from '../../output.ts';
-import { hasPrivilege } from '../standby/source-faults.ts';
-import { SourceSession } from '../standby/source-session.ts';
-import { parseSourceUrl } from '../standby/source-url.ts';
 import { StandbyClient, type StandbyState } from '../standby/standby-client.ts';
 import { EXIT_INCOMPLETE, requireLoad, tablesIn, type VerifyFlags } from './verify.ts';
 

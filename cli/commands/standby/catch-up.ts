@@ -3,9 +3,9 @@ import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { countOf } from '../../../base/text/wording.ts';
+import type { Obstacle } from '../../../migrate/source/source-upstream.ts';
+import type { Position, SourceWatch } from '../../../migrate/source/source-watch.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { Obstacle } from './source-upstream.ts';
-import type { Position, SourceWatch } from './source-watch.ts';
 import type { StandbyState } from './standby-client.ts';
 
 const POLL_MS = 20;

@@ -1,11 +1,11 @@
 /** `phxsql follow`: gives a standby cluster another address, account or password for its source. */
 
 import { PhxError } from '../../../base/errors.ts';
+import { GivenSource } from '../../../migrate/source/given-source.ts';
+import { newerVersionFaults, positionFaults } from '../../../migrate/source/source-faults.ts';
 import { cannotFollow } from '../../../mysqld/host/copy-source.ts';
 import { report } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
-import { GivenSource } from './given-source.ts';
-import { newerVersionFaults, positionFaults } from './source-faults.ts';
 import { notAStandby, StandbyClient } from './standby-client.ts';
 
 export type FollowFlags = Where & Readonly<{ passwordFile: string; json?: true }>;

@@ -5,6 +5,14 @@ import { copyLogically } from '../../../migrate/copy/logical-copy.ts';
 import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import { KeptCopy } from '../../../migrate/proof/kept-copy.ts';
 import { failedProof, hasPassed, type Proof, proofLines, THE_SOURCE } from '../../../migrate/proof/proof.ts';
+import { GivenSource } from '../../../migrate/source/given-source.ts';
+import {
+  copyFaults,
+  gapFaults,
+  logicalCopyFaults,
+  positionFaults,
+  providerTables,
+} from '../../../migrate/source/source-faults.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
 import { cannotFollow, copySource } from '../../../mysqld/host/copy-source.ts';
@@ -13,8 +21,6 @@ import { normaliseSettingName } from '../../../mysqld/settings/mysql-settings.ts
 import { say } from '../../output.ts';
 import { showingProgress } from '../backup/watched.ts';
 import { type FirstNode, initFirstNode, type NodeFlags } from '../cluster/init.ts';
-import { GivenSource } from './given-source.ts';
-import { copyFaults, gapFaults, logicalCopyFaults, positionFaults, providerTables } from './source-faults.ts';
 
 export type FollowOptions = NodeFlags &
   Readonly<{ follow: string; passwordFile: string; logical?: true; acceptDifferences?: true }>;

@@ -4,6 +4,7 @@ import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { countOf, timeText } from '../../../base/text/wording.ts';
+import { type Position, SourceWatch } from '../../../migrate/source/source-watch.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
@@ -12,7 +13,6 @@ import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { CatchUp } from './catch-up.ts';
 import { verifiedJson, verifiedText } from './last-verified.ts';
-import { type Position, SourceWatch } from './source-watch.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
 
 export type PromoteOptions = Where &

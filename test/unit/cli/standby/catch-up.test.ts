@@ -3,7 +3,7 @@ import type { MonoMs } from '../../../../base/brands.ts';
 import type { Clock } from '../../../../base/ports.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import { CatchUp } from '../../../../cli/commands/standby/catch-up.ts';
-import { mergeUpstreams } from '../../../../cli/commands/standby/source-upstream.ts';
+import { mergeUpstreams } from '../../../../migrate/source/source-upstream.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { Following } from '../../../../proto/binlogsvr-types.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { writesOnlyTo } from '../../../../cli/commands/standby/provider-writes.ts';
+import { writesOnlyTo } from '../../../../migrate/source/provider-writes.ts';
 
 const UUID = '11e79a41-e5a4-11f1-b90f-02fc00000001';
 const BEAT = ['Table_map', 'table_id: 90 (mysql.heartbeat)'];

@@ -1,15 +1,15 @@
 /** Logs in to the source that an operator has named, and reads what `init --follow` and `follow` need to know. */
 import type { ConnectionOptions } from 'mysql2/promise';
-import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
-import { PhxError } from '../../../base/errors.ts';
-import { parsePassword } from '../../../base/text/secret-text.ts';
-import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type Fault, FOREIGN_TABLES_SQL } from '../../../mysqld/datadir/adoption.ts';
-import type { Donor } from '../../../mysqld/host/copy-source.ts';
-import { sealPassword } from '../../../mysqld/host/sealed-password.ts';
-import { logsCascades } from '../../../mysqld/settings/mysql-settings.ts';
-import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
-import { parseSecret, readSecret } from '../../../node/config/secret-file.ts';
+import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { PhxError } from '../../base/errors.ts';
+import { parsePassword } from '../../base/text/secret-text.ts';
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { type Fault, FOREIGN_TABLES_SQL } from '../../mysqld/datadir/adoption.ts';
+import type { Donor } from '../../mysqld/host/copy-source.ts';
+import { sealPassword } from '../../mysqld/host/sealed-password.ts';
+import { logsCascades } from '../../mysqld/settings/mysql-settings.ts';
+import { encodeSource, type Source, sourceName } from '../../mysqld/standby-source.ts';
+import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
 import { binlogFaults, hasPrivilege, type SourceFacts } from './source-faults.ts';
 import { type Login, SourceSession } from './source-session.ts';
 import { parseSourceUrl, type SourceUrl } from './source-url.ts';

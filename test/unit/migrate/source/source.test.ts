@@ -7,8 +7,8 @@ import {
   gapFaults,
   positionFaults,
   type SourceFacts,
-} from '../../../../cli/commands/standby/source-faults.ts';
-import { parseSourceUrl } from '../../../../cli/commands/standby/source-url.ts';
+} from '../../../../migrate/source/source-faults.ts';
+import { parseSourceUrl } from '../../../../migrate/source/source-url.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 
 describe("the source's URL", () => {

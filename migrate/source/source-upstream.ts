@@ -1,8 +1,8 @@
 /** Finds out whether a standby's source gets its transactions from other servers, and whether they still reach it. */
 
-import { PhxError } from '../../../base/errors.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type Row, sqlErrno } from '../../../mysqld/mysqld-admin.ts';
+import { PhxError } from '../../base/errors.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { SourceSession } from './source-session.ts';
 
 const ER_TABLEACCESS_DENIED = 1142;

@@ -1,9 +1,9 @@
 /** Decides whether a standby cluster can copy and follow a server, and says what to fix if it cannot. */
 
-import { atLeast, MYSQL_VERSION_MIN, parseMysqlVersion, TESTED_MYSQL_SERIES } from '../../../base/mysql-install.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { compareSeries, seriesOf } from '../../../mysql/series.ts';
-import { type Fault, foreignTableFaults, type ServerFacts } from '../../../mysqld/datadir/adoption.ts';
+import { atLeast, MYSQL_VERSION_MIN, parseMysqlVersion, TESTED_MYSQL_SERIES } from '../../base/mysql-install.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { compareSeries, seriesOf } from '../../mysql/series.ts';
+import { type Fault, foreignTableFaults, type ServerFacts } from '../../mysqld/datadir/adoption.ts';
 
 /** What the source says about itself. */
 export type SourceFacts = Readonly<{

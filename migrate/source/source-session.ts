@@ -1,13 +1,13 @@
 /** A connection from a command to the source of a standby cluster. */
 
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
-import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { connectToMysql } from '../../../base/system/mysql-connection.ts';
-import { addressText } from '../../../base/text/wording.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type Row, sqlErrno } from '../../../mysqld/mysqld-admin.ts';
-import type { Source } from '../../../mysqld/standby-source.ts';
-import { readText } from '../../../node/config/secret-file.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import { addressText } from '../../base/text/wording.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import type { Source } from '../../mysqld/standby-source.ts';
+import { readText } from '../../node/config/secret-file.ts';
 import type { Address, SourceUrl } from './source-url.ts';
 
 const CONNECT_MS_MAX = 3_000;

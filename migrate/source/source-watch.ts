@@ -1,11 +1,11 @@
 /** What `phxsql promote` asks of the source: how far it is, and whether it can still take writes. */
 
-import { PhxError } from '../../../base/errors.ts';
-import type { Security } from '../../../base/topology.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { unsealPassword } from '../../../mysqld/host/sealed-password.ts';
-import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
-import type { Source } from '../../../mysqld/standby-source.ts';
+import { PhxError } from '../../base/errors.ts';
+import type { Security } from '../../base/topology.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { unsealPassword } from '../../mysqld/host/sealed-password.ts';
+import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import type { Source } from '../../mysqld/standby-source.ts';
 import { ProviderWrites } from './provider-writes.ts';
 import { SourceSession } from './source-session.ts';
 import { mergeUpstreams, type Upstream, upstreamOfCluster, upstreamOfServer } from './source-upstream.ts';
