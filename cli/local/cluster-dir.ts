@@ -13,7 +13,7 @@ import { MEMBERS_MAX } from '../../binlogsvr/state/membership.ts';
 import type { JoinConfig } from '../../node/config/config.ts';
 import { renderNodeConfig } from '../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../node/config/config-schema.ts';
-import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
+import { newPassword, parseSecret, readSecret } from '../../node/config/secret-file.ts';
 import { lastBootstrapDay } from '../../node/main/lone-bootstrap.ts';
 import { commandTls, NODE_TLS, nodeFileOf } from '../../node/pki/paths.ts';
 import type { StatusSource } from '../../node/status/status-collector.ts';
@@ -68,10 +68,6 @@ export const BEGUN: ReadonlySet<string> = new Set([
 ]);
 
 export const nodeDirOf = (dir: string, id: number): string => join(dir, `node-${id}`);
-export const nodeDirsIn = (dir: string): readonly string[] =>
-  readdirSync(dir)
-    .filter((name) => /^node-\d+$/.test(name))
-    .map((name) => join(dir, name));
 export const configFileOf = (dir: string, id: number): string => join(nodeDirOf(dir, id), 'node.toml');
 export const passwordFileOf = (dir: string): string => join(dir, 'root.password');
 export const secretFileOf = (dir: string): string => join(dir, 'cluster.secret');
@@ -237,9 +233,6 @@ export function checkFlags(
     },
   );
 }
-
-/** 144 bits, in letters, digits, - and _. */
-export const newPassword = (): string => randomBytes(18).toString('base64url');
 
 /** Writes cluster.json last, so that a half-made directory is not taken for a cluster. */
 export function foundCluster(

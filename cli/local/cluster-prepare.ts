@@ -15,6 +15,7 @@ import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { requireNoFaults, type Verdict, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
 import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
 import { checkMysqldSettings, withoutOldUnsafe } from '../../node/install/config-check.ts';
+import { endAllOf } from '../../node/pids/end-all.ts';
 import { readLivePids } from '../../node/pids/pids-file.ts';
 import { markOf } from '../../node/pids/processes.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
@@ -34,7 +35,7 @@ import {
   readCluster,
   writeMysqlInstall,
 } from './cluster-dir.ts';
-import { endAllOf, managerOf } from './manager.ts';
+import { managerOf } from './manager.ts';
 import { readGivenSettings, type SharedSettings, withOtherSettings, writeSettings } from './shared-settings.ts';
 
 export type StartFlags = Readonly<{ nodes?: number; portOffset?: number; settings?: string }>;

@@ -2,11 +2,12 @@
 import { rmSync } from 'node:fs';
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
+import { endAllOf } from '../../node/pids/end-all.ts';
 import { readLivePids } from '../../node/pids/pids-file.ts';
 import { identify, isAlive, type ProcessId, processesOf, signalProcess, waitGone } from '../../node/pids/processes.ts';
 import { whenFrozen } from '../../node/process/frozen.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
-import { endAllOf, managerOf, NODE_STOP_MS } from './manager.ts';
+import { managerOf, NODE_STOP_MS } from './manager.ts';
 
 /** The manager's own limit for stopping all nodes in parallel, and a margin. */
 export const MANAGER_STOP_MS = NODE_STOP_MS + 15_000;

@@ -5,25 +5,19 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../base/brands.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import { recordKillInStop } from '../../base/messages/shutdown.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { programArgs } from '../../node/entry.ts';
 import { JournalFile } from '../../node/journal/journal-file.ts';
-import { knownProcesses, readLivePids } from '../../node/pids/pids-file.ts';
-import {
-  type DirKind,
-  describeProcess,
-  identify,
-  killAllOf,
-  type ProcessId,
-  runsDirectory,
-} from '../../node/pids/processes.ts';
+import { endAllOf } from '../../node/pids/end-all.ts';
+import { readLivePids } from '../../node/pids/pids-file.ts';
+import { identify, type ProcessId, runsDirectory } from '../../node/pids/processes.ts';
 import { Child } from '../../node/process/child.ts';
 import { Launcher } from '../../node/process/launcher.ts';
 import { CLIENTS_MS, STOP_MS } from '../../node/process/stop-times.ts';
-import { type Cluster, configFileOf, nodeDirOf, nodeDirsIn, readCluster } from './cluster-dir.ts';
+import { type Cluster, configFileOf, nodeDirOf, readCluster } from './cluster-dir.ts';
 
 export type ManagerOptions = Readonly<{
   dir: string;
@@ -40,8 +34,6 @@ export const NODE_RESTART_MS = 500;
 export const FOLLOW_MS = 300;
 /** The sum of a supervisor's own limits. A stop takes this long only while mysqld keeps working. */
 export const NODE_STOP_MS = Object.values<number>(STOP_MS).reduce((sum, ms) => sum + ms, CLIENTS_MS.total);
-/** A process that SIGKILL does not end by then hangs in the kernel (a stalled disk). */
-export const KILL_MS = 15_000;
 
 export class Manager {
   readonly #options: ManagerOptions;
@@ -169,22 +161,6 @@ export class Manager {
     );
     await endAllOf(this.#options.dir, 'cluster', this.#options.clock);
   }
-}
-
-/**
- * Kills every process of `dir`, a cluster's or a node's directory. @throws PhxError TIMEOUT naming those that survive
- */
-export async function endAllOf(dir: string, kind: DirKind, clock: Clock): Promise<void> {
-  const known = [dir, ...(kind === 'cluster' ? nodeDirsIn(dir) : [])].flatMap(knownProcesses);
-  const left = await killAllOf(dir, KILL_MS, clock, kind, known);
-  if (left.length === 0) return;
-  throw new PhxError(
-    'TIMEOUT',
-    `These processes of ${dir} are still there ${KILL_MS} ms after SIGKILL: ${left.map(describeProcess).join(', ')}`,
-    {
-      hint: 'A process that survives SIGKILL is waiting for its disk. Check the disk.',
-    },
-  );
 }
 
 export function nodeCommand(dir: string, node: NodeId): { file: string; args: readonly string[] } {

@@ -8,6 +8,7 @@ import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { nodeList, shellWord } from '../../base/text/wording.ts';
 import { type JoinConfig, readNodeConfig } from '../../node/config/config.ts';
+import { endAllOf } from '../../node/pids/end-all.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
 import { provideClusterCertificates } from '../local/cluster-certificates.ts';
 import {
@@ -20,7 +21,7 @@ import {
   withoutNode,
   writeCluster,
 } from '../local/cluster-dir.ts';
-import { endAllOf, managedNodes, managerOf, NODE_STOP_MS } from '../local/manager.ts';
+import { managedNodes, managerOf, NODE_STOP_MS } from '../local/manager.ts';
 
 /**
  * Adds and removes the nodes of a cluster on this machine. cluster.json lists them, and the cluster's manager starts

@@ -1,4 +1,6 @@
-/** Reads the files that hold the cluster's secret, tokens and passwords. */
+/** Reads the files that hold the cluster's secret, tokens and passwords, and makes new passwords. */
+
+import { randomBytes } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { decodeText, filledLines, type NumberedLine, possiblePasswords } from '../../base/text/secret-text.ts';
@@ -7,6 +9,9 @@ import type { Security } from '../../base/topology.ts';
 
 /** A shorter secret could be guessed. `openssl rand -hex 32` prints 64 characters. */
 export const SECRET_LENGTH_MIN = 32;
+
+/** 144 bits, in letters, digits, - and _. */
+export const newPassword = (): string => randomBytes(18).toString('base64url');
 
 type Secrets = Pick<Security, 'clusterSecret' | 'otherSecrets'>;
 

@@ -12,21 +12,14 @@ import { renderNodeConfig } from '../../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, takes } from '../../../node/config/config-schema.ts';
 import { cleanHost, hostFault } from '../../../node/config/input/hosts.ts';
 import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
-import { readText } from '../../../node/config/secret-file.ts';
+import { newPassword, readText } from '../../../node/config/secret-file.ts';
 import { lastBootstrapDay } from '../../../node/main/lone-bootstrap.ts';
 import { provideReadToken } from '../../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../node/pki/paths.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { COPY_ADVICE, copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
-import {
-  type Cluster,
-  configFileOf,
-  newPassword,
-  nodeDirOf,
-  parseCluster,
-  writeCluster,
-} from '../../local/cluster-dir.ts';
+import { type Cluster, configFileOf, nodeDirOf, parseCluster, writeCluster } from '../../local/cluster-dir.ts';
 import { withHostMemory, withIdsOfCluster } from '../../local/new-node-settings.ts';
 import { readGivenSettings } from '../../local/shared-settings.ts';
 import { report, say } from '../../output.ts';

@@ -10,14 +10,14 @@ import { lockAndMakeRoom } from '../../../node/disk/leftovers.ts';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
+import { checkSeries, checkSetup } from '../../../node/main/node-setup.ts';
+import { RunningNode } from '../../../node/main/running-node.ts';
+import { endAllOf } from '../../../node/pids/end-all.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { APPLY_SIGNAL } from '../../../node/process/apply-request.ts';
 import { limitHeapGrowth } from '../../../node/process/heap.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { pollCertificatesOnBeats } from '../../../proto/tls-files.ts';
-import { endAllOf } from '../../local/manager.ts';
-import { checkSeries, checkSetup } from './node-setup.ts';
-import { RunningNode } from './running-node.ts';
 
 /** Runs the node until a signal stops it. `afterStop` runs when all its processes have ended. */
 export async function runNode(file: string, afterStop: () => Promise<void> = async () => {}): Promise<void> {

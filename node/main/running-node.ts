@@ -1,37 +1,32 @@
 import { closeSync } from 'node:fs';
-import { adviceOf, PhxError, reasonOf } from '../../../base/errors.ts';
-import type { Logger } from '../../../base/ports.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
-import { readCachedSettings } from '../../../node/config/cluster-wide.ts';
-import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
-import { keepStartedFile } from '../../../node/config/started-file.ts';
-import { programArgs } from '../../../node/entry.ts';
-import { sampleOfViews } from '../../../node/monitor/cluster-sample.ts';
-import {
-  APPLY_SIGNAL,
-  type ApplyOutcome,
-  takeRestartRequest,
-  writeApplyState,
-} from '../../../node/process/apply-request.ts';
-import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/cpu/batch-scheduling.ts';
-import { Priorities } from '../../../node/process/cpu/cpu-priority.ts';
-import { watchPriorities } from '../../../node/process/cpu/priority-watch.ts';
-import { SpareCore } from '../../../node/process/cpu/spare-core.ts';
-import type { Command } from '../../../node/process/launcher.ts';
-import { proxyCommands } from '../../../node/process/proxy-workers.ts';
+import { adviceOf, PhxError, reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { ClusterWatch, type ViewListener } from '../../proxy/routing/cluster-watch.ts';
+import { rememberedTarget } from '../../proxy/routing/remembered-target.ts';
+import type { FromProxy } from '../../proxy/routing/view.ts';
+import { readCachedSettings } from '../config/cluster-wide.ts';
+import { type NodeConfig, readNodeConfig } from '../config/config.ts';
+import { keepStartedFile } from '../config/started-file.ts';
+import { programArgs } from '../entry.ts';
+import { sampleOfViews } from '../monitor/cluster-sample.ts';
+import { endAllOf } from '../pids/end-all.ts';
+import { APPLY_SIGNAL, type ApplyOutcome, takeRestartRequest, writeApplyState } from '../process/apply-request.ts';
+import { batchScheduling, INHERITED_SCHEDULING } from '../process/cpu/batch-scheduling.ts';
+import { Priorities } from '../process/cpu/cpu-priority.ts';
+import { watchPriorities } from '../process/cpu/priority-watch.ts';
+import { SpareCore } from '../process/cpu/spare-core.ts';
+import type { Command } from '../process/launcher.ts';
+import { proxyCommands } from '../process/proxy-workers.ts';
 import {
   AGENT_RUNTIME,
   BACKGROUND_RUNTIME,
   BINLOGSVR_RUNTIME,
   PROXY_RUNTIME,
   type Runtime,
-} from '../../../node/process/runtime.ts';
-import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
-import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
-import { ClusterWatch, type ViewListener } from '../../../proxy/routing/cluster-watch.ts';
-import { rememberedTarget } from '../../../proxy/routing/remembered-target.ts';
-import type { FromProxy } from '../../../proxy/routing/view.ts';
-import { endAllOf } from '../../local/manager.ts';
+} from '../process/runtime.ts';
+import { type ProxyFeed, Supervisor } from '../process/supervisor.ts';
 import { checkSeries, checkSetup, type NodeSetup, restartScope, writeSetup } from './node-setup.ts';
 
 /**
