@@ -22,7 +22,6 @@ import { addRepairCommand } from './commands/node/program-repair.ts';
 import { addSqlCommand } from './commands/node/program-sql.ts';
 import { addObserveCommands } from './commands/observe/program-observe.ts';
 import { addVerifyCommand } from './commands/observe/program-verify.ts';
-import type { StatusOptions } from './commands/observe/status.ts';
 import { addAccountCommands } from './commands/security/program-account.ts';
 import { addCaCommands } from './commands/security/program-ca.ts';
 import { addSecretCommands } from './commands/security/program-secret.ts';
@@ -30,6 +29,7 @@ import { addShardsCommands } from './commands/shards/program-shards.ts';
 import { addStandbyCommands } from './commands/standby/program-standby.ts';
 import { takeDefaultConfig } from './default-config.ts';
 import { recordGivenFlags, warnOfIgnoredFlags } from './ignored-flags.ts';
+import { onCluster } from './on-cluster.ts';
 import { setVerbose } from './output.ts';
 import { addTimeouts, addYesFlags, noteIfChanging } from './program-common.ts';
 import { addCompletionCommand } from './program-completion.ts';
@@ -219,5 +219,5 @@ Examples:
   phxsql ${name} --last-failover
 `,
     )
-    .action(async (flags: StatusOptions) => (await import('./commands/observe/status.ts')).showStatus(flags));
+    .action(onCluster(async () => (await import('./commands/observe/status.ts')).showStatus));
 }

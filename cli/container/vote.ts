@@ -6,12 +6,12 @@ import { reasonOf } from '../../base/errors.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
 import type { ElectionRule } from '../../proto/binlogsvr-types.ts';
+import { clusterAt } from '../cluster-client.ts';
 import { RemoteMembers } from '../member/access.ts';
 import { added, joined, serving } from '../member/goals.ts';
 import { reach } from '../member/reach.ts';
 import { memberIn, statusIn } from '../member/seen.ts';
 import { say } from '../output.ts';
-import { sourceOf } from '../status-source.ts';
 
 /** deploy/container/health.sh fails while this file exists. */
 const AWAITS_VOTE = '/dev/shm/phxsql-awaits-vote';
@@ -22,7 +22,8 @@ const PAUSE_MS = 2000;
 /** The node asks for its vote only when its MySQL has the data. A node that was removed stays out. */
 export async function obtainVote({ node, file }: NodeConfig, election: ElectionRule): Promise<void> {
   writeFileSync(AWAITS_VOTE, '');
-  await using access = new RemoteMembers(sourceOf({ dir: '', config: file, timeout: 0 }), clock);
+  await using cluster = clusterAt({ dir: '', config: file, timeout: 0 });
+  const access = new RemoteMembers(cluster);
   for (; ; await delay(clock, PAUSE_MS)) {
     const options = { access, clock, deadline: clock.now() + ATTEMPT_MS, say: (): void => {} };
     try {

@@ -17,6 +17,7 @@ import { parsePassword } from '../../base/text/secret-text.ts';
 import type { TlsFiles } from '../../base/topology.ts';
 import { parseSecret } from '../../node/config/secret-file.ts';
 import { StatusCollector, type StatusSource } from '../../node/status/status-collector.ts';
+import { ClusterClient } from '../cluster-client.ts';
 import { RemoteMembers } from '../member/access.ts';
 import type { ReachOptions } from '../member/reach.ts';
 import { say } from '../output.ts';
@@ -135,5 +136,6 @@ async function fileOf(api: Kubernetes, secret: string, key: string): Promise<str
 }
 
 function optionsOf(source: StatusSource, ms: number): ReachOptions {
-  return { access: new RemoteMembers(source, systemClock), clock: systemClock, deadline: systemClock.now() + ms, say };
+  const access = new RemoteMembers(new ClusterClient(() => source, systemClock));
+  return { access, clock: systemClock, deadline: systemClock.now() + ms, say };
 }

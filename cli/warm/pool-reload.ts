@@ -6,7 +6,7 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import { durationText } from '../../base/text/wording.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { withData } from '../../node/check/readers.ts';
-import type { StatusCollector, StatusSource } from '../../node/status/status-collector.ts';
+import type { ClusterClient } from '../cluster-client.ts';
 import { say } from '../output.ts';
 import { openPoolSession } from './pool-session.ts';
 
@@ -36,17 +36,12 @@ export async function untilPoolIsLoaded(
 }
 
 /** A cold node is healthy, so a failure is only reported. */
-export async function awaitPoolReload(
-  source: StatusSource,
-  collector: StatusCollector,
-  node: number,
-  timeoutMs: number,
-): Promise<void> {
+export async function awaitPoolReload(cluster: ClusterClient, node: number, timeoutMs: number): Promise<void> {
   const progress = (line: string): void => say(`node ${node}: ${line}`);
   try {
-    const address = withData(await collector.ask(ASK_MS_MAX)).find(({ id }) => id === node);
+    const address = withData(await cluster.ask(ASK_MS_MAX)).find(({ id }) => id === node);
     if (address === undefined) return;
-    using session = await openPoolSession(address, source.security, ASK_MS_MAX);
+    using session = await openPoolSession(address, cluster.source.security, ASK_MS_MAX);
     await untilPoolIsLoaded(session.query, timeoutMs, progress);
   } catch (error) {
     progress(`cannot tell whether its buffer pool is loaded: ${reasonOf(error)}`);

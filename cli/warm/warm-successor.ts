@@ -3,7 +3,7 @@
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { membersIn, type NodeState } from '../../node/status/status.ts';
-import type { StatusCollector, StatusSource } from '../../node/status/status-collector.ts';
+import type { ClusterClient } from '../cluster-client.ts';
 import { say } from '../output.ts';
 import { openPoolSession } from './pool-session.ts';
 import { warmPool } from './warm-pool.ts';
@@ -17,8 +17,8 @@ const ER_SP_CASE_NOT_FOUND = 1339;
  * Warms node `to`, or the best successor if that is 0, and returns the node that should take over.
  * @throws PhxError MEMBER_REFUSED
  */
-export async function warmSuccessor(source: StatusSource, collector: StatusCollector, to: number): Promise<number> {
-  const { status, replies } = await collector.poll(ASK_MS_MAX);
+export async function warmSuccessor(cluster: ClusterClient, to: number): Promise<number> {
+  const { status, replies } = await cluster.poll(ASK_MS_MAX);
   // The switchover itself says what is wrong with these.
   if (status.master === null || status.master === to) return to;
   const electionOf = ({ id }: NodeState): string | undefined =>
@@ -29,7 +29,7 @@ export async function warmSuccessor(source: StatusSource, collector: StatusColle
     .filter(({ notes }) => !notes.some(({ about }) => about === 'maintenance'))
     .filter(({ id, suspect }) => (to === 0 ? suspect === undefined : id === to))
     .sort((a, b) => rank(a) - rank(b) || (b.executedIndex ?? 0) - (a.executedIndex ?? 0));
-  const { nodes } = await collector.ask(ASK_MS_MAX);
+  const { nodes } = await cluster.ask(ASK_MS_MAX);
   const [master, successor] = [status.master, chosen?.id].map((wanted) => nodes.find(({ id }) => id === wanted));
   if (master === undefined || successor === undefined) {
     const who = to === 0 ? 'No node is' : `Node ${to} is not`;
@@ -39,8 +39,8 @@ export async function warmSuccessor(source: StatusSource, collector: StatusColle
   }
   say(`Warming the buffer pool of node ${successor.id}. Node ${master.id} stays the master meanwhile.`);
   try {
-    using from = await openPoolSession(master, source.security, WARM_MS_MAX);
-    using into = await openPoolSession(successor, source.security, WARM_MS_MAX + ASK_MS_MAX);
+    using from = await openPoolSession(master, cluster.source.security, WARM_MS_MAX);
+    using into = await openPoolSession(successor, cluster.source.security, WARM_MS_MAX + ASK_MS_MAX);
     await warmPool(from.query, into.query, WARM_MS_MAX, say);
   } catch (error) {
     const reason = sqlErrno(error) === ER_SP_CASE_NOT_FOUND ? 'the master runs an older release' : reasonOf(error);

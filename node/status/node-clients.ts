@@ -18,10 +18,10 @@ export class NodeClients implements AsyncDisposable {
   readonly timeoutMs: number;
   readonly #clients: ReadonlyMap<NodeId, Client>;
 
-  private constructor(nodes: readonly NodeAddress[], clients: ReadonlyMap<NodeId, Client>, timeoutMs: number) {
-    this.timeoutMs = timeoutMs;
+  constructor(nodes: readonly NodeAddress[], timeoutMs: number, connect: (node: NodeAddress) => Client) {
+    this.timeoutMs = Math.max(timeoutMs, FIRST_CALL_MS);
     this.nodes = nodes;
-    this.#clients = clients;
+    this.#clients = new Map(nodes.map((node) => [node.id, connect(node)]));
   }
 
   /** Opens clients for the members in the log, or for the configured nodes if none answers. */
@@ -29,11 +29,9 @@ export class NodeClients implements AsyncDisposable {
     const collector = new StatusCollector(source, clock);
     const { nodes } = await collector.ask(timeoutMs);
     await collector.close();
-    const clients = nodes.map((node): [NodeId, Client] => [
-      node.id,
+    return new NodeClients(nodes, Math.max(timeoutMs, 2 * collector.neededMs), (node) =>
       createBinlogsvrClient(rpcAddress(node), source.security),
-    ]);
-    return new NodeClients(nodes, new Map(clients), Math.max(timeoutMs, FIRST_CALL_MS, 2 * collector.neededMs));
+    );
   }
 
   get(node: number): Client | undefined {

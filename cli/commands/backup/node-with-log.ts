@@ -2,10 +2,9 @@
 
 import type { LogOfNode } from '../../../backup/archive/archive-log.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
-import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { clusterAt } from '../../cluster-client.ts';
+import { type Where, whereFlag } from '../../status-source.ts';
 
 const ASK_MS = 5000;
 
@@ -14,13 +13,13 @@ const ASK_MS = 5000;
  * prefers the one whose log reaches back furthest, and then a replica. @throws PhxError UNAVAILABLE
  */
 export async function nodeWithTheLog(where: Where): Promise<LogOfNode & Readonly<{ isCurrent: boolean }>> {
-  const source = sourceOf(where);
-  await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+  const cluster = clusterAt(where);
+  await using clients = await cluster.members(ASK_MS);
   const answers = await clients.each(async (client, { host, dump }) => {
     // Without a majority there is no barrier, but what the node has is still worth archiving.
     const isCurrent = await client.barrier(clients.timeoutMs).then(Boolean, () => false);
     const { view } = await client.status(clients.timeoutMs);
-    return { host, port: dump, security: source.security, view, isCurrent };
+    return { host, port: dump, security: cluster.source.security, view, isCurrent };
   });
   const size = (gtids = ''): number => GtidSet.parse(gtids).count();
   const [best] = answers

@@ -1,6 +1,7 @@
 /** Declares `phxsql backup` and `phxsql restore`. */
 
 import { type Command, InvalidArgumentError } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, nodeNumber, portOffset, withWhere } from '../../program-flags.ts';
 import { SetOption } from '../../set-option.ts';
 import type { CreateFlags } from './backup-create.ts';
@@ -9,7 +10,6 @@ import type { BackupVerifyFlags } from './backup-verify.ts';
 import { addArchiveCommand, addLogCommand } from './program-archive.ts';
 import type { RestoreFlags } from './restore.ts';
 import type { RestoreTablesFlags } from './restore-tables.ts';
-import type { ResumeFlags } from './scheduler.ts';
 
 const KEY_FILE = 'the key that the target is encrypted with';
 
@@ -59,7 +59,7 @@ Example:
   phxsql scheduler resume --dir ./before-drop
 `,
     )
-    .action(async (flags: ResumeFlags) => (await import('./scheduler.ts')).resumeEvents(flags));
+    .action(onCluster(async () => (await import('./scheduler.ts')).resumeEvents));
 }
 
 function addCreateCommand(backup: Command): void {

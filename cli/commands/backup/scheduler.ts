@@ -3,15 +3,16 @@
 import { PhxError } from '../../../base/errors.ts';
 import { pausedState, setEventState } from '../../../mysqld/objects/event-states.ts';
 import { eventName, FORGET_PAUSED, pausedEvents } from '../../../mysqld/objects/paused-events.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { report } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 import { openMasterSession } from '../security/master-session.ts';
 
 export type ResumeFlags = Where & Readonly<{ except?: readonly string[]; json?: true }>;
 
-export async function resumeEvents(flags: ResumeFlags): Promise<void> {
+export async function resumeEvents(cluster: ClusterClient, flags: ResumeFlags): Promise<number> {
   const { except = [] } = flags;
-  using master = await openMasterSession(sourceOf(flags), 'resume the scheduled events');
+  using master = await openMasterSession(cluster, 'resume the scheduled events');
   const { query } = master;
   const isListed = (await query("SHOW TABLES FROM mysql LIKE 'phxsql_paused_events'")).length > 0;
   const paused = isListed ? await pausedEvents(query) : [];
@@ -30,4 +31,5 @@ export async function resumeEvents(flags: ResumeFlags): Promise<void> {
     ...(except.length === 0 ? [] : [`These stay disabled: ${except.join(', ')}.`]),
   ];
   await report(flags.json, { resumed: names, disabled: except }, lines.join('\n'));
+  return 0;
 }

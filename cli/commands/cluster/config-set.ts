@@ -3,7 +3,6 @@
 import { dirname } from 'node:path';
 import { requireWritable } from '../../../backup/target/directory-target.ts';
 import { parseTargetUrl } from '../../../backup/target/target-url.ts';
-import { delay } from '../../../base/async.ts';
 import {
   afterChange,
   type ClusterSetting,
@@ -12,10 +11,9 @@ import {
   type SettingsChange,
   type SettingsReport,
 } from '../../../base/cluster-settings.ts';
-import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
+import { type ErrorCode, PhxError } from '../../../base/errors.ts';
 import { nodeList } from '../../../base/text/wording.ts';
-import { type NodeAddress, rpcAddress } from '../../../base/topology.ts';
+import type { NodeAddress } from '../../../base/topology.ts';
 import { checkUserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { changesValues } from '../../../mysqld/settings/statement-settings.ts';
 import { isMysqldSetting, mysqldOptionsOf, withOwnSettings } from '../../../node/config/cluster-wide.ts';
@@ -26,12 +24,11 @@ import { withoutUnsafe } from '../../../node/config/mysqld/unsafe-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { mysqlOfNode } from '../../../node/install/config-check.ts';
 import { isLeftBehind } from '../../../node/status/left-behind.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
-import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
+import { ACCEPTED, type ClusterClient, notYet } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';
 import { chooseProposer } from '../../proposer.ts';
-import { requireKnown, sourceOf } from '../../status-source.ts';
+import { requireKnown } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { type ConfigOptions, filesOf } from './config.ts';
 import { parseAssignments, storedName } from './setting-names.ts';
@@ -41,7 +38,6 @@ export type SetOptions = ConfigOptions & Readonly<{ timeout: number; force?: tru
 
 const ASK_MS = 3_000;
 const CALL_MS = 10_000;
-const POLL_MS = 200;
 const LAG_MS_MAX = 1_000;
 /** An election takes less time than this, so a majority that is missing for this long is not about to come back. */
 const NO_MAJORITY_MS = 5_000;
@@ -54,19 +50,17 @@ type NodeOutcome = Omit<SettingsReport, 'version' | 'rollback'> &
   Readonly<{ node: number; state: 'applied' | 'waiting' | 'down' }>;
 
 class SettingsClient {
-  readonly #source: StatusSource;
-  readonly #collector: StatusCollector;
+  readonly #cluster: ClusterClient;
   readonly #timeoutMs: number;
 
-  constructor(flags: ConfigOptions, timeoutSeconds: number) {
-    this.#source = sourceOf(flags);
-    this.#collector = new StatusCollector(this.#source, systemClock);
+  constructor(cluster: ClusterClient, timeoutSeconds: number) {
+    this.#cluster = cluster;
     this.#timeoutMs = timeoutSeconds * 1000;
   }
 
   /** The newest settings that any node knows. @throws PhxError UNAVAILABLE if no node answers */
   async poll(): Promise<Cluster> {
-    const { nodes, replies } = await this.#collector.ask(ASK_MS);
+    const { nodes, replies } = await this.#cluster.ask(ASK_MS);
     const members = nodes.map((address) => {
       const reply = replies.get(address.id);
       return { address, status: reply !== undefined && 'status' in reply ? reply.status : null };
@@ -87,65 +81,42 @@ class SettingsClient {
 
   /** Stores the change, unless the settings are as it wants them already. Returns the version that has it. */
   async store(changeOf: (settings: ClusterSettings) => SettingsChange): Promise<number> {
-    const began = systemClock.now();
-    const failed: number[] = [];
-    let why = '';
-    let mayBeStored = false;
-    for (;;) {
+    let version = 0;
+    const { accepted, isRefused, mayBeStored, code, reason } = await this.#cluster.propose(async (failed) => {
       const { members, settings } = await this.poll();
       const change = changeOf(settings);
-      if (JSON.stringify(afterChange(settings, change).values) === JSON.stringify(settings.values))
-        return settings.version;
+      version = settings.version;
+      if (JSON.stringify(afterChange(settings, change).values) === JSON.stringify(settings.values)) return ACCEPTED;
       const views = members.flatMap(({ status }) => status?.view ?? []);
       const proposer = chooseProposer(views, failed);
       const target = members.find(({ address }) => address.id === proposer?.node);
-      if (target === undefined) why = 'a majority of the voters is not reachable';
-      else if (!target.status?.settings) {
+      if (target === undefined)
+        return { ...notYet('a majority of the voters is not reachable'), limitMs: NO_MAJORITY_MS };
+      if (!target.status?.settings) {
         throw new PhxError(
           'MEMBER_REFUSED',
           `Node ${target.address.id} runs an older release. Upgrade all nodes first.`,
         );
-      } else {
-        await using client = createBinlogsvrClient(
-          rpcAddress(target.address),
-          this.#source.security,
-          target.address.id,
-        );
-        const outcome = await client.changeSettings(change, CALL_MS).catch((error: unknown) => {
-          if (!(error instanceof PhxError) || !error.retryable) throw error;
-          mayBeStored = true;
-          return { accepted: false, code: error.code, reason: error.message };
-        });
-        if (outcome.accepted) return change.version + 1;
-        failed.push(target.address.id);
-        why = outcome.reason;
-        if (outcome.code === 'MEMBER_REFUSED' || outcome.code === 'TOO_LARGE') {
-          throw new PhxError(outcome.code, `Nothing was changed: ${why}`);
-        }
       }
-      if (systemClock.now() - began >= Math.min(this.#timeoutMs, target === undefined ? NO_MAJORITY_MS : Infinity)) {
-        throw new PhxError(
-          'TIMEOUT',
-          `${mayBeStored ? 'The change may or may not be stored' : 'Nothing was changed'}: ${why}.`,
-          {
-            hint: '`phxsql status` shows what is wrong, and `phxsql config list` what is stored.',
-          },
-        );
-      }
-      await delay(systemClock, POLL_MS);
-    }
+      version = change.version + 1;
+      return { node: target.address, call: (client) => client.changeSettings(change, CALL_MS) };
+    }, this.#timeoutMs);
+    if (accepted) return version;
+    if (isRefused) throw new PhxError(code as ErrorCode, `Nothing was changed: ${reason}`);
+    const what = mayBeStored ? 'The change may or may not be stored' : 'Nothing was changed';
+    throw new PhxError('TIMEOUT', `${what}: ${reason}.`, {
+      hint: '`phxsql status` shows what is wrong, and `phxsql config list` what is stored.',
+    });
   }
 
   /** Waits until every node whose MySQL serves has dealt with `version`. */
-  async outcomes(version: number): Promise<readonly NodeOutcome[]> {
-    const deadline = systemClock.now() + this.#timeoutMs;
-    for (;;) {
+  outcomes(version: number): Promise<readonly NodeOutcome[]> {
+    const look = async (): Promise<readonly NodeOutcome[]> => {
       const { members } = await this.poll();
       const views = members.flatMap(({ status }) => status?.view ?? []);
-      const outcomes = members.map((member) => outcomeOf(member, version, views));
-      if (outcomes.every(({ state }) => state !== 'waiting') || systemClock.now() >= deadline) return outcomes;
-      await delay(systemClock, POLL_MS);
-    }
+      return members.map((member) => outcomeOf(member, version, views));
+    };
+    return this.#cluster.until(look, (nodes) => nodes.every(({ state }) => state !== 'waiting'), this.#timeoutMs);
   }
 }
 
@@ -269,14 +240,19 @@ function warnOfLateNodes(nodes: readonly NodeOutcome[], changed: readonly string
   );
 }
 
-async function change(names: readonly string[], set: readonly ClusterSetting[], flags: SetOptions): Promise<void> {
-  const client = new SettingsClient(flags, flags.timeout);
-  const cluster = await client.poll();
-  const { settings: before } = cluster;
+async function change(
+  cluster: ClusterClient,
+  names: readonly string[],
+  set: readonly ClusterSetting[],
+  flags: SetOptions,
+): Promise<number> {
+  const client = new SettingsClient(cluster, flags.timeout);
+  const found = await client.poll();
+  const { settings: before } = found;
   const changeOf = replacing(names, set);
   if (set.length > 0) await validate(flags, afterChange(before, changeOf(before)), set);
   const changed = changingValues(before, afterChange(before, changeOf(before)));
-  if (changed.length > 0 && !flags.force) requireAllCurrent(cluster, changed);
+  if (changed.length > 0 && !flags.force) requireAllCurrent(found, changed);
   for (const name of set.length > 0 ? [] : names) {
     if (!before.values.some((each) => plainName(each.name) === name)) say(`${name} is not set for the whole cluster.`);
   }
@@ -299,7 +275,7 @@ async function change(names: readonly string[], set: readonly ClusterSetting[], 
   }
   await show(flags, (await client.poll()).settings, nodes);
   warnOfLateNodes(nodes, changed);
-  process.exit(nodes.some(({ state }) => state === 'waiting') ? 1 : 0);
+  return nodes.some(({ state }) => state === 'waiting') ? 1 : 0;
 }
 
 async function show(flags: ConfigOptions, settings: ClusterSettings, nodes: readonly NodeOutcome[]): Promise<void> {
@@ -313,29 +289,39 @@ async function show(flags: ConfigOptions, settings: ClusterSettings, nodes: read
   await print([...table, '', ...nodes.map(outcomeText), ...restart].join('\n'));
 }
 
-export async function setSettings(assignments: readonly string[], flags: SetOptions): Promise<void> {
+export async function setSettings(
+  cluster: ClusterClient,
+  assignments: readonly string[],
+  flags: SetOptions,
+): Promise<number> {
   const set = parseAssignments(assignments);
-  await change(
+  return await change(
+    cluster,
     set.map(({ name }) => plainName(name)),
     set,
     flags,
   );
 }
 
-export async function unsetSettings(keys: readonly string[], flags: SetOptions): Promise<void> {
-  await change(
+export async function unsetSettings(
+  cluster: ClusterClient,
+  keys: readonly string[],
+  flags: SetOptions,
+): Promise<number> {
+  return await change(
+    cluster,
     keys.map((key) => plainName(storedName(key))),
     [],
     flags,
   );
 }
 
-export async function listSettings(flags: ConfigOptions): Promise<void> {
-  const { members, settings } = await new SettingsClient(flags, 0).poll();
+export async function listSettings(cluster: ClusterClient, flags: ConfigOptions): Promise<number> {
+  const { members, settings } = await new SettingsClient(cluster, 0).poll();
   await show(
     flags,
     settings,
     members.map((member) => outcomeOf(member, settings.version)),
   );
-  process.exit(0);
+  return 0;
 }

@@ -11,6 +11,7 @@ import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
 import { requireNoFaults, type Verdict } from '../../../node/config/mysqld/validate.ts';
 import { checkMysqldSettings, mysqlOfNode } from '../../../node/install/config-check.ts';
 import { environmentOfNode, readConfigOfNode } from '../../../node/process/config-of-node.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir, configFileOf, existingCluster } from '../../local/cluster-dir.ts';
 import { exampleConfig } from '../../manual/config-md.ts';
 import { print, printJson, say } from '../../output.ts';
@@ -29,15 +30,16 @@ export function filesOf(flags: ConfigOptions): readonly string[] {
 }
 
 /** `phxsql config check` exits with 1 and lists every fault of every file. */
-export async function checkConfig(flags: ConfigOptions): Promise<void> {
+export async function checkConfig(_: ClusterClient, flags: ConfigOptions): Promise<number> {
   const files = filesOf(flags);
   const verdict = await judge(files);
   if (flags.json) {
     await printJson({ files, ...verdict });
-    process.exit(verdict.faults.length > 0 ? 1 : 0);
+    return verdict.faults.length > 0 ? 1 : 0;
   }
   requireNoFaults(verdict, say);
   for (const file of files) await print(`${file}: is valid`);
+  return 0;
 }
 
 async function judge(files: readonly string[]): Promise<Verdict> {
@@ -87,9 +89,9 @@ export async function showConfig(flags: ConfigOptions): Promise<void> {
 export const showExample = (): Promise<void> => print(exampleConfig().trimEnd());
 
 /** `phxsql config apply` checks the files and restarts the nodes one by one. */
-export async function applyConfig(flags: ApplyOptions): Promise<void> {
+export async function applyConfig(cluster: ClusterClient, flags: ApplyOptions): Promise<number> {
   requireNoFaults(await judge(filesOf(flags)), say);
   const { config, ...rest } = flags;
-  if (config === undefined) return await restartNodes([], { ...rest, all: true, appliesConfig: true });
-  await restartNodes([readNodeConfig(config).node], { ...flags, appliesConfig: true });
+  if (config === undefined) return await restartNodes(cluster, undefined, { ...rest, all: true, appliesConfig: true });
+  return await restartNodes(cluster, readNodeConfig(config).node, { ...flags, appliesConfig: true });
 }

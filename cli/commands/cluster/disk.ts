@@ -1,17 +1,13 @@
 /** `phxsql disk`: shows what uses the nodes' disks, and frees space on them. */
 import { parseTableName, type TableName } from '../../../backup/archive/table-names.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { sizeText } from '../../../base/text/wording.ts';
-import { rpcAddress } from '../../../base/topology.ts';
 import { diskTable, tablesText } from '../../../node/status/disk-status.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
-import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { DiskReport } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, worded } from '../../output.ts';
-import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { type Where, whereFlag } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { isAtTerminal, isConfirmed } from '../node/long-statements.ts';
 
@@ -28,8 +24,8 @@ const keptLogText = (where: string): string =>
   `The log is kept as keep_gib and keep_hours say. \`phxsql config set log.keep_gib=SIZE${where}\` shortens it, ` +
   'but a standby cluster or a CDC client that is further behind and has no hold then loses its position.';
 
-export async function showDisks(flags: DiskOptions, free: boolean): Promise<void> {
-  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+export async function showDisks(cluster: ClusterClient, flags: DiskOptions, free: boolean): Promise<number> {
+  await using clients = await cluster.members(ASK_MS);
   const answers = await clients.each(async (client) => {
     // A node that is down must not get the long time limit.
     if (!(await client.status(clients.timeoutMs)).space) throw new Error('it is starting, or runs an older release');
@@ -48,32 +44,29 @@ export async function showDisks(flags: DiskOptions, free: boolean): Promise<void
     ...failed.map(({ id, error }) => `Node ${id} gave no result: ${worded(error)}.`),
   ];
   await (flags.json ? printJson({ nodes: [...nodes, ...failed] }) : print(lines.join('\n')));
-  process.exit(failed.length === 0 ? 0 : 1);
+  return failed.length === 0 ? 0 : 1;
 }
 
 export async function dropTables(
-  verb: 'drop' | 'truncate',
+  cluster: ClusterClient,
   names: readonly string[],
   flags: DiskOptions,
-): Promise<void> {
+  verb: 'drop' | 'truncate',
+): Promise<number> {
   const tables = names.map(oneTable);
   const loss = `All nodes will lose all rows of ${names.join(', ')}.`;
   if (!flags.yes && !(isAtTerminal() && (await isConfirmed(`${loss} Go on?`)))) {
     throw new PhxError('CANCELLED', 'Nothing was changed.', { hint: `Add --yes to confirm. ${loss}` });
   }
-  const source = sourceOf(flags);
-  const collector = new StatusCollector(source, systemClock);
-  const status = await collector.collect(ASK_MS).finally(() => collector.close());
-  const master = status.nodes.find(({ id }) => id === status.master);
-  if (master === undefined) {
-    const { text, next } = verdictOf(status, whereFlag(flags));
-    throw new PhxError('NO_MASTER', text, { hint: next });
-  }
-  const address = rpcAddress({ host: master.rpc.host, rpc: master.rpc.port });
-  await using client = createBinlogsvrClient(address, source.security, master.id);
+  const { node, status } = await cluster.master(ASK_MS, (polled) => {
+    const { text, next } = verdictOf(polled.status, whereFlag(flags));
+    return new PhxError('NO_MASTER', text, { hint: next });
+  });
+  // This is no proposal, because a repeated call would also delete the rows that clients have written since the first.
+  await using client = cluster.node(node);
   const done = verb === 'drop' ? 'dropped' : 'truncated';
   await client.dropTables({ tables, truncate: verb === 'truncate' }, WORK_MS_MAX).catch((error: unknown) => {
-    const reason = reasonOf(error).replace(`dropTables at ${address}: `, '');
+    const reason = reasonOf(error).replace(`dropTables at ${client.address}: `, '');
     if (error instanceof PhxError && error.code === 'MEMBER_REFUSED')
       throw new PhxError(error.code, `Nothing was ${done}. ${reason}`);
     throw new PhxError('UNAVAILABLE', `It is not known which tables were ${done}: ${reason}`, {
@@ -82,7 +75,7 @@ export async function dropTables(
   });
   await print(names.map((name) => `${name} was ${done}.`).join('\n'));
   if (status.writesRefused) await print(`\`phxsql status${whereFlag(flags)}\` shows whether writes have resumed.`);
-  process.exit(0);
+  return 0;
 }
 
 function oneTable(text: string): TableName {

@@ -1,8 +1,8 @@
 /** Declares the `phxsql config` commands. */
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-import type { ApplyOptions, ConfigOptions } from './config.ts';
-import type { SetOptions } from './config-set.ts';
+import type { ConfigOptions } from './config.ts';
 
 export function addConfigCommands(program: Command): void {
   const config = program.command('config').description('check, show and change the configuration');
@@ -23,7 +23,7 @@ Example:
   phxsql config check --config /etc/phxsql/node.toml
 `,
     )
-    .action(async (flags: ConfigOptions) => (await load()).checkConfig(flags));
+    .action(onCluster(async () => (await load()).checkConfig));
   where(config.command('show').description('show every setting, and where its value comes from'))
     .option('--json', 'as JSON')
     .addHelpText(
@@ -60,7 +60,7 @@ Examples:
   phxsql config apply --config /etc/phxsql/node.toml
 `,
     )
-    .action(async (flags: ApplyOptions) => (await load()).applyConfig(flags));
+    .action(onCluster(async () => (await load()).applyConfig));
   const changing = (command: Command): Command =>
     where(command)
       .option('--force', 'change a setting that the binlog does not record although a node is down or lags')
@@ -80,7 +80,7 @@ Examples:
   phxsql config set log.keep_hours=7d --config /etc/phxsql/node.toml
 `,
     )
-    .action(async (settings: string[], flags: SetOptions) => (await loadSet()).setSettings(settings, flags));
+    .action(onCluster(async () => (await loadSet()).setSettings));
   changing(
     config
       .command('unset')
@@ -88,9 +88,9 @@ Examples:
   )
     .argument('<keys...>', 'the names of the settings')
     .addHelpText('after', '\nExample:\n  phxsql config unset max_connections\n')
-    .action(async (keys: string[], flags: SetOptions) => (await loadSet()).unsetSettings(keys, flags));
+    .action(onCluster(async () => (await loadSet()).unsetSettings));
   where(config.command('list').description('list the cluster-wide settings, and whether each node has applied them'))
     .option('--json', 'as JSON')
     .addHelpText('after', '\nExample:\n  phxsql config list\n')
-    .action(async (flags: ConfigOptions) => (await loadSet()).listSettings(flags));
+    .action(onCluster(async () => (await loadSet()).listSettings));
 }

@@ -1,14 +1,14 @@
 /** Declares `phxsql disk`. */
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { withWhere } from '../../program-flags.ts';
-import type { DiskOptions } from './disk.ts';
 
 export function addDiskCommands(program: Command): void {
   const disk = program.command('disk').description('see what uses the disks, and free space');
   withWhere(disk.command('show').description("measure each node's disks, and list the largest tables"))
     .option('--json', 'print the result as JSON')
     .addHelpText('after', '\nIt exits with 1 if a node does not answer.\n\nExample:\n  phxsql disk show\n')
-    .action(async (flags: DiskOptions) => (await import('./disk.ts')).showDisks(flags, false));
+    .action(onCluster(async () => (await import('./disk.ts')).showDisks, false));
   withWhere(disk.command('free').description('delete now what the nodes can do without, like PURGE BINARY LOGS'))
     .option('--json', 'print the result as JSON')
     .addHelpText(
@@ -22,7 +22,7 @@ Example:
   phxsql disk free
 `,
     )
-    .action(async (flags: DiskOptions) => (await import('./disk.ts')).showDisks(flags, true));
+    .action(onCluster(async () => (await import('./disk.ts')).showDisks, true));
   for (const verb of ['drop', 'truncate'] as const) {
     withWhere(disk.command(verb).description(`${verb} tables, even while full disks make the master refuse writes`))
       .argument('<tables...>', 'each as SCHEMA.TABLE')
@@ -37,8 +37,6 @@ Example:
   phxsql disk ${verb} shop.old_visits --yes
 `,
       )
-      .action(async (tables: readonly string[], flags: DiskOptions) =>
-        (await import('./disk.ts')).dropTables(verb, tables, flags),
-      );
+      .action(onCluster(async () => (await import('./disk.ts')).dropTables, verb));
   }
 }

@@ -1,13 +1,8 @@
-import { delay } from '../../../base/async.ts';
-import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { SURVIVORS_MAX } from '../../../binlogsvr/members/force-quorum.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
-import type { Reply } from '../../../node/status/reply.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
-import type { MemberStatus } from '../../../proto/binlogsvr-types.ts';
+import type { MemberStatus, View } from '../../../proto/binlogsvr-types.ts';
+import { type ClusterClient, isMaster, viewsIn } from '../../cluster-client.ts';
 import { absoluteDir, existingCluster } from '../../local/cluster-dir.ts';
 import { RemoteMembers } from '../../member/access.ts';
 import { removed } from '../../member/goals.ts';
@@ -16,8 +11,6 @@ import { dropNode, lockMembers } from '../../member/one-machine.ts';
 import { reach } from '../../member/reach.ts';
 import { type Seen, statusIn } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
-
-import { sourceOf } from '../../status-source.ts';
 
 export type ForceOptions = Readonly<{
   othersAreLostForEver?: true;
@@ -36,11 +29,15 @@ const POLL_MS = 300;
  * Once there is a master, the lost voters are removed through the log. If the command is interrupted after the
  * survivors have recorded them, `phxsql member remove` does the rest.
  */
-export async function forceQuorum(survivors: readonly number[], flags: ForceOptions): Promise<void> {
+export async function forceQuorum(
+  cluster: ClusterClient,
+  survivors: readonly number[],
+  flags: ForceOptions,
+): Promise<number> {
   // The lost hosts are expected to be silent.
-  const source = { ...sourceOf(flags), patienceMs: 0 };
-  const deadline = systemClock.now() + flags.timeout * 1000;
-  await using access = new RemoteMembers(source, systemClock);
+  cluster.reopen({ patienceMs: 0 });
+  const deadline = cluster.clock.now() + flags.timeout * 1000;
+  const access = new RemoteMembers(cluster);
   const seen = await access.poll();
   const lost = plan(seen, survivors);
   for (const line of warnings(seen, survivors, lost)) say(line);
@@ -49,20 +46,20 @@ export async function forceQuorum(survivors: readonly number[], flags: ForceOpti
       hint: 'If you accept all of that, repeat the command with --others-are-lost-for-ever.',
     });
   }
-  await order(source, survivors, lost, seen.configVersion);
-  await serving(source, survivors, deadline);
+  await order(cluster, survivors, lost, seen.configVersion);
+  await serving(cluster, survivors, deadline);
   let last: Seen = seen;
   for (const { node } of lost) {
     const hint = `The survivors accept writes. Finish with \`phxsql member remove ${node}\`.`;
-    last = await reach(removed(node, hint), { access, clock: systemClock, deadline, say });
+    last = await reach(removed(node, hint), { access, clock: cluster.clock, deadline, say });
     say(`Node ${node} is removed, and cannot return with its old data.`);
-    if (flags.config === undefined) await drop(absoluteDir(flags.dir), node);
+    if (flags.config === undefined) await drop(cluster, absoluteDir(flags.dir), node);
   }
   if (flags.json) await printJson(memberList(last));
   else await print(listText(last));
   say('Next, run `phxsql member add` until there are enough voters.');
   say('A host that returns needs an empty data_dir, and the line [join] at the end of its node.toml.');
-  process.exit(0);
+  return 0;
 }
 
 /** Returns the lost voters: all that are not named as survivors. @throws PhxError MEMBER_REFUSED */
@@ -114,12 +111,12 @@ function warnings(seen: Seen, survivors: readonly number[], lost: readonly Membe
 }
 
 async function order(
-  source: ReturnType<typeof sourceOf>,
+  cluster: ClusterClient,
   survivors: readonly number[],
   lost: readonly MemberStatus[],
   configVersion: number,
 ): Promise<void> {
-  await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+  await using clients = await cluster.members(ASK_MS);
   const stores = lost.map(({ node, storeId }) => ({ node, storeId }));
   for (const node of survivors) {
     const refusal = await clients.get(node)?.forceQuorum(stores, configVersion, ASK_MS);
@@ -136,43 +133,28 @@ async function order(
   }
 }
 
-async function serving(
-  source: ReturnType<typeof sourceOf>,
-  survivors: readonly number[],
-  deadline: number,
-): Promise<void> {
-  const collector = new StatusCollector(source, systemClock);
-  for (let said = ''; ; ) {
-    const { status, replies } = await collector.poll();
+async function serving(cluster: ClusterClient, survivors: readonly number[], deadline: number): Promise<void> {
+  let said = '';
+  const look = async (): Promise<View | undefined> => {
+    const { status, replies } = await cluster.poll();
     // The lost voters are still members, so the merged status would say that there is no majority.
-    const master = survivors.find((node) => serves(replies.get(node as NodeId)));
-    if (master !== undefined) {
-      say(`Node ${master} is the master.`);
-      return await collector.close();
-    }
+    const found = viewsIn(replies).find((view) => survivors.includes(view.node) && isMaster(view));
     const why = status.nodes
       .filter(({ id }) => survivors.includes(id))
       .map(({ id, reason }) => `node ${id}: ${reason}`)
       .join('; ');
-    if (why !== said) say(`Waiting for a master: ${why}`);
+    if (found === undefined && why !== said) say(`Waiting for a master: ${why}`);
     said = why;
-    if (systemClock.now() >= deadline) {
-      throw new PhxError('TIMEOUT', `There is no master yet: ${said}`, {
-        hint: 'The survivors keep trying. When `phxsql status` shows a master, finish with `phxsql member remove`.',
-      });
-    }
-    await delay(systemClock, POLL_MS);
-  }
+    return found;
+  };
+  const master = await cluster.until(look, Boolean, deadline - cluster.clock.now(), POLL_MS);
+  if (master !== undefined) return say(`Node ${master.node} is the master.`);
+  throw new PhxError('TIMEOUT', `There is no master yet: ${said}`, {
+    hint: 'The survivors keep trying. When `phxsql status` shows a master, finish with `phxsql member remove`.',
+  });
 }
 
-function serves(reply: Reply | undefined): boolean {
-  if (reply === undefined || 'error' in reply) return false;
-  const { view } = reply.status;
-  const holds = view.open && view.master === view.node && view.leaseRemainingMs > 0 && view.quorum;
-  return holds && view.agentAlive && view.agent?.servingWrites === true && view.agent.epoch === view.epoch;
-}
-
-async function drop(dir: string, node: number): Promise<void> {
+async function drop(cluster: ClusterClient, dir: string, node: number): Promise<void> {
   await using _lock = await lockMembers(dir);
-  if (existingCluster(dir).nodes.some(({ id }) => id === node)) await dropNode(dir, node, false, systemClock);
+  if (existingCluster(dir).nodes.some(({ id }) => id === node)) await dropNode(dir, node, false, cluster.clock);
 }

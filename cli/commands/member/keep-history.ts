@@ -2,16 +2,14 @@
 
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { nodeList, sentence } from '../../../base/text/wording.ts';
 import { haveOtherHistories } from '../../../node/status/data/history-groups.ts';
 import { historyText } from '../../../node/status/data/history-status.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
+import { type ClusterClient, viewsIn } from '../../cluster-client.ts';
 import { printJson, say } from '../../output.ts';
-import { requireNode, sourceOf } from '../../status-source.ts';
+import { requireNode } from '../../status-source.ts';
 import { chooseHistory, type HistoryChoice } from './history-choice.ts';
 
 export type KeepOptions = Readonly<{ yes?: true; json?: true; timeout: number; dir: string; config?: string }>;
@@ -22,16 +20,14 @@ const ASK_MS = 5_000;
 const POLL_MS = 300;
 
 /** Every step is derived from what the nodes say, so an interrupted command can be repeated. */
-export async function keepHistory(keep: number, flags: KeepOptions): Promise<void> {
-  const source = sourceOf(flags);
-  const collector = new StatusCollector(source, systemClock);
-  const deadline = systemClock.now() + flags.timeout * 1000;
+export async function keepHistory(cluster: ClusterClient, keep: number, flags: KeepOptions): Promise<number> {
+  const deadline = cluster.clock.now() + flags.timeout * 1000;
   const look = async (): Promise<Seen> => {
-    const { status, replies } = await collector.poll(ASK_MS);
-    return { status, views: [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : [])) };
+    const { status, replies } = await cluster.poll(ASK_MS);
+    return { status, views: viewsIn(replies) };
   };
   const until = async (what: string, holds: (seen: Seen) => boolean | Promise<boolean>): Promise<Seen> => {
-    for (; systemClock.now() < deadline; await delay(systemClock, POLL_MS)) {
+    for (; cluster.clock.now() < deadline; await delay(cluster.clock, POLL_MS)) {
       const seen = await look();
       if (await holds(seen)) return seen;
     }
@@ -52,11 +48,11 @@ export async function keepHistory(keep: number, flags: KeepOptions): Promise<voi
       });
     }
     say('If this command is interrupted, repeat it.');
-    await carryOut(source, choice, keep, until);
+    await carryOut(cluster, choice, keep, until);
   }
   if (flags.json)
     await printJson({ kept: keep, setAside: [...choice.orders.keys()], lost: choice.lost.map(({ node }) => node) });
-  process.exit(0);
+  return 0;
 }
 
 function consequences(
@@ -85,12 +81,12 @@ function consequences(
 }
 
 async function carryOut(
-  source: StatusSource,
+  cluster: ClusterClient,
   { orders, survivors, lost }: HistoryChoice,
   keep: number,
   until: (what: string, holds: (seen: Seen) => boolean | Promise<boolean>) => Promise<Seen>,
 ): Promise<void> {
-  await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+  await using clients = await cluster.members(ASK_MS);
   const clientOf = (node: number): NonNullable<ReturnType<typeof clients.get>> => {
     const client = clients.get(node);
     if (client === undefined)

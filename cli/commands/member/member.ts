@@ -1,8 +1,8 @@
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { type JoinConfig, type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import type { ElectionRule, MemberKind } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { absoluteDir, existingCluster, nodeDirOf } from '../../local/cluster-dir.ts';
 import { askNodeToStop, startNode } from '../../local/node-start.ts';
@@ -23,7 +23,7 @@ import { beginNode, dropNode, lockMembers, requireManager } from '../../member/o
 import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../member/reach.ts';
 import { memberIn, type Seen } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
-import { requireKnown, sourceOf, whereFlag } from '../../status-source.ts';
+import { requireKnown, whereFlag } from '../../status-source.ts';
 import { confirmLongStatements } from '../node/long-statements.ts';
 
 /** The `phxsql member`, `learner` and `maintenance` commands. */
@@ -39,9 +39,8 @@ export type SetOptions = MemberOptions & Readonly<{ election: ElectionRule }>;
 export type RemoveOptions = MemberOptions & Readonly<{ deleteData?: true }>;
 
 /** `phxsql member list` */
-export async function memberListed(flags: MemberOptions): Promise<void> {
-  const access = new RemoteMembers(sourceOf(flags), systemClock);
-  const seen = await access.poll();
+export async function memberListed(cluster: ClusterClient, flags: MemberOptions): Promise<number> {
+  const seen = await new RemoteMembers(cluster).poll();
   if (seen.members.length === 0) {
     requireKnown(seen.replies);
     const why = [...seen.replies.values()].map((reply) =>
@@ -51,78 +50,93 @@ export async function memberListed(flags: MemberOptions): Promise<void> {
       hint: 'Run `phxsql status` to see the state of each node.',
     });
   }
-  await finish(flags, seen);
+  return await finish(flags, seen);
 }
 
 /** `phxsql member add` */
-export async function memberAdd(node: number | undefined, flags: AddOptions): Promise<void> {
+export async function memberAdd(cluster: ClusterClient, node: number | undefined, flags: AddOptions): Promise<number> {
   const seen =
     flags.config === undefined
-      ? await addHere(node, flags)
-      : await addRemote(node, flags, readNodeConfig(flags.config));
-  await finish(flags, seen);
+      ? await addHere(cluster, node, flags)
+      : await addRemote(cluster, node, flags, readNodeConfig(flags.config));
+  return await finish(flags, seen);
 }
 
 /** `phxsql member replace` */
-export async function memberReplace(old: number, flags: ReplaceOptions): Promise<void> {
-  await confirmLongStatements(sourceOf(flags), flags, old);
+export async function memberReplace(cluster: ClusterClient, old: number, flags: ReplaceOptions): Promise<number> {
+  await confirmLongStatements(cluster, flags, old);
   const seen =
     flags.config === undefined
-      ? await replaceHere(old, flags)
-      : await replaceRemote(old, flags, readNodeConfig(flags.config));
-  await finish(flags, seen);
+      ? await replaceHere(cluster, old, flags)
+      : await replaceRemote(cluster, old, flags, readNodeConfig(flags.config));
+  return await finish(flags, seen);
 }
 
 /** `phxsql member remove` */
-export async function memberRemove(node: number, flags: RemoveOptions): Promise<void> {
-  await confirmLongStatements(sourceOf(flags), flags, node);
+export async function memberRemove(cluster: ClusterClient, node: number, flags: RemoveOptions): Promise<number> {
+  await confirmLongStatements(cluster, flags, node);
   const seen =
-    flags.config === undefined ? await removeHere(node, flags) : await removeRemote(node, flags, flags.config);
-  await finish(flags, seen);
+    flags.config === undefined
+      ? await removeHere(cluster, node, flags)
+      : await removeRemote(cluster, node, flags, flags.config);
+  return await finish(flags, seen);
 }
 
 /** `phxsql member set` */
-export async function memberSet(node: number, flags: SetOptions): Promise<void> {
-  const { options } = begin(flags, sourceOf(flags));
+export async function memberSet(cluster: ClusterClient, node: number, flags: SetOptions): Promise<number> {
+  const { options } = begin(cluster, flags);
   const hint = again(`set ${node} --election ${flags.election}`, flags);
-  await finish(flags, await reach(elected(node, flags.election, hint), options));
+  return await finish(flags, await reach(elected(node, flags.election, hint), options));
 }
 
 /** `phxsql maintenance on|off` */
-export async function setMaintenance(on: boolean, node: number, flags: MemberOptions): Promise<void> {
-  if (on) await confirmLongStatements(sourceOf(flags), flags, node);
-  const { options } = begin(flags, sourceOf(flags));
+export async function setMaintenance(
+  cluster: ClusterClient,
+  node: number,
+  flags: MemberOptions,
+  on: boolean,
+): Promise<number> {
+  if (on) await confirmLongStatements(cluster, flags, node);
+  const { options } = begin(cluster, flags);
   const hint = `Continue with \`phxsql maintenance ${on ? 'on' : 'off'} ${node}${whereFlag(flags)}\`.`;
-  await finish(flags, await reach(maintained(node, on, hint), options));
+  return await finish(flags, await reach(maintained(node, on, hint), options));
 }
 
+/** `phxsql learner add` */
+export const learnerAdd: typeof memberAdd = (cluster, node, flags) =>
+  memberAdd(cluster, node, { ...flags, kind: 'learner' });
+
 /** `phxsql learner remove`: refuses any other kind of member. */
-export async function learnerRemove(node: number, flags: RemoveOptions): Promise<void> {
-  const access = new RemoteMembers(sourceOf(flags), systemClock);
-  const member = memberIn(await access.poll(), node);
+export async function learnerRemove(cluster: ClusterClient, node: number, flags: RemoveOptions): Promise<number> {
+  const member = memberIn(await new RemoteMembers(cluster).poll(), node);
   if (member !== undefined && member.kind !== 'learner') {
     throw new PhxError('MEMBER_REFUSED', `Node ${node} is a ${member.kind}, not a learner.`, {
       hint: `Remove it with \`phxsql member remove ${node}${whereFlag(flags)}\`.`,
     });
   }
-  await memberRemove(node, flags);
+  return await memberRemove(cluster, node, flags);
 }
 
 /** Adds a node to the directory of a cluster on this machine. */
-async function addHere(wanted: number | undefined, flags: AddOptions): Promise<Seen> {
+async function addHere(cluster: ClusterClient, wanted: number | undefined, flags: AddOptions): Promise<Seen> {
   const dir = absoluteDir(flags.dir);
   await using _lock = await lockMembers(dir);
   requireManager(dir);
   const asked = { kind: flags.kind ?? 'voter', election: flags.election ?? 'neutral' };
-  const { node, join } = await beginNode(dir, wanted, asked, await takenIds(flags), say);
-  const { options } = begin(flags, { ...sourceOf(flags), self: node });
+  const { node, join } = await beginNode(dir, wanted, asked, await takenIds(cluster), say);
+  const { options } = begin(cluster, flags, { self: node });
   return add(node, join, flags, again(`add ${node}`, flags), options);
 }
 
 /** Adds the node of the configuration, starting it if necessary, or another node that is already running. */
-async function addRemote(wanted: number | undefined, flags: AddOptions, config: NodeConfig): Promise<Seen> {
+async function addRemote(
+  cluster: ClusterClient,
+  wanted: number | undefined,
+  flags: AddOptions,
+  config: NodeConfig,
+): Promise<Seen> {
   const node = wanted ?? config.node;
-  const { options } = begin(flags, sourceOf(flags));
+  const { options } = begin(cluster, flags);
   if (node !== config.node) {
     const join = { kind: flags.kind ?? 'voter', election: flags.election ?? 'neutral' };
     return add(node, join, flags, again(`add ${node}`, flags), options);
@@ -154,57 +168,62 @@ async function add(
   return seen as Seen;
 }
 
-async function removeHere(node: number, flags: RemoveOptions): Promise<Seen> {
+async function removeHere(cluster: ClusterClient, node: number, flags: RemoveOptions): Promise<Seen> {
   const dir = absoluteDir(flags.dir);
   await using _lock = await lockMembers(dir);
   requireManager(dir);
   const isOurs = existingCluster(dir).nodes.some(({ id }) => id === node);
-  const seen = await removeMember(node, flags, isOurs);
+  const seen = await removeMember(cluster, node, flags, isOurs);
   if (!isOurs) {
     warnIfGiven(['--delete-data'], `on node ${node}, which has no directory in ${dir}`);
     return seen;
   }
   const deleted = flags.deleteData === true;
-  await dropNode(dir, node, deleted, systemClock);
+  await dropNode(dir, node, deleted, cluster.clock);
   say(`Node ${node} was removed and stopped. Its data is ${deleted ? 'deleted' : `in ${nodeDirOf(dir, node)}`}.`);
   return seen;
 }
 
-async function removeRemote(node: number, flags: RemoveOptions, file: string): Promise<Seen> {
+async function removeRemote(cluster: ClusterClient, node: number, flags: RemoveOptions, file: string): Promise<Seen> {
   const own = readNodeConfig(file);
-  const seen = await removeMember(node, flags, false);
+  const seen = await removeMember(cluster, node, flags, false);
   const stopping = own.node === node && askNodeToStop(own.dataDir);
   say(`Node ${node} was removed. ${stopping ? 'It is stopping.' : 'Stop it on its host.'}`);
   return seen;
 }
 
 /** `known` says that the node has a directory here, although it may never have become a member. */
-async function removeMember(node: number, flags: RemoveOptions, known: boolean): Promise<Seen> {
-  const { access, options } = begin(flags, sourceOf(flags));
+async function removeMember(cluster: ClusterClient, node: number, flags: RemoveOptions, known: boolean): Promise<Seen> {
+  const { access, options } = begin(cluster, flags);
   const before = await access.poll();
   if (!known && before.members.length > 0 && memberIn(before, node) === undefined) throw noMember(before, node);
   return reach(removed(node, again(`remove ${node}`, flags)), options);
 }
 
-async function replaceHere(old: number, flags: ReplaceOptions): Promise<Seen> {
+async function replaceHere(cluster: ClusterClient, old: number, flags: ReplaceOptions): Promise<Seen> {
   const dir = absoluteDir(flags.dir);
   await using _lock = await lockMembers(dir);
   requireManager(dir);
-  const join = await joinInPlaceOf(old, flags.by, flags);
-  const { node } = await beginNode(dir, flags.by, join, await takenIds(flags), say);
-  const { options } = begin(flags, { ...sourceOf(flags), self: node });
+  const join = await joinInPlaceOf(cluster, old, flags.by);
+  const { node } = await beginNode(dir, flags.by, join, await takenIds(cluster), say);
+  const { options } = begin(cluster, flags, { self: node });
   const seen = await replace(old, node, join, again(`replace ${old} --by ${node}`, flags), options);
   if (existingCluster(dir).nodes.some(({ id }) => id === old)) {
-    await dropNode(dir, old, false, systemClock);
+    await dropNode(dir, old, false, cluster.clock);
     say(`Node ${old} is stopped. Its data is in ${nodeDirOf(dir, old)}.`);
   }
   return seen;
 }
 
-async function replaceRemote(old: number, flags: ReplaceOptions, config: NodeConfig): Promise<Seen> {
+async function replaceRemote(
+  cluster: ClusterClient,
+  old: number,
+  flags: ReplaceOptions,
+  config: NodeConfig,
+): Promise<Seen> {
   const by = flags.by ?? config.node;
-  const join = await joinInPlaceOf(old, by, flags);
-  const { options } = begin(flags, sourceOf(flags));
+  const join = await joinInPlaceOf(cluster, old, by);
+  const { options } = begin(cluster, flags);
   const hint = again(`replace ${old}${flags.by === undefined ? '' : ` --by ${by}`}`, flags);
   if (by !== config.node) return replace(old, by, join, hint, options);
   const own = requireJoin(config, flags);
@@ -229,9 +248,8 @@ async function replace(old: number, by: number, join: JoinConfig, hint: string, 
 /**
  * The new node gets the kind and election rule of the old one. If the command is repeated, `by` may have them already.
  */
-async function joinInPlaceOf(old: number, by: number | undefined, flags: MemberOptions): Promise<JoinConfig> {
-  await using access = new RemoteMembers(sourceOf(flags), systemClock);
-  const seen = await access.poll();
+async function joinInPlaceOf(cluster: ClusterClient, old: number, by: number | undefined): Promise<JoinConfig> {
+  const seen = await new RemoteMembers(cluster).poll();
   const member = memberIn(seen, old) ?? (by === undefined ? undefined : memberIn(seen, by));
   if (member !== undefined)
     return { kind: member.kind, election: member.kind === 'voter' ? member.election : 'neutral' };
@@ -275,24 +293,28 @@ function watching(access: MemberAccess, config: NodeConfig): MemberAccess {
 }
 
 /** Returns the ids of all members, including those that joined from elsewhere and have no directory here. */
-async function takenIds(flags: MemberOptions): Promise<readonly number[]> {
-  await using access = new RemoteMembers(sourceOf(flags), systemClock);
-  return (await access.poll()).members.map(({ node }) => node);
+async function takenIds(cluster: ClusterClient): Promise<readonly number[]> {
+  return (await new RemoteMembers(cluster).poll()).members.map(({ node }) => node);
 }
 
-function begin(flags: MemberOptions, source: StatusSource): { access: RemoteMembers; options: ReachOptions } {
-  const access = new RemoteMembers(source, systemClock);
-  const deadline = systemClock.now() + flags.timeout * 1000;
-  return { access, options: { access, clock: systemClock, deadline, say } };
+/** The list of nodes is read again, because this command or another one may have changed it since. */
+function begin(
+  cluster: ClusterClient,
+  flags: MemberOptions,
+  own: Pick<StatusSource, 'self'> = {},
+): { access: RemoteMembers; options: ReachOptions } {
+  cluster.reopen(own);
+  const access = new RemoteMembers(cluster);
+  const deadline = cluster.clock.now() + flags.timeout * 1000;
+  return { access, options: { access, clock: cluster.clock, deadline, say } };
 }
 
 function again(command: string, flags: MemberOptions): string {
   return `The finished steps are kept. Continue with \`phxsql member ${command}${whereFlag(flags)}\`.`;
 }
 
-async function finish({ json }: MemberOptions, seen: Seen): Promise<void> {
+async function finish({ json }: MemberOptions, seen: Seen): Promise<number> {
   if (json) await printJson(memberList(seen));
   else await print(listText(seen));
-  // Connections to nodes that are down would keep the process alive for a while.
-  process.exit(0);
+  return 0;
 }

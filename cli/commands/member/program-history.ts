@@ -1,8 +1,8 @@
 // Declares `phxsql keep-history`.
 
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, DEFAULT_DIR, nodeNumber } from '../../program-flags.ts';
-import type { KeepOptions } from './keep-history.ts';
 
 export function addHistoryCommand(program: Command): void {
   program
@@ -27,5 +27,5 @@ Example:
   phxsql keep-history 1 --yes
 `,
     )
-    .action(async (node: number, flags: KeepOptions) => (await import('./keep-history.ts')).keepHistory(node, flags));
+    .action(onCluster(async () => (await import('./keep-history.ts')).keepHistory));
 }

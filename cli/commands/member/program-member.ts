@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR, integer, nodeNumber } from '../../program-flags.ts';
-import type { AddOptions, MemberOptions, RemoveOptions, ReplaceOptions, SetOptions } from './member.ts';
 
 /** Declares the commands that change the members of a cluster. */
 
@@ -24,7 +24,7 @@ export function addMemberCommands(program: Command): void {
   const load = async () => import('./member.ts');
   common(program.command('members').description('the same as member list'))
     .addHelpText('after', '\nExample:\n  phxsql members --json\n')
-    .action(async (flags: MemberOptions) => (await load()).memberListed(flags));
+    .action(onCluster(async () => (await load()).memberListed));
   const maintenance = program.command('maintenance').description('take a node out of service while it keeps its vote');
   for (const on of [true, false]) {
     const name = on ? 'on' : 'off';
@@ -42,7 +42,7 @@ export function addMemberCommands(program: Command): void {
         'after',
         `\nThe setting is stored in the replicated log, so it survives restarts. When maintenance begins, the node's readers are\ndisconnected after a few seconds.\n\nExample:\n  phxsql maintenance ${name} 3\n`,
       )
-      .action(async (node: number, flags: MemberOptions) => (await load()).setMaintenance(on, node, flags));
+      .action(onCluster(async () => (await load()).setMaintenance, on));
   }
   const learner = program.command('learner').description('add and remove replicas that have no vote');
   common(
@@ -52,9 +52,7 @@ export function addMemberCommands(program: Command): void {
       .argument('[node]', 'a node that is already running, or whose addition was interrupted', nodeNumber),
   )
     .addHelpText('after', '\nExamples:\n  phxsql learner add\n  phxsql learner add --config /etc/phxsql/node.toml\n')
-    .action(async (node: number | undefined, flags: AddOptions) =>
-      (await load()).memberAdd(node, { ...flags, kind: 'learner' }),
-    );
+    .action(onCluster(async () => (await load()).learnerAdd));
   common(
     learner
       .command('remove')
@@ -63,10 +61,10 @@ export function addMemberCommands(program: Command): void {
       .option('--delete-data', 'with --dir: also delete its directory'),
   )
     .addHelpText('after', '\nExample:\n  phxsql learner remove 4\n')
-    .action(async (node: number, flags: RemoveOptions) => (await load()).learnerRemove(node, flags));
+    .action(onCluster(async () => (await load()).learnerRemove));
   common(member.command('list').description('list the members, whether they vote, and how far behind they are'))
     .addHelpText('after', '\nExamples:\n  phxsql member list\n  phxsql member list --json | jq .members\n')
-    .action(async (flags: MemberOptions) => (await load()).memberListed(flags));
+    .action(onCluster(async () => (await load()).memberListed));
   common(
     member
       .command('add')
@@ -88,7 +86,7 @@ Examples:
   phxsql member add --config /etc/phxsql/node.toml
 `,
     )
-    .action(async (node: number | undefined, flags: AddOptions) => (await load()).memberAdd(node, flags));
+    .action(onCluster(async () => (await load()).memberAdd));
   common(
     member
       .command('remove')
@@ -97,7 +95,7 @@ Examples:
       .option('--delete-data', 'with --dir: also delete its directory'),
   )
     .addHelpText('after', '\nExamples:\n  phxsql member remove 4\n  phxsql member remove 4 --delete-data\n')
-    .action(async (node: number, flags: RemoveOptions) => (await load()).memberRemove(node, flags));
+    .action(onCluster(async () => (await load()).memberRemove));
   common(
     member
       .command('replace')
@@ -109,7 +107,7 @@ Examples:
       'after',
       '\nThe new node is created and started as with `member add`. On several hosts, run this on the new host.\n\nExamples:\n  phxsql member replace 3\n  phxsql member replace 3 --config /etc/phxsql/node.toml\n',
     )
-    .action(async (node: number, flags: ReplaceOptions) => (await load()).memberReplace(node, flags));
+    .action(onCluster(async () => (await load()).memberReplace));
   common(
     member
       .command('set')
@@ -118,5 +116,5 @@ Examples:
       .addOption(election().makeOptionMandatory()),
   )
     .addHelpText('after', '\nExample:\n  phxsql member set 3 --election never\n')
-    .action(async (node: number, flags: SetOptions) => (await load()).memberSet(node, flags));
+    .action(onCluster(async () => (await load()).memberSet));
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR } from '../../program-flags.ts';
-import type { SkipOptions } from './skip-transaction.ts';
 
 // Declares `phxsql skip-transaction`.
 
@@ -28,7 +28,5 @@ Example:
   phxsql skip-transaction 3e11fa47-71ca-11e1-9e33-c80aa9429562:23 --discard-its-changes
 `,
     )
-    .action(async (gtid: string, flags: SkipOptions) =>
-      (await import('./skip-transaction.ts')).skipTransaction(gtid, flags),
-    );
+    .action(onCluster(async () => (await import('./skip-transaction.ts')).skipTransaction));
 }

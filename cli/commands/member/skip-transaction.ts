@@ -1,12 +1,11 @@
 /** `phxsql skip-transaction`: records in the log that the cluster gives up a transaction that it cannot apply. */
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type StoppedAppliers, stoppedAppliers } from '../../../node/status/applier-status.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { NodeClients } from '../../../node/status/node-clients.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
 import { skipOnStandby } from '../standby/skip.ts';
 
 export type SkipOptions = Readonly<{ discardItsChanges?: true; json?: true; dir: string; config?: string }>;
@@ -14,13 +13,13 @@ export type SkipOptions = Readonly<{ discardItsChanges?: true; json?: true; dir:
 const ASK_MS = 3_000;
 const SKIP_MS = 15_000;
 
-export async function skipTransaction(text: string, flags: SkipOptions): Promise<void> {
+export async function skipTransaction(cluster: ClusterClient, text: string, flags: SkipOptions): Promise<number> {
   const gtids = GtidSet.parse(text);
-  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+  await using clients = await cluster.members(ASK_MS);
   const answers = await clients.each((client) => client.status(clients.timeoutMs));
   const views = answers.flatMap((answer) => ('value' in answer ? [answer.value.view] : []));
   if (views.some((view) => view.source && hasMaster(view))) {
-    await skipOnStandby(gtids, flags, flags.discardItsChanges === true);
+    await skipOnStandby(cluster, gtids, flags.discardItsChanges === true);
     return await finish(gtids, flags, 'Run phxsql verify --source to see whether the standby differs from its source.');
   }
   const { what, nodes } = blockerIn(gtids, views);
@@ -37,15 +36,15 @@ export async function skipTransaction(text: string, flags: SkipOptions): Promise
     voters.sort((a, b) => rank(a) - rank(b)),
     gtids,
   );
-  await finish(gtids, flags, 'Run phxsql status to see the new master, or the next transaction that blocks.');
+  return await finish(gtids, flags, 'Run phxsql status to see the new master, or the next transaction that blocks.');
 }
 
 const hasMaster = ({ open, takeoverDue }: View): boolean => open && !takeoverDue;
 
-async function finish(gtids: GtidSet, flags: SkipOptions, next: string): Promise<void> {
+async function finish(gtids: GtidSet, flags: SkipOptions, next: string): Promise<number> {
   if (flags.json) await printJson({ skipped: gtids.toString() });
   else await print(`Skipped ${gtids}. ${next}`);
-  process.exit(0);
+  return 0;
 }
 
 /** Asks one voter after the other, because a voter whose disk hangs reports its status but stores nothing. */

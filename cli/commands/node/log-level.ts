@@ -1,8 +1,7 @@
-import { systemClock } from '../../../base/system/system-clock.ts';
 import type { LogLevel } from '../../../node/log-level.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say, worded } from '../../output.ts';
-import { requireNode, sourceOf, type Where } from '../../status-source.ts';
+import { requireNode, type Where } from '../../status-source.ts';
 
 export type LogLevelOptions = Where & Readonly<{ json?: true; node?: number; process?: string }>;
 
@@ -10,8 +9,8 @@ const ASK_MS = 3_000;
 const PROCESS_WITH_LEVEL = /^(binlogsvr|agent|proxy|monitor|archiver|supervisor)$/;
 
 /** `phxsql log level` changes how much running nodes log. It exits with 1 if a node could not be reached. */
-export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Promise<void> {
-  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+export async function setLogLevel(cluster: ClusterClient, level: LogLevel, flags: LogLevelOptions): Promise<number> {
+  await using clients = await cluster.members(ASK_MS);
   if (flags.node !== undefined) requireNode(clients.nodes, flags.node);
   if (flags.process && !PROCESS_WITH_LEVEL.test(flags.process)) {
     say(`warning: no log level changes, because ${flags.process} is not one of the processes that --help lists.`);
@@ -29,5 +28,5 @@ export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Prom
   for (const { node, ...answer } of flags.json ? [] : told) {
     await print(`node ${node}: ${'error' in answer ? worded(answer.error) : `${whose} log ${level}`}`);
   }
-  process.exit(told.some((answer) => 'error' in answer) ? 1 : 0);
+  return told.some((answer) => 'error' in answer) ? 1 : 0;
 }

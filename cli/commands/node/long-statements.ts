@@ -4,15 +4,13 @@ import { createInterface } from 'node:readline/promises';
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
+import type { Clock } from '../../../base/ports.ts';
 import { durationText } from '../../../base/text/wording.ts';
-import { rpcAddress } from '../../../base/topology.ts';
 import { sessionText } from '../../../binlogsvr/drain/ended-sessions.ts';
 import { describeDdl } from '../../../node/status/applier-status.ts';
 import type { Reply } from '../../../node/status/reply.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
-import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { BusySession, BusySessionsReply } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { say } from '../../output.ts';
 
 /** A statement that has run for this long is unlikely to finish during the drain. */
@@ -51,16 +49,15 @@ const describe = (session: BusySession): string =>
  * @throws PhxError CANCELLED, MEMBER_REFUSED
  */
 export async function confirmLongStatements(
-  source: StatusSource,
+  cluster: ClusterClient,
   { yes, force, drain }: Consent,
   leaving?: number,
 ): Promise<void> {
   if (yes || (force && !isAtTerminal())) return;
-  const collector = new StatusCollector(source, systemClock);
-  const { master, nodes } = await collector.collect(ASK_MS_MAX).finally(() => collector.close());
-  const rpc = nodes.find(({ id }) => id === master)?.rpc;
-  if (rpc === undefined || master !== (leaving ?? master)) return;
-  await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, master);
+  const { master, nodes } = await cluster.status(ASK_MS_MAX);
+  const node = nodes.find(({ id }) => id === master);
+  if (node === undefined || master !== (leaving ?? master)) return;
+  await using client = cluster.node(node);
   const list = (): Promise<BusySessionsReply> =>
     client.busySessions(ASK_MS_MAX).catch((error: unknown) => {
       say(
@@ -70,7 +67,7 @@ export async function confirmLongStatements(
     });
   const { sessions, drainMs } = await list();
   if (!isAtTerminal())
-    return await awaitLarge(sessions.filter(isLarge), list, Math.max(LARGE_WAIT_MS, drain ?? drainMs));
+    return await awaitLarge(cluster.clock, sessions.filter(isLarge), list, Math.max(LARGE_WAIT_MS, drain ?? drainMs));
   if (!sessions.some((each) => each.statementMs >= LONG_MS || isLarge(each))) return;
   const long = sessions.filter((each) => each.ageMs >= LONG_MS || isLarge(each));
   say(`The switchover ends these sessions, unless they finish within ${durationText(drain ?? drainMs)}:`);
@@ -82,20 +79,21 @@ export async function confirmLongStatements(
 
 /** It does not wait for transactions that begin later, because a stream of them might never pause. */
 async function awaitLarge(
+  clock: Clock,
   found: readonly BusySession[],
   list: () => Promise<BusySessionsReply>,
   limitMs: number,
 ): Promise<void> {
   for (const session of found) say(`Waiting up to ${durationText(limitMs)} for ${describe(session)}.`);
-  const deadline = systemClock.now() + limitMs;
+  const deadline = clock.now() + limitMs;
   for (let open = found; open.length > 0; ) {
-    if (systemClock.now() >= deadline) {
+    if (clock.now() >= deadline) {
       const what = `A switchover would roll back a large transaction: ${open.map(describe).join('; ')}.`;
       throw new PhxError('MEMBER_REFUSED', `${what} No session was ended.`, {
         hint: 'Try again when it has finished, or add --yes to end it.',
       });
     }
-    await delay(systemClock, POLL_MS);
+    await delay(clock, POLL_MS);
     const ages = new Map(open.map(({ id, ageMs }) => [id, ageMs]));
     open = (await list()).sessions.filter((each) => isLarge(each) && each.ageMs >= (ages.get(each.id) ?? Infinity));
   }

@@ -1,10 +1,8 @@
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
-import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { type ErrorCode, PhxError, reasonOf } from '../../../base/errors.ts';
 import { MYSQLD_STOP_MS_MAX } from '../../../base/messages/shutdown.ts';
 import { writeDurably } from '../../../base/system/durable-file.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { durationText } from '../../../base/text/wording.ts';
 import { nodePaths } from '../../../mysqld/host/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
@@ -25,8 +23,9 @@ import {
 } from '../../../node/process/apply-request.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
 import type { Reply } from '../../../node/status/reply.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import type { StatusSource } from '../../../node/status/status-collector.ts';
 import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { killedField, warnIfKilled } from '../../local/killed-servers.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
@@ -43,7 +42,6 @@ import {
   upgradeRefusal,
 } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
 import { awaitPoolReload } from '../../warm/pool-reload.ts';
 import { isAtTerminal } from './long-statements.ts';
 import { keepsContainerAlive } from './restart-in-place.ts';
@@ -67,7 +65,6 @@ export type RestartOptions = Readonly<{
   config?: string;
 }>;
 
-const POLL_MS = 200;
 /** A busy machine may take longer to answer than `phxsql status` waits. */
 const ASK_MS_MAX = 5_000;
 /** A service manager or the cluster's manager restarts a node within this time. */
@@ -90,10 +87,13 @@ const LEFT_HINT =
  *   enough others? ─► master: switchover ─► SIGTERM to its supervisor ─► gone ─► started again ─► healthy ─► next
  *                                       └► config apply, container: it restarts its children ──┘
  */
-export async function restartNodes(nodes: readonly number[], flags: RestartOptions): Promise<void> {
-  const source = sourceOf(flags);
-  const collector = new StatusCollector(source, systemClock);
-  const wanted = await check(source, collector, nodes, flags);
+export async function restartNodes(
+  cluster: ClusterClient,
+  named: number | undefined,
+  flags: RestartOptions,
+): Promise<number> {
+  const { source } = cluster;
+  const wanted = await check(cluster, named === undefined ? [] : [named], flags);
   const done: number[] = [];
   const killed: number[] = [];
   const left = new Set(wanted);
@@ -104,31 +104,31 @@ export async function restartNodes(nodes: readonly number[], flags: RestartOptio
     process.exit(EXIT_INTERRUPTED);
   });
   while (left.size > 0) {
-    const { master } = await collector.collect(ASK_MS_MAX);
+    const { master } = await cluster.status(ASK_MS_MAX);
     const node = nextToRestart([...left], master);
-    const since = systemClock.wall();
-    await restart(source, collector, node, flags).finally(async () => {
+    const since = cluster.clock.wall();
+    await restart(cluster, node, flags).finally(async () => {
       if (await warnIfKilled(node, source.nodeDirs.get(node as NodeId) ?? '', since)) killed.push(node);
     });
     left.delete(node);
     done.push(node);
-    await awaitPoolReload(source, collector, node, flags.timeout * 1000);
+    await awaitPoolReload(cluster, node, flags.timeout * 1000);
   }
   await report(flags.json, { restarted: done, ...killedField(killed) }, `restarted ${list(done)}`);
-  const waiting = flags.appliesConfig ? awaitingRestart((await collector.ask(ASK_MS_MAX)).replies) : [];
+  const waiting = flags.appliesConfig ? awaitingRestart((await cluster.ask(ASK_MS_MAX)).replies) : [];
   if (waiting.length > 0) say(`A restart is still needed on ${list(waiting)}. Run \`phxsql config apply\` there too.`);
-  process.exit(0);
+  return 0;
 }
 
 const list = (nodes: readonly number[]): string =>
   nodes.length === 0 ? 'none' : `node${nodes.length > 1 ? 's' : ''} ${nodes.join(', ')}`;
 
 async function check(
-  source: StatusSource,
-  collector: StatusCollector,
+  cluster: ClusterClient,
   named: readonly number[],
   flags: RestartOptions,
 ): Promise<readonly number[]> {
+  const { source } = cluster;
   const all = flags.all === true;
   // With --config the default is that configuration's node.
   const nodes = named.length === 0 && !all && source.self !== undefined ? [source.self] : named;
@@ -142,7 +142,7 @@ async function check(
       hint: 'Name the node whose data is wrong.',
     });
   }
-  const looked = await collector.poll(ASK_MS_MAX);
+  const looked = await cluster.poll(ASK_MS_MAX);
   const { status, replies } = looked;
   const known = status.nodes.map(({ id }) => id);
   const wanted = all ? known : nodes;
@@ -168,7 +168,7 @@ async function check(
   // A rollout does not begin if it would stop halfway. At a terminal, the master's sessions are shown in its own turn.
   for (const node of wanted.length > 1 ? wanted : []) {
     const asksLater = node === status.master && isAtTerminal();
-    await requireFreeWay(source, looked, node, 'restart', asksLater ? { ...flags, yes: true } : flags);
+    await requireFreeWay(cluster, looked, node, 'restart', asksLater ? { ...flags, yes: true } : flags);
   }
   return wanted;
 }
@@ -206,13 +206,9 @@ function supervisorOf(source: StatusSource, node: number): ProcessId {
   return id;
 }
 
-async function restart(
-  source: StatusSource,
-  collector: StatusCollector,
-  node: number,
-  flags: RestartOptions,
-): Promise<void> {
-  const looked = await collector.poll(ASK_MS_MAX);
+async function restart(cluster: ClusterClient, node: number, flags: RestartOptions): Promise<void> {
+  const { source } = cluster;
+  const looked = await cluster.poll(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null) throw new PhxError('MEMBER_REFUSED', `Cannot restart node ${node}: ${refusal}`);
   const objection = flags.force ? null : upgradeRefusal(node, looked.replies);
@@ -221,16 +217,16 @@ async function restart(
       hint: 'This node may have the last readable copy. If it keeps its MySQL, or you accept the loss, add --force.',
     });
   }
-  await makeWay(source, collector, looked, node, 'restart', flags);
+  await makeWay(cluster, looked, node, 'restart', flags);
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
   const lastGood = flags.appliesConfig && wasGood ? readStartedFile(dataDir) : null;
   const unit = unitOf(supervisorOf(source, node).pid);
   if (flags.newData) await markForReclone(source, node);
-  const stopAndStart = (): Promise<Failure | null> => bounce(collector, node, { dataDir, unit }, flags);
+  const stopAndStart = (): Promise<Failure | null> => bounce(cluster, node, { dataDir, unit }, flags);
   const failure = await stopAndStart();
   if (failure === null) {
-    const broken = (await collector.collect(ASK_MS_MAX)).unreadable?.find((each) => each.node === node);
+    const broken = (await cluster.status(ASK_MS_MAX)).unreadable?.find((each) => each.node === node);
     if (broken === undefined || flags.force || broken.mysqlVersion === mysqlVersionOf(node, looked.replies)) return;
     throw new PhxError('MYSQL_UNSUITABLE', `Node ${node} is back, but ${unreadableText(broken)}`, {
       hint: UNREADABLE_REMEDY,
@@ -255,12 +251,12 @@ type Failure = Readonly<{ code: ErrorCode; message: string; onlyLags: boolean }>
 
 /** Stops the node if it runs, and waits until it is healthy again. Returns why it is not, or null. */
 async function bounce(
-  collector: StatusCollector,
+  cluster: ClusterClient,
   node: number,
   { dataDir, unit }: Readonly<{ dataDir: string; unit: string | null }>,
   { config, timeout, appliesConfig }: RestartOptions,
 ): Promise<Failure | null> {
-  const began = systemClock.now();
+  const began = cluster.clock.now();
   const pid = readLivePids(dataDir).supervisor;
   const before = pid === null ? null : identify(pid);
   const staysUp = before !== null && (appliesConfig || keepsContainerAlive(before.pid));
@@ -268,7 +264,7 @@ async function bounce(
   if (before !== null && state !== null) {
     if (!appliesConfig) requestFullRestart(dataDir);
     say(`node ${node}: ${appliesConfig ? 'applying the configuration' : 'restarting inside its container'}`);
-    const answer = await askToApply(node, dataDir, before, state.answered);
+    const answer = await askToApply(cluster, node, dataDir, before, state.answered);
     if (answer !== null && 'refusal' in answer) {
       const message = `Node ${node} refuses the new configuration: ${answer.refusal}`;
       return { code: 'CONFIG_INVALID', message, onlyLags: false };
@@ -279,24 +275,24 @@ async function bounce(
     say(`node ${node}: stopping (process ${before.pid})`);
     signalProcess(before, 'SIGTERM');
     const stillRuns = `Cannot restart node ${node}: process ${before.pid} does not end`;
-    await untilStopped(node, dataDir, NODE_STOP_MS, () => (isAlive(before) ? stillRuns : null), LEFT_HINT);
-    say(`node ${node}: stopped after ${Math.round(systemClock.now() - began)} ms`);
+    await untilStopped(cluster, node, dataDir, NODE_STOP_MS, () => (isAlive(before) ? stillRuns : null), LEFT_HINT);
+    say(`node ${node}: stopped after ${Math.round(cluster.clock.now() - began)} ms`);
   }
   const startError = watchStartErrors(dataDir);
-  const goneAt = systemClock.now();
+  const goneAt = cluster.clock.now();
   let ours: StartedNode | null = null;
   let onlyLags = false;
   try {
-    await until(timeout * 1000, async () => {
+    await until(cluster, timeout * 1000, async () => {
       ours?.check();
       onlyLags = false;
       if (readLivePids(dataDir).supervisor === null) {
         // Nothing restarts a node that was started from a shell or by `phxsql node start`.
-        const isAlone = config !== undefined && unit === null && systemClock.now() - goneAt > OTHERS_MS;
+        const isAlone = config !== undefined && unit === null && cluster.clock.now() - goneAt > OTHERS_MS;
         if (isAlone) ours ??= startNode(readNodeConfig(config));
         return `Node ${node} has not started again. Start it with: phxsql node --config FILE`;
       }
-      const looked = await collector.poll();
+      const looked = await cluster.poll();
       const rollback = rollbackOf(looked, node);
       if (rollback !== '' && isServing(looked, node)) {
         throw new PhxError('CONFIG_INVALID', `MySQL on node ${node} does not start with the new settings: ${rollback}`);
@@ -311,12 +307,13 @@ async function bounce(
     const message = cause === null ? error.message : `Node ${node} does not start again: ${cause}`;
     return { code: error.code, message, onlyLags };
   }
-  say(`node ${node}: back after ${Math.round(systemClock.now() - began)} ms`);
+  say(`node ${node}: back after ${Math.round(cluster.clock.now() - began)} ms`);
   return null;
 }
 
 /** Waits until the supervisor has ended the old processes. Returns its answer, or null if it has ended itself. */
 async function askToApply(
+  cluster: ClusterClient,
   node: number,
   dataDir: string,
   supervisor: ProcessId,
@@ -329,6 +326,7 @@ async function askToApply(
   signalProcess(supervisor, APPLY_SIGNAL);
   const silent = `Cannot restart node ${node}: its supervisor, process ${supervisor.pid}, does not answer`;
   await untilStopped(
+    cluster,
     node,
     dataDir,
     NODE_STOP_MS,
@@ -360,6 +358,7 @@ async function markForReclone(source: StatusSource, node: number): Promise<void>
 
 /** Works like `until`, and says now and then that a slow mysqld is the reason for the wait. */
 export function untilStopped(
+  cluster: ClusterClient,
   node: number,
   dataDir: string,
   timeoutMs: number,
@@ -367,28 +366,31 @@ export function untilStopped(
   hint?: string,
 ): Promise<void> {
   const { mysqld } = readLivePids(dataDir);
-  let saidAt = systemClock.now();
+  let saidAt = cluster.clock.now();
   const look = async (): Promise<string | null> => {
-    if (systemClock.now() - saidAt >= STILL_STOPPING_MS && mysqld !== null && readLivePids(dataDir).mysqld === mysqld) {
-      saidAt = systemClock.now();
+    if (
+      cluster.clock.now() - saidAt >= STILL_STOPPING_MS &&
+      mysqld !== null &&
+      readLivePids(dataDir).mysqld === mysqld
+    ) {
+      saidAt = cluster.clock.now();
       say(
         `node ${node}: waiting for mysqld, which gets up to ${durationText(MYSQLD_STOP_MS_MAX)} while it makes progress`,
       );
     }
     return lacking();
   };
-  return until(timeoutMs, look, hint);
+  return until(cluster, timeoutMs, look, hint);
 }
 
 /** Polls until `lacking` returns null. @throws PhxError TIMEOUT with its last answer */
-export async function until(timeoutMs: number, lacking: () => Promise<string | null>, hint?: string): Promise<void> {
-  const deadline = systemClock.now() + timeoutMs;
-  for (;;) {
-    const why = await lacking();
-    if (why === null) return;
-    if (systemClock.now() >= deadline) {
-      throw new PhxError('TIMEOUT', `${why} (${Math.round(timeoutMs / 1000)} s)`, hint === undefined ? {} : { hint });
-    }
-    await delay(systemClock, POLL_MS);
-  }
+export async function until(
+  cluster: ClusterClient,
+  timeoutMs: number,
+  lacking: () => Promise<string | null>,
+  hint?: string,
+): Promise<void> {
+  const why = await cluster.until(lacking, (answer) => answer === null, timeoutMs);
+  if (why === null) return;
+  throw new PhxError('TIMEOUT', `${why} (${Math.round(timeoutMs / 1000)} s)`, hint === undefined ? {} : { hint });
 }

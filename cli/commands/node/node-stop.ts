@@ -1,12 +1,12 @@
 /** `phxsql node stop` and `phxsql node start`. */
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { markOf, unitOf } from '../../../node/pids/processes.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import type { StatusSource } from '../../../node/status/status-collector.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { absoluteDir, existingCluster, withStopped, writeCluster } from '../../local/cluster-dir.ts';
 import { killedField, warnIfKilled } from '../../local/killed-servers.ts';
@@ -14,7 +14,6 @@ import { askNodeToStop, startNode } from '../../local/node-start.ts';
 import { notBack, restartRefusal } from '../../local/restart-plan.ts';
 import { lockMembers, requireManager } from '../../member/one-machine.ts';
 import { report } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
 import { requireAgreement, until, untilStopped } from './node-restart.ts';
 import { makeWay } from './switchover.ts';
 
@@ -32,8 +31,12 @@ const ASK_MS_MAX = 5_000;
 const STOP_MS_MIN = 45_000;
 
 /** Refuses, unless forced, if the remaining nodes would not be a majority. */
-export async function stopNode(which: number | undefined, flags: NodeStopOptions): Promise<void> {
-  const { source, node, dir } = nodeOf(which, flags, 'stop');
+export async function stopNode(
+  cluster: ClusterClient,
+  which: number | undefined,
+  flags: NodeStopOptions,
+): Promise<number> {
+  const { node, dir } = nodeOf(cluster.source, which, 'stop');
   const unit = unitOf(readLivePids(dir).supervisor ?? 0);
   if (unit !== null) {
     throw new PhxError('MEMBER_REFUSED', `Cannot stop node ${node}: systemd runs it and would start it again`, {
@@ -50,42 +53,44 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
       },
     );
   }
-  const collector = new StatusCollector(source, systemClock);
-  const looked = await collector.poll(ASK_MS_MAX);
+  const looked = await cluster.poll(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null && !flags.force) {
     throw new PhxError('MEMBER_REFUSED', `Cannot stop node ${node}: ${refusal}`, {
       hint: 'Add --force to stop it anyway. Writes then stop too.',
     });
   }
-  const since = systemClock.wall();
-  if (refusal === null) await makeWay(source, collector, looked, node, 'stop', flags);
+  const since = cluster.clock.wall();
+  if (refusal === null) await makeWay(cluster, looked, node, 'stop', flags);
   if (flags.config === undefined) await mark(flags, node, true);
   else askNodeToStop(dir);
   if (flags.timeout * 1000 < STOP_MS_MIN)
     warnIfGiven(['--timeout'], `below ${STOP_MS_MIN / 1000} s, which a clean stop may take`);
-  await untilStopped(node, dir, Math.max(STOP_MS_MIN, flags.timeout * 1000), () =>
+  await untilStopped(cluster, node, dir, Math.max(STOP_MS_MIN, flags.timeout * 1000), () =>
     readLivePids(dir).supervisor === null ? null : `Cannot stop node ${node}: it still runs`,
   );
   const killed = (await warnIfKilled(node, dir, since)) ? [node] : [];
   await report(flags.json, { node, stopped: true, ...killedField(killed) }, `node ${node} is stopped`);
-  process.exit(0);
+  return 0;
 }
 
 /** Returns when the node is healthy. */
-export async function startStopped(which: number | undefined, flags: NodeStopOptions): Promise<void> {
-  const { source, node } = nodeOf(which, flags, 'start');
-  const collector = new StatusCollector(source, systemClock);
-  requireAgreement(node, flags, (await collector.ask(ASK_MS_MAX)).replies);
+export async function startStopped(
+  cluster: ClusterClient,
+  which: number | undefined,
+  flags: NodeStopOptions,
+): Promise<number> {
+  const { node } = nodeOf(cluster.source, which, 'start');
+  requireAgreement(node, flags, (await cluster.ask(ASK_MS_MAX)).replies);
   const check = flags.config === undefined ? () => {} : startNode(readNodeConfig(flags.config)).check;
   if (flags.config === undefined) await mark(flags, node, false);
-  await until(flags.timeout * 1000, async () => {
+  await until(cluster, flags.timeout * 1000, async () => {
     check();
-    const why = notBack(await collector.poll(), node);
+    const why = notBack(await cluster.poll(), node);
     return why === null ? null : `Node ${node} was started, but is not healthy yet: ${why}`;
   });
   await report(flags.json, { node, stopped: false }, `node ${node} is up`);
-  process.exit(0);
+  return 0;
 }
 
 /** Records the wish in cluster.json. The cluster's manager carries it out. */
@@ -97,11 +102,10 @@ async function mark(flags: NodeStopOptions, node: number, stopped: boolean): Pro
 }
 
 function nodeOf(
+  source: StatusSource,
   which: number | undefined,
-  flags: NodeStopOptions,
   what: string,
-): Readonly<{ source: StatusSource; node: number; dir: string }> {
-  const source = sourceOf(flags);
+): Readonly<{ node: number; dir: string }> {
   const node = which ?? source.self;
   if (node === undefined) throw new PhxError('CONFIG_INVALID', `Name the node to ${what}.`);
   const dir = source.nodeDirs.get(node as NodeId);
@@ -110,5 +114,5 @@ function nodeOf(
       hint: `Run \`phxsql node ${what} --config FILE\` on its host.`,
     });
   }
-  return { source, node, dir };
+  return { node, dir };
 }

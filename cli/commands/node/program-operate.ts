@@ -1,13 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { DRAIN_MS_MAX } from '../../../base/timing.ts';
 import { parseDuration } from '../../../node/config/input/units.ts';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR, integer, nodeNumber, withWhere } from '../../program-flags.ts';
-import type { ForceOptions } from '../member/force-quorum.ts';
-import type { RestartOptions } from './node-restart.ts';
-import type { NodeStopOptions } from './node-stop.ts';
-import type { SwitchoverOptions } from './switchover.ts';
-import type { FinalizeOptions } from './upgrade.ts';
-import type { CheckOptions } from './upgrade-check.ts';
 
 /** Declares the commands that operate a running cluster: switchover, node restart, force-quorum and upgrade. */
 
@@ -58,9 +53,7 @@ Examples:
   phxsql switchover 2 --timeout 5 --drain 3s
 `,
     )
-    .action(async (node: number | undefined, flags: SwitchoverOptions) =>
-      (await import('./switchover.ts')).switchover(node ?? 0, flags),
-    );
+    .action(onCluster(async () => (await import('./switchover.ts')).switchover));
 }
 
 /** `node` is the parent command, which has its own --config flag. */
@@ -96,10 +89,7 @@ Examples:
   phxsql node restart --config /etc/phxsql/node.toml
 `,
     )
-    .action(async (which: number | undefined, _: unknown, command: Command) => {
-      const { restartNodes } = await import('./node-restart.ts');
-      await restartNodes(which === undefined ? [] : [which], command.optsWithGlobals<RestartOptions>());
-    });
+    .action(onCluster(async () => (await import('./node-restart.ts')).restartNodes));
 }
 
 export function addStartStopCommands(node: Command): void {
@@ -123,14 +113,10 @@ Examples:
   phxsql node stop --config /etc/phxsql/node.toml
 `,
     )
-    .action(async (which: number | undefined, _: unknown, command: Command) =>
-      (await import('./node-stop.ts')).stopNode(which, command.optsWithGlobals<NodeStopOptions>()),
-    );
+    .action(onCluster(async () => (await import('./node-stop.ts')).stopNode));
   where(node.command('start').description('start a node on this machine in the background'))
     .addHelpText('after', '\nExamples:\n  phxsql node start 3\n  phxsql node start --config /etc/phxsql/node.toml\n')
-    .action(async (which: number | undefined, _: unknown, command: Command) =>
-      (await import('./node-stop.ts')).startStopped(which, command.optsWithGlobals<NodeStopOptions>()),
-    );
+    .action(onCluster(async () => (await import('./node-stop.ts')).startStopped));
 }
 
 export function addForceCommand(program: Command): void {
@@ -158,9 +144,7 @@ Example:
   phxsql force-quorum 1 --others-are-lost-for-ever
 `,
     )
-    .action(async (survivors: readonly number[], flags: ForceOptions) =>
-      (await import('../member/force-quorum.ts')).forceQuorum(survivors, flags),
-    );
+    .action(onCluster(async () => (await import('../member/force-quorum.ts')).forceQuorum));
 }
 
 export function addUpgradeCommand(program: Command): void {
@@ -181,7 +165,7 @@ Example:
   phxsql upgrade check --mysqld "$new_mysqld"
 `,
     )
-    .action(async (flags: CheckOptions) => (await import('./upgrade-check.ts')).checkUpgrade(flags));
+    .action(onCluster(async () => (await import('./upgrade-check.ts')).checkUpgrade));
   upgrade
     .command('finalize')
     .option('--force', 'finalize even if a node cannot read some objects')
@@ -195,11 +179,11 @@ Example:
 An older MySQL cannot replicate from a newer one. So while nodes run different MySQL series, such as 8.4 and 9.7, the
 newer ones cannot become master as long as an older voter is alive. Upgrade every node with phxsql node restart, then
 finalize. The command refuses until all members are connected and run the same series. It waits up to --timeout for
-nodes that are still checking their tables after the upgrade.
+nodes that are still checking their tables after the upgrade, and up to a minute for a failover.
 
 Example:
   phxsql upgrade finalize
 `,
     )
-    .action(async (flags: FinalizeOptions) => (await import('./upgrade.ts')).finalizeUpgrade(flags));
+    .action(onCluster(async () => (await import('./upgrade.ts')).finalizeUpgrade));
 }

@@ -1,8 +1,8 @@
 /** Declares `phxsql pause` and `phxsql resume`. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseDuration } from '../../../node/config/input/units.ts';
+import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, withWhere } from '../../program-flags.ts';
-import type { PauseOptions } from './pause.ts';
 
 function duration(text: string): number {
   const ms = parseDuration(text);
@@ -28,8 +28,8 @@ Examples:
   phxsql pause
 `,
     )
-    .action(async (flags: PauseOptions) => (await import('./pause.ts')).setPause(true, flags));
+    .action(onCluster(async () => (await import('./pause.ts')).setPause, true));
   common(program.command('resume').description('resume automatic failover'))
     .addHelpText('after', '\nIt needs a majority of the voters, but no master.\n\nExample:\n  phxsql resume\n')
-    .action(async (flags: PauseOptions) => (await import('./pause.ts')).setPause(false, flags));
+    .action(onCluster(async () => (await import('./pause.ts')).setPause, false));
 }

@@ -1,7 +1,7 @@
 /** Declares the `phxsql repair` command. */
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR, nodeNumber } from '../../program-flags.ts';
-import type { RepairOptions } from './repair.ts';
 
 export function addRepairCommand(program: Command): void {
   program
@@ -30,7 +30,5 @@ Examples:
   phxsql repair 3 --from 1
 `,
     )
-    .action(async (nodes: readonly number[], flags: RepairOptions) =>
-      (await import('./repair.ts')).repair(nodes ?? [], flags),
-    );
+    .action(onCluster(async () => (await import('./repair.ts')).repair));
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { nodeNumber, withWhere } from '../../program-flags.ts';
-import type { SqlOptions } from './sql.ts';
 
 // Declares `phxsql sql`.
 
@@ -25,5 +25,5 @@ Examples:
   phxsql sql mysql --read-only -e 'SHOW TABLES' -- --batch
 `,
     )
-    .action(async (args: readonly string[], flags: SqlOptions) => (await import('./sql.ts')).runSql(args, flags));
+    .action(onCluster(async () => (await import('./sql.ts')).runSql));
 }

@@ -2,17 +2,13 @@ import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { differingFrom } from '../../../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { nodeList } from '../../../base/text/wording.ts';
-import { rpcAddress } from '../../../base/topology.ts';
 import { keptDataAdvice } from '../../../node/status/kept-data.ts';
-import { requestSwitchover } from '../../../node/status/request-switchover.ts';
 import { type ClusterStatus, membersIn, type NodeState } from '../../../node/status/status.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
-import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberStatus, NodeStatus } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { report, say, worded } from '../../output.ts';
-import { requireNode, sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { requireNode, type Where, whereFlag } from '../../status-source.ts';
 import { confirmLongStatements } from './long-statements.ts';
 
 export type RepairOptions = Where & Readonly<{ from: number; json?: true; yes?: true }>;
@@ -56,25 +52,20 @@ export function nextStep(
   });
 }
 
-export async function repair(named: readonly number[], flags: RepairOptions): Promise<void> {
-  const source = sourceOf(flags);
-  const collector = new StatusCollector(source, systemClock);
+export async function repair(cluster: ClusterClient, named: readonly number[], flags: RepairOptions): Promise<number> {
   const { from } = flags;
-  let first = await collector.collect(ASK_MS);
   // A former master serves no reads for a few seconds.
-  for (
-    const until = systemClock.now() + REFUSED_MS_MAX;
-    systemClock.now() < until;
-    first = await collector.collect(ASK_MS)
-  ) {
-    if (requireNode(first.nodes, from).serving) break;
-    await delay(systemClock, POLL_MS);
-  }
+  const first = await cluster.until(
+    () => cluster.status(ASK_MS),
+    ({ nodes }) => requireNode(nodes, from).serving,
+    REFUSED_MS_MAX,
+    POLL_MS,
+  );
   const wanted = wrongNodes(first, named, from, whereFlag(flags));
   if (named.length === 0) requireRepairable(first, wanted, from, whereFlag(flags));
   const left = [...wanted];
   while (left.length > 0) {
-    const { status, replies } = await collector.poll(ASK_MS);
+    const { status, replies } = await cluster.poll(ASK_MS);
     if (status.master === null) {
       throw new PhxError('NO_MASTER', `Cannot repair, because writes are stopped: ${status.writesStopped}`, {
         hint: AGAIN_HINT,
@@ -83,26 +74,24 @@ export async function repair(named: readonly number[], flags: RepairOptions): Pr
     requireUndamaged(status, from);
     const step = nextStep(left, from, status.master, membersIn(replies));
     if (step.do === 'clone') {
-      await cloneOn(source, collector, step.node, from);
+      await cloneOn(cluster, step.node, from);
       left.splice(left.indexOf(step.node), 1);
       continue;
     }
-    await confirmLongStatements(source, flags);
+    await confirmLongStatements(cluster, flags);
     // The operator has chosen to replace the master's data, and so gives up any unlogged writes in it.
-    const { result, reason } = await requestSwitchover(source, collector, step.node, SWITCHOVER_MS, say, {
-      force: true,
-    });
+    const { result, reason } = await cluster.switchover(step.node, SWITCHOVER_MS, { force: true });
     if (result !== 'done') {
       throw new PhxError('MEMBER_REFUSED', `Cannot switch over to node ${step.node}: ${reason}`, { hint: AGAIN_HINT });
     }
   }
   const { unlogged } = requireNode(first.nodes, from);
   const hasSpread = unlogged !== undefined && othersWithData(first, from).every((node) => wanted.includes(node));
-  if (hasSpread) await endUnloggedMark(source, collector, requireNode(first.nodes, from), unlogged.foundAt);
+  if (hasSpread) await endUnloggedMark(cluster, requireNode(first.nodes, from), unlogged.foundAt);
   const done = `Repaired ${nodeList(wanted)} with the data of node ${from}.`;
   const nothing = `No node is known to differ from node ${from}. To re-clone a node all the same, name it.`;
   await report(flags.json, { from, repaired: wanted }, wanted.length === 0 ? nothing : done);
-  process.exit(0);
+  return 0;
 }
 
 /** Checks the nodes that the command has chosen by itself, before it replaces any data. @throws PhxError MEMBER_REFUSED */
@@ -138,16 +127,16 @@ const othersWithData = ({ nodes }: ClusterStatus, node: number): readonly number
   nodes.filter(({ id, kind, state }) => id !== node && kind !== 'witness' && state !== 'removed').map(({ id }) => id);
 
 /** Ends the mark that a node had when all others began to clone it. @throws PhxError MEMBER_REFUSED */
-async function endUnloggedMark(
-  source: StatusSource,
-  collector: StatusCollector,
-  { id, rpc }: NodeState,
-  foundAt: string,
-): Promise<void> {
-  await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, id);
+async function endUnloggedMark(cluster: ClusterClient, node: NodeState, foundAt: string): Promise<void> {
+  const { id } = node;
+  await using client = cluster.node(node);
   await client.endUnloggedMark(Date.parse(foundAt), ASK_MS);
-  for (const until = systemClock.now() + WAIT_MS_MAX; systemClock.now() < until; await delay(systemClock, POLL_MS)) {
-    const { serving, unlogged } = requireNode((await collector.collect(ASK_MS)).nodes, id);
+  for (
+    const until = cluster.clock.now() + WAIT_MS_MAX;
+    cluster.clock.now() < until;
+    await delay(cluster.clock, POLL_MS)
+  ) {
+    const { serving, unlogged } = requireNode((await cluster.status(ASK_MS)).nodes, id);
     if (serving && unlogged === undefined) {
       return say(
         `All nodes now have the unlogged writes of node ${id}. Earlier backups, the archive and binlog clients lack them, so take a new backup.`,
@@ -205,8 +194,8 @@ function wrongNodes(status: ClusterStatus, named: readonly number[], from: numbe
 }
 
 /** Orders the re-clone until it begins, and waits until the node serves again. @throws PhxError */
-async function cloneOn(source: StatusSource, collector: StatusCollector, node: number, from: number): Promise<void> {
-  const clock = systemClock;
+async function cloneOn(cluster: ClusterClient, node: number, from: number): Promise<void> {
+  const { clock } = cluster;
   const fail = (why: string, hint = AGAIN_HINT): PhxError =>
     new PhxError('MEMBER_REFUSED', `Cannot repair node ${node}: ${why}`, { hint });
   let cloneBefore: number | null = null;
@@ -215,7 +204,7 @@ async function cloneOn(source: StatusSource, collector: StatusCollector, node: n
   let movedAt: number = clock.now();
   let said = '';
   for (; ; await delay(clock, POLL_MS)) {
-    const { nodes, replies } = await collector.ask(ASK_MS);
+    const { nodes, replies } = await cluster.ask(ASK_MS);
     const reply = replies.get(node as NodeId) ?? { error: 'it is no longer a member' };
     const status: NodeStatus | null = 'status' in reply ? reply.status : null;
     if (status !== null && !status.check)
@@ -244,7 +233,7 @@ async function cloneOn(source: StatusSource, collector: StatusCollector, node: n
     }
     const hasBegun = hasCloned || isCloning || (isTaken && !isRefused);
     if (agent === null || hasBegun || clock.now() - orderedAt < (isRefused ? 2_000 : REFUSED_MS_MAX)) continue;
-    await using client = createBinlogsvrClient(rpcAddress(requireNode(nodes, node)), source.security, node);
+    await using client = cluster.node(requireNode(nodes, node));
     orderedAt = clock.now();
     orderId = await client.repair(from, ASK_MS).catch((error: unknown) => {
       if (error instanceof PhxError && error.retryable) return orderId;

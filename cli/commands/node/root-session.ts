@@ -1,19 +1,18 @@
 /** Opens a session as root on the read-write port, for commands that load data. */
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import { clusterAt } from '../../cluster-client.ts';
+import type { Where } from '../../status-source.ts';
 import { choosePort, filesOf } from './sql.ts';
 
 const ASK_MS = 3_000;
 
 export async function openRootSession(flags: Where & Readonly<{ passwordFile?: string }>): Promise<ByteSession> {
-  const source = sourceOf(flags);
+  await using cluster = clusterAt(flags);
+  const { source } = cluster;
   const passwords = readPasswords(flags.passwordFile ?? filesOf(flags).rootPassword);
-  const collector = new StatusCollector(source, systemClock);
-  const status = await collector.collect(ASK_MS).finally(() => collector.close());
+  const status = await cluster.status(ASK_MS);
   const { host, port } = choosePort(status, { ...flags, user: 'root' }, source.self);
   const secure = source.security.tls === null ? {} : mysqlTls(source.security.tls, host, port);
   const logins = passwords.map((password) => ({ host, port, user: 'root', password, ...secure }));

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import type { TlsFiles } from '../../../base/topology.ts';
 import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
@@ -14,11 +13,11 @@ import { readPasswords } from '../../../node/config/secret-file.ts';
 import { mysqlFileOfNode } from '../../../node/node-dir.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
 import { type ClusterStatus, type HostPort, hasMajority, type NodeState } from '../../../node/status/status.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { problemsOf, problemText, verdictOf } from '../../../node/status/verdict.ts';
 import { namesCount } from '../../../proto/tls-files.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir, mysqlInstallFileOf, passwordFileOf } from '../../local/cluster-dir.ts';
-import { requireNode, sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { requireNode, type Where, whereFlag } from '../../status-source.ts';
 
 // `phxsql sql`: finds a port and a password, and starts the MySQL client with them.
 
@@ -30,8 +29,12 @@ const ASK_MS = 3_000;
 const OPTIONS_FD = 3;
 
 /** `phxsql sql`: runs the MySQL client against the cluster, and exits with the client's status. */
-export async function runSql(clientArgs: readonly string[], flags: SqlOptions): Promise<void> {
-  const source = sourceOf(flags);
+export async function runSql(
+  cluster: ClusterClient,
+  clientArgs: readonly string[],
+  flags: SqlOptions,
+): Promise<number> {
+  const { source } = cluster;
   const files = filesOf(flags);
   const passwordFile = flags.passwordFile ?? (flags.user === 'root' ? files.rootPassword : null);
   if (passwordFile !== null && !existsSync(passwordFile)) {
@@ -41,9 +44,8 @@ export async function runSql(clientArgs: readonly string[], flags: SqlOptions): 
   }
   const passwords = passwordFile === null ? [] : readPasswords(passwordFile);
   const [program, ...prefix] = findClient(files.mysqlInstall);
-  const collector = new StatusCollector(source, systemClock);
-  const status = await collector.collect(ASK_MS);
-  await collector.close();
+  const status = await cluster.status(ASK_MS);
+  await cluster.close();
   const { host, port } = choosePort(status, flags, source.self);
   const password = await choosePassword(passwords, { host, port, user: flags.user }, source.security.tls);
   const isMariadb = execFileSync(program, [...prefix, '--version'], { encoding: 'utf8' }).includes('MariaDB');
@@ -67,7 +69,7 @@ export async function runSql(clientArgs: readonly string[], flags: SqlOptions): 
   process.on('SIGINT', () => {}); // the terminal sends Ctrl-C to the client too, which cancels its statement
   for (const signal of ['SIGTERM', 'SIGHUP'] as const) process.on(signal, () => client.kill(signal));
   const [code, signal] = (await once(client, 'exit')) as [number | null, NodeJS.Signals];
-  process.exit(code ?? 128 + constants.signals[signal]);
+  return code ?? 128 + constants.signals[signal];
 }
 
 export function filesOf(flags: Where): Readonly<{ rootPassword: string; mysqlInstall: string }> {

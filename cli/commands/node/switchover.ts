@@ -1,16 +1,14 @@
-import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { durationText } from '../../../base/text/wording.ts';
 import { SUCCESSOR_LAG_MS_MAX } from '../../../base/timing.ts';
 import { lastFailoverText } from '../../../node/status/last-failover.ts';
-import { requestSwitchover, type SwitchoverResult } from '../../../node/status/request-switchover.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
+import type { ClusterStatus } from '../../../node/status/status.ts';
 import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
+import type { ClusterClient, Polled } from '../../cluster-client.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { LostHistograms } from '../../lost-histograms.ts';
 import { isVerbose, print, printJson, say, worded } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
 import { warmSuccessor } from '../../warm/warm-successor.ts';
 import { type Consent, confirmLongStatements, requireNoReplicatedDdl } from './long-statements.ts';
 
@@ -27,40 +25,36 @@ export type SwitchoverOptions = Readonly<{
 
 const EXIT_UNKNOWN = 3;
 
-/** `phxsql switchover`. If `to` is 0, the replica with the least lag becomes master. */
-export async function switchover(to: number, flags: SwitchoverOptions): Promise<void> {
-  const source = sourceOf(flags);
-  const collector = new StatusCollector(source, systemClock);
-  const histograms = new LostHistograms(source, collector);
-  let successor = to;
+/** `phxsql switchover`. If no node is named, the replica with the least lag becomes master. */
+export async function switchover(
+  cluster: ClusterClient,
+  to: number | undefined,
+  flags: SwitchoverOptions,
+): Promise<number> {
+  const histograms = new LostHistograms(cluster.source, cluster.collector);
+  let successor = to ?? 0;
   const prepare = async (): Promise<void> => {
-    if (flags.warm) successor = await warmSuccessor(source, collector, to);
-    await Promise.all([confirmLongStatements(source, flags), histograms.learnFrom('master')]);
+    if (flags.warm) successor = await warmSuccessor(cluster, successor);
+    await Promise.all([confirmLongStatements(cluster, flags), histograms.learnFrom('master')]);
   };
   const result =
-    (await earlyRefusal(collector, prepare)) ??
-    (await requestSwitchover(source, collector, successor, flags.timeout * 1000, say, {
-      drainMs: flags.drain,
-      force: flags.force,
-    }));
+    (await earlyRefusal(cluster, prepare)) ??
+    (await cluster.switchover(successor, flags.timeout * 1000, { drainMs: flags.drain, force: flags.force }));
   if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
   else await print(worded(describe(result)));
   if (result.result === 'done') await histograms.tell(result.to);
-  process.exit(result.result === 'done' ? 0 : result.result === 'refused' ? 1 : EXIT_UNKNOWN);
+  return result.result === 'done' ? 0 : result.result === 'refused' ? 1 : EXIT_UNKNOWN;
 }
 
 /** Returns the command's own refusal in the form of the master's, so that `--json` has one shape. */
-async function earlyRefusal(
-  collector: StatusCollector,
-  prepare: () => Promise<void>,
-): Promise<SwitchoverResult | null> {
+async function earlyRefusal(cluster: ClusterClient, prepare: () => Promise<void>): Promise<SwitchoverResult | null> {
   try {
     await prepare();
     return null;
   } catch (error) {
     if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
-    const { master, epoch } = await collector.collect(MAKE_WAY_MS);
+    const { master, epoch } = await cluster.status(MAKE_WAY_MS);
     const reason = `${error.message} ${error.hint}`;
     return {
       result: 'refused',
@@ -78,12 +72,10 @@ async function earlyRefusal(
 const MAKE_WAY_MS = 15_000;
 const POLL_MS = 100;
 
-type Looked = Awaited<ReturnType<StatusCollector['poll']>>;
-
 /** Refuses to stop a node that has something to lose. It changes nothing. @throws PhxError MEMBER_REFUSED, CANCELLED */
 export async function requireFreeWay(
-  source: StatusSource,
-  { status, replies }: Looked,
+  cluster: ClusterClient,
+  { status, replies }: Polled,
   node: number,
   what: string,
   flags: Consent,
@@ -94,7 +86,7 @@ export async function requireFreeWay(
       hint: '`phxsql status` says how to copy those writes or give them up. With --force, the next master lacks them.',
     });
   }
-  await confirmLongStatements(source, flags);
+  await confirmLongStatements(cluster, flags);
 }
 
 /**
@@ -102,25 +94,22 @@ export async function requireFreeWay(
  * @throws PhxError MEMBER_REFUSED, NO_MASTER
  */
 export async function makeWay(
-  source: StatusSource,
-  collector: StatusCollector,
-  looked: Looked,
+  cluster: ClusterClient,
+  looked: Polled,
   node: number,
   what: string,
   flags: Consent,
 ): Promise<void> {
-  await requireFreeWay(source, looked, node, what, flags);
+  await requireFreeWay(cluster, looked, node, what, flags);
   if (looked.status.master !== node) return;
   const series = lastOlderSeries(node, looked.replies);
   if (series !== '') {
     say(`Node ${node} is the last one with MySQL ${series}. Another node takes over as it stops.`);
-    return await untilReplicaIsClose(collector);
+    return await untilReplicaIsClose(cluster);
   }
-  const histograms = new LostHistograms(source, collector);
+  const histograms = new LostHistograms(cluster.source, cluster.collector);
   await histograms.learnFrom('master');
-  const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say, {
-    force: flags.force,
-  });
+  const { result, reason, to, warning } = await cluster.switchover(0, MAKE_WAY_MS, { force: flags.force });
   if (result === 'refused' && flags.force) return say(`Writes stop until a master is elected, because ${reason}.`);
   if (result !== 'done') {
     throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master: ${reason}`, {
@@ -133,16 +122,12 @@ export async function makeWay(
 }
 
 /** As before a switchover, writes go on while the next master catches up. */
-async function untilReplicaIsClose(collector: StatusCollector): Promise<void> {
-  for (
-    const deadline = systemClock.now() + MAKE_WAY_MS;
-    systemClock.now() < deadline;
-    await delay(systemClock, POLL_MS)
-  ) {
-    const { nodes } = await collector.collect();
+async function untilReplicaIsClose(cluster: ClusterClient): Promise<void> {
+  const isClose = ({ nodes }: ClusterStatus): boolean => {
     const replicas = nodes.filter(({ state, kind }) => state === 'slave' && kind === 'voter');
-    if (replicas.length === 0 || replicas.some(({ lagMs }) => lagMs !== null && lagMs <= SUCCESSOR_LAG_MS_MAX)) return;
-  }
+    return replicas.length === 0 || replicas.some(({ lagMs }) => lagMs !== null && lagMs <= SUCCESSOR_LAG_MS_MAX);
+  };
+  await cluster.until(() => cluster.status(), isClose, MAKE_WAY_MS, POLL_MS);
 }
 
 function describe({ result, reason, from, to, tookMs, timeline }: SwitchoverResult): string {

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { atLeast, type MysqlInstall, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { accountLabel } from '../../../migrate/accounts/accounts.ts';
@@ -29,10 +28,10 @@ import { probeNamed } from '../../../node/install/mysql-provision.ts';
 import { bannerOf } from '../../../node/install/mysqld-probe.ts';
 import { noteUpgradeCheck } from '../../../node/install/series-guard.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { localConfig } from '../../local/local-config.ts';
 import { print, printJson, say } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 
 export type CheckOptions = Where & Readonly<{ mysqld: string; json?: true }>;
 
@@ -43,13 +42,13 @@ const ASK_MS = 5_000;
 const ERROR_LINE = /\[ERROR\] \[MY-\d+\] \[\w+\] (?!Aborting)(.*)/g;
 
 /** Exits with 1 if it finds a fault. */
-export async function checkUpgrade(flags: CheckOptions): Promise<void> {
+export async function checkUpgrade(cluster: ClusterClient, flags: CheckOptions): Promise<number> {
   const next = await probeNamed(flags.mysqld, '--mysqld ');
-  const config = await nodeToCheck(flags);
+  const config = await nodeToCheck(cluster, flags);
   const old = readMysqlInstall(config);
   await requireUpgrade(old, next, config.node);
   const { objects, faults, warnings } = await tryUpgrade(config, old, next);
-  for (const dir of sourceOf(flags).nodeDirs.values()) {
+  for (const dir of cluster.source.nodeDirs.values()) {
     if (existsSync(nodePaths(dir).datadir)) noteUpgradeCheck(dir, next.version, faults.length === 0);
   }
   const lines = [
@@ -62,14 +61,13 @@ export async function checkUpgrade(flags: CheckOptions): Promise<void> {
   if (flags.json)
     await printJson({ node: config.node, from: old.version, to: next.version, objects, faults, warnings });
   else await print(lines.join('\n'));
-  process.exit(faults.length === 0 ? 0 : 1);
+  return faults.length === 0 ? 0 : 1;
 }
 
 /** Returns the serving node on this machine that has the oldest MySQL. */
-async function nodeToCheck(flags: Where): Promise<NodeConfig> {
-  const source = sourceOf(flags);
-  const collector = new StatusCollector(source, systemClock);
-  const { replies } = await collector.ask(ASK_MS).finally(() => collector.close());
+async function nodeToCheck(cluster: ClusterClient, flags: Where): Promise<NodeConfig> {
+  const { source } = cluster;
+  const { replies } = await cluster.ask(ASK_MS).finally(() => cluster.close());
   const [oldest] = [...replies]
     .flatMap(([node, reply]) => {
       const agent = 'status' in reply && source.nodeDirs.has(node) ? reply.status.view.agent : null;

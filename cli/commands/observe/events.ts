@@ -1,16 +1,16 @@
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { EventKind } from '../../../base/journal.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { decodeEntry, type JournalEntry } from '../../../node/journal/entry.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import { type MergedEntry, mergeJournals, sameEventAmong } from '../../../node/journal/merge.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { NodeClients } from '../../../node/status/node-clients.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { entryText } from '../../event-text.ts';
 import { paintFor, print, printJson, say } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 
 // `phxsql events`: reads the journals of all nodes and prints them as one list.
 
@@ -25,12 +25,12 @@ const MAX = 10_000;
 const SINCE_MS_DEFAULT = 86_400_000;
 
 /** `phxsql events` */
-export async function showEvents(flags: EventsOptions): Promise<void> {
-  const source = sourceOf(flags);
-  await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+export async function showEvents(cluster: ClusterClient, flags: EventsOptions): Promise<number> {
+  const { source } = cluster;
+  await using clients = await cluster.members(ASK_MS);
   if (flags.node !== undefined && clients.get(flags.node) === undefined)
     say(`warning: the cluster has no node ${flags.node}.`);
-  const since = flags.since ?? systemClock.wall() - SINCE_MS_DEFAULT;
+  const since = flags.since ?? cluster.clock.wall() - SINCE_MS_DEFAULT;
   const first = await collect(source, clients, since);
   for (const { node, reason } of first.silent) say(oneLine(`The events of node ${node} are missing: ${reason}`));
   if (first.silent.length === clients.nodes.length && first.entries.length === 0) {
@@ -39,21 +39,21 @@ export async function showEvents(flags: EventsOptions): Promise<void> {
   const wanted = first.entries.filter((entry) => isWanted(entry, flags)).slice(-flags.max);
   if (flags.json && !flags.follow) await printJson(wanted);
   else await show(wanted, flags);
-  if (flags.follow) await follow(source, clients, first.entries, flags);
-  process.exit(0);
+  if (flags.follow) await follow(cluster, clients, first.entries, flags);
+  return 0;
 }
 
 async function follow(
-  source: StatusSource,
+  cluster: ClusterClient,
   clients: NodeClients,
   shown: readonly MergedEntry[],
   flags: EventsOptions,
 ): Promise<never> {
   let seen = shown;
   for (;;) {
-    await delay(systemClock, FOLLOW_MS);
-    const since = systemClock.wall() - LATE_MS;
-    const { entries } = await collect(source, clients, since);
+    await delay(cluster.clock, FOLLOW_MS);
+    const since = cluster.clock.wall() - LATE_MS;
+    const { entries } = await collect(cluster.source, clients, since);
     const isSameEvent = sameEventAmong([...seen, ...entries]);
     const fresh = entries.filter((entry) => !seen.some((known) => isSameEvent(known, entry)));
     seen = [...seen, ...fresh].filter(({ at }) => at >= since - LATE_MS);

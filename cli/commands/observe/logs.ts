@@ -1,14 +1,13 @@
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { reasonOf } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import type { LogLine } from '../../../node/log-reader.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { factText } from '../../event-text.ts';
 import { logsOf } from '../../node-logs.ts';
 import { print, say } from '../../output.ts';
-import { requireNode, sourceOf, type Where } from '../../status-source.ts';
+import { requireNode, type Where } from '../../status-source.ts';
 
 export type LogsOptions = Where &
   Readonly<{ json?: true; follow?: true; node?: number; process?: string; lines: number }>;
@@ -19,9 +18,9 @@ const ASK_MS = 3_000;
 const FOLLOW_MS = 500;
 
 /** `phxsql logs`: exits with 1 if the logs of a node could not be read. */
-export async function showLogs(flags: LogsOptions): Promise<void> {
-  const source = sourceOf(flags);
-  await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+export async function showLogs(cluster: ClusterClient, flags: LogsOptions): Promise<number> {
+  const { source } = cluster;
+  await using clients = await cluster.members(ASK_MS);
   const nodes = flags.node === undefined ? clients.nodes : [requireNode(clients.nodes, flags.node)];
   const cursors = new Map<NodeId, string>();
   const failed = new Set<NodeId>();
@@ -50,10 +49,10 @@ export async function showLogs(flags: LogsOptions): Promise<void> {
   const first = await readAll();
   await show(first.slice(Math.max(0, first.length - flags.lines)));
   while (flags.follow) {
-    await delay(systemClock, FOLLOW_MS);
+    await delay(cluster.clock, FOLLOW_MS);
     await show(await readAll());
   }
-  process.exit(failed.size === 0 ? 0 : 1);
+  return failed.size === 0 ? 0 : 1;
 }
 
 /** Our own processes log JSON. Anything else, such as mysqld's lines, becomes the message. */

@@ -1,15 +1,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EVENT_KINDS } from '../../../base/journal.ts';
 import { isLevel, LOG_LEVELS, type LogLevel } from '../../../node/log-level.ts';
+import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, integer, nodeNumber, pastTime, withWhere } from '../../program-flags.ts';
-import type { LogLevelOptions } from '../node/log-level.ts';
 import type { DoctorOptions } from './doctor.ts';
-import type { EventsOptions } from './events.ts';
-import type { LogsOptions } from './logs.ts';
-import type { QuorumOptions } from './quorum-read.ts';
 import type { ReportOptions } from './report.ts';
 import type { SessionsOptions } from './sessions.ts';
-import type { WatchOptions } from './watch.ts';
 
 function processOf(text: string): string {
   if (/^(mysqld|binlogsvr|agent|proxy(-\d+)?|monitor|archiver|supervisor)$/.test(text)) return text;
@@ -50,7 +46,7 @@ Examples:
   phxsql events --follow --json | jq --unbuffered -c '{at, kind, what}'
 `,
     )
-    .action(async (flags: EventsOptions) => (await import('./events.ts')).showEvents(flags));
+    .action(onCluster(async () => (await import('./events.ts')).showEvents));
   withWhere(program.command('logs').description("print the logs of the nodes' processes, mysqld included"))
     .option('--node <id>', 'show only this node', nodeNumber)
     .option('--process <name>', 'show only mysqld, binlogsvr, agent, proxy, monitor, archiver or supervisor', processOf)
@@ -70,7 +66,7 @@ Examples:
   phxsql logs --follow
 `,
     )
-    .action(async (flags: LogsOptions) => (await import('./logs.ts')).showLogs(flags));
+    .action(onCluster(async () => (await import('./logs.ts')).showLogs));
   withWhere(program.command('watch').description('show the status continuously, until Ctrl-C'))
     .option('--interval <ms>', 'how often to ask the nodes', atLeastOne, 500)
     .option('--json', 'print one JSON object per line')
@@ -78,7 +74,7 @@ Examples:
       'after',
       '\nOn a terminal it redraws a table. Otherwise it prints a line for each change.\n\nExamples:\n  phxsql watch\n  phxsql watch --json | jq --unbuffered -c .master\n',
     )
-    .action(async (flags: WatchOptions) => (await import('./watch.ts')).watch(flags));
+    .action(onCluster(async () => (await import('./watch.ts')).watch));
   withWhere(program.command('master').description('ask a majority of the voters which node is the master'))
     .option('--json', 'print JSON')
     .addHelpText(
@@ -92,7 +88,7 @@ Examples:
   phxsql master --json | jq -r '"\\(.host):\\(.mysql)"'
 `,
     )
-    .action(async (flags: QuorumOptions) => (await import('./quorum-read.ts')).showMaster(flags));
+    .action(onCluster(async () => (await import('./quorum-read.ts')).showMaster));
   withWhere(
     program
       .command('gtid')
@@ -100,7 +96,7 @@ Examples:
   )
     .option('--json', 'print JSON')
     .addHelpText('after', "\nExamples:\n  phxsql gtid\n  phxsql gtid --json | jq '.nodes[] | {node, transactions}'\n")
-    .action(async (flags: QuorumOptions) => (await import('./quorum-read.ts')).showGtid(flags));
+    .action(onCluster(async () => (await import('./quorum-read.ts')).showGtid));
   withWhere(program.command('sessions').description("list the sessions on all nodes, with each client's real address"))
     .option('--active', 'leave out the sessions that are idle outside a transaction')
     .option('--json', 'print JSON')
@@ -175,7 +171,5 @@ Examples:
   phxsql log level info
 `,
     )
-    .action(async (level: LogLevel, flags: LogLevelOptions) =>
-      (await import('../node/log-level.ts')).setLogLevel(level, flags),
-    );
+    .action(onCluster(async () => (await import('../node/log-level.ts')).setLogLevel));
 }

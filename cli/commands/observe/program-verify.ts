@@ -1,10 +1,10 @@
 /** Declares the `phxsql verify` command. */
 
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
 import { SetOption } from '../../set-option.ts';
 import type { SourceVerifyFlags } from './source-verify.ts';
-import type { VerifyFlags } from './verify.ts';
 
 export function addVerifyCommand(program: Command): void {
   program
@@ -52,11 +52,12 @@ Examples:
   phxsql verify --source
 `,
     )
-    .action(async (flags: VerifyFlags & Partial<SourceVerifyFlags>, command: Command) => {
+    .action(async (flags: Partial<SourceVerifyFlags>, command: Command) => {
       const { source, passwordFile } = flags;
       if ((typeof source === 'string') !== (passwordFile !== undefined))
         command.error('error: a URL after --source and --password-file go together');
-      if (source === undefined) await (await import('./verify.ts')).verify(flags);
-      else await (await import('./source-verify.ts')).verifySource({ ...flags, source });
+      const load = async () =>
+        source === undefined ? (await import('./verify.ts')).verify : (await import('./source-verify.ts')).verifySource;
+      await onCluster(load)(command);
     });
 }

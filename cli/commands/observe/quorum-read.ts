@@ -1,11 +1,11 @@
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { NodeClients } from '../../../node/status/node-clients.ts';
 import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { isVerbose, print, printJson, worded } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 
 /** `phxsql master` and `phxsql gtid`, whose answers a majority of the voters has confirmed. */
@@ -33,8 +33,8 @@ async function agreed(clients: NodeClients): Promise<View> {
 }
 
 /** `phxsql master`: exits with 1 if there is no master, or no majority answers. */
-export async function showMaster(flags: QuorumOptions): Promise<void> {
-  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+export async function showMaster(cluster: ClusterClient, flags: QuorumOptions): Promise<number> {
+  await using clients = await cluster.members(ASK_MS);
   const view = await agreed(clients);
   const node = clients.nodes.find(({ id }) => id === view.master);
   const master = view.open && view.master !== 0 ? view.master : null;
@@ -61,12 +61,12 @@ export async function showMaster(flags: QuorumOptions): Promise<void> {
     const details = isVerbose() ? `  epoch ${view.epoch}  lease ${answer.leaseRemainingMs} ms` : '';
     await print(`node ${master}  ${address}${doubt}${details}`);
   }
-  process.exit(master === null ? 1 : 0);
+  return master === null ? 1 : 0;
 }
 
 /** `phxsql gtid`: shows the committed GTIDs, and which of them each MySQL lacks. */
-export async function showGtid(flags: QuorumOptions): Promise<void> {
-  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+export async function showGtid(cluster: ClusterClient, flags: QuorumOptions): Promise<number> {
+  await using clients = await cluster.members(ASK_MS);
   const view = await agreed(clients);
   const log = GtidSet.parse(view.gtidSet);
   const statuses = await clients.each((client) => client.status(clients.timeoutMs));
@@ -85,7 +85,7 @@ export async function showGtid(flags: QuorumOptions): Promise<void> {
     const head = [`log: ${log.count()} transactions`, ...lines(view.gtidSet), ''];
     await print([...head, ...columns([['node', 'behind', 'lacks'], ...rows])].join('\n'));
   }
-  process.exit(0);
+  return 0;
 }
 
 function gapOf(log: GtidSet, { view }: NodeStatus) {

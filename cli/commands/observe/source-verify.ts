@@ -1,7 +1,6 @@
 /** Runs `phxsql verify --source`, prints its result, and notes it in the cluster for `phxsql promote`. */
 import type { ConnectionOptions } from 'mysql2/promise';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import { addressText, countOf } from '../../../base/text/wording.ts';
@@ -16,6 +15,7 @@ import { parseSourceUrl } from '../../../migrate/source/source-url.ts';
 import { unsealPassword } from '../../../mysqld/host/sealed-password.ts';
 import { encodeSource, type Source } from '../../../mysqld/standby-source.ts';
 import { readSecret } from '../../../node/config/secret-file.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say as sayLines } from '../../output.ts';
 import { StandbyClient, type StandbyState } from '../standby/standby-client.ts';
 import { EXIT_INCOMPLETE, requireLoad, tablesIn, type VerifyFlags } from './verify.ts';
@@ -29,26 +29,26 @@ const LOCKS = [
   'That is a READ lock, for which writers wait. If they never pause, it is a WRITE lock, for which queries wait too.',
 ].join('\n');
 
-export async function verifySource(flags: SourceVerifyFlags): Promise<void> {
+export async function verifySource(cluster: ClusterClient, flags: SourceVerifyFlags): Promise<number> {
   requireLoad(flags.load);
-  const began = { now: systemClock.now(), wall: systemClock.wall() };
-  await using cluster = await StandbyClient.open(flags);
-  const { name, login } = await loginAtSource(followedIn(await cluster.poll()), cluster.security, flags);
+  const began = { now: cluster.clock.now(), wall: cluster.clock.wall() };
+  await using standby = await StandbyClient.open(cluster);
+  const { name, login } = await loginAtSource(followedIn(await standby.poll()), standby.security, flags);
   sayLines(`Comparing the standby's master with its source at ${name}.\n${LOCKS}`);
   const say = (line: string): void => sayLines(oneLine(line));
-  using snapshots = new StandbySnapshots(login, standbyOf(cluster), say);
+  using snapshots = new StandbySnapshots(login, standbyOf(standby), say);
   const only = tablesIn(flags);
   const proof = await proveStandby(snapshots, { only, load: flags.load, say });
   const differs = proof.differences.length > 0;
-  if (differs) await note(cluster, { differedAt: systemClock.wall() });
+  if (differs) await note(standby, { differedAt: cluster.clock.wall() });
   else if (hasPassed(proof) && only.length === 0)
-    await note(cluster, { verifiedAt: began.wall, differedAt: undefined });
+    await note(standby, { verifiedAt: began.wall, differedAt: undefined });
   const { count, heldMsMax } = snapshots.locks;
-  const tookMs = Math.round(systemClock.now() - began.now);
+  const tookMs = Math.round(cluster.clock.now() - began.now);
   const locks = `The source got ${countOf(count, 'table lock')}${count === 0 ? '' : `, for ${heldMsMax} ms at most`}.`;
   if (flags.json) await printJson({ source: name, ...proof, locks: count, heldMsMax, tookMs });
   else await print([...proofLines(proof, THE_SOURCE), locks].join('\n'));
-  process.exit(differs ? 1 : hasPassed(proof) ? 0 : EXIT_INCOMPLETE);
+  return differs ? 1 : hasPassed(proof) ? 0 : EXIT_INCOMPLETE;
 }
 
 /** @throws PhxError unless the cluster is a standby whose applier runs */
@@ -62,14 +62,14 @@ function followedIn({ source, following }: StandbyState): Source {
   });
 }
 
-function standbyOf(cluster: StandbyClient): Standby {
+function standbyOf(standby: StandbyClient): Standby {
   return {
     master: async () => {
-      const state = await cluster.poll();
+      const state = await standby.poll();
       followedIn(state);
-      return () => logIn(cluster.addressOf(state), { security: cluster.security, triesAdminPort: true });
+      return () => logIn(standby.addressOf(state), { security: standby.security, triesAdminPort: true });
     },
-    requireFollowing: async () => void followedIn(await cluster.poll()),
+    requireFollowing: async () => void followedIn(await standby.poll()),
   };
 }
 
@@ -104,11 +104,11 @@ async function loginAtSource(
 }
 
 /** The result is printed even if the cluster cannot note it. */
-async function note(cluster: StandbyClient, times: Pick<Source, 'verifiedAt' | 'differedAt'>): Promise<void> {
+async function note(standby: StandbyClient, times: Pick<Source, 'verifiedAt' | 'differedAt'>): Promise<void> {
   try {
-    const state = await cluster.poll();
+    const state = await standby.poll();
     if (state.source?.promoting !== false) return;
-    if (await cluster.change(state, encodeSource({ ...state.source, ...times }))) return;
+    if (await standby.change(state, encodeSource({ ...state.source, ...times }))) return;
     throw new PhxError('UNAVAILABLE', 'The cluster did not confirm it.');
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;

@@ -1,12 +1,12 @@
 import { schedulingOf } from '../../../base/system/process-work.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
-import { type Collected, STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
+import { type Collected, STATUS_TIMEOUT_MS } from '../../../node/status/status-collector.ts';
 import { isCallerTooBusy } from '../../../node/status/unasked.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { paintFor, print, printJson, say, worded } from '../../output.ts';
-import { sourceOf, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../status-source.ts';
 import { statusText } from '../../status-text.ts';
 
 // `phxsql status`: polls the nodes and prints the state of the cluster.
@@ -26,19 +26,18 @@ const ASKING_MS_MIN = 400;
 const BUSY_MS_MAX = 5000;
 
 /** `phxsql status`: exits with 0 if a master accepts writes, and with 1 otherwise. */
-export async function showStatus(flags: StatusOptions): Promise<void> {
-  const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 }, systemClock);
+export async function showStatus(cluster: ClusterClient, flags: StatusOptions): Promise<number> {
+  cluster.reopen({ patienceMs: (flags.timeout ?? 0) * 1000 });
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
   const busyBefore = ownBusyMs();
-  const first = await collector.poll(timeoutMs);
+  const first = await cluster.poll(timeoutMs);
   const busy = flags.timeout === undefined && isCallerTooBusy(first.replies, (ownBusyMs() - busyBefore) / timeoutMs);
-  const { status: shown, replies } = busy ? await collector.poll(BUSY_MS_MAX) : first;
+  const { status: shown, replies } = busy ? await cluster.poll(BUSY_MS_MAX) : first;
   if (flags.lastFailover) return await showLastFailover(replies, flags.json === true);
   const where = whereFlag(flags);
   if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
   else await print(statusText(shown, paintFor(process.stdout), where));
-  // Connections to nodes that are down would keep the process alive for a while.
-  process.exit(shown.master === null || shown.writesRefused ? 1 : 0);
+  return shown.master === null || shown.writesRefused ? 1 : 0;
 }
 
 /** Returns how long this command has run or waited for a core. */
@@ -52,12 +51,12 @@ function askingMs(): number {
 }
 
 /** `phxsql status --last-failover`: exits with 1 if no node remembers one. */
-async function showLastFailover(replies: Collected['replies'], json: boolean): Promise<void> {
+async function showLastFailover(replies: Collected['replies'], json: boolean): Promise<number> {
   const silent = [...replies].flatMap(([node, reply]) => ('error' in reply ? [node] : [])).sort((a, b) => a - b);
   if (silent.length > 0)
     say(`warning: This may be incomplete or out of date, because ${nodeList(silent)} did not answer.`);
   const last = lastFailover(replies);
   if (json) await printJson(last);
   else await print(worded(lastFailoverText(last)));
-  process.exit(last === null ? 1 : 0);
+  return last === null ? 1 : 0;
 }

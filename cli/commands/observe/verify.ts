@@ -2,7 +2,6 @@
 
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { newProgress, ProgressFile } from '../../../node/check/progress.ts';
@@ -18,14 +17,13 @@ import {
   warningText,
 } from '../../../node/check/run.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
 import { LostHistograms } from '../../lost-histograms.ts';
 import { RemoteMembers } from '../../member/access.ts';
 import { maintained } from '../../member/goals.ts';
 import { reach } from '../../member/reach.ts';
 import { print, printJson, say as sayLines } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
 
 export type VerifyFlags = Readonly<{
   table?: readonly string[];
@@ -52,9 +50,9 @@ export function requireLoad(load: number): void {
 }
 
 /** Exits with 1 on a difference or a table that only some nodes can read, or else with 3 if something could not be compared. */
-export async function verify(flags: VerifyFlags): Promise<void> {
+export async function verify(cluster: ClusterClient, flags: VerifyFlags): Promise<number> {
   requireLoad(flags.load);
-  const source = sourceOf(flags);
+  const { source } = cluster;
   const only = tablesIn(flags);
   const scope = only.join('\0');
   const where = flags.config === undefined ? absoluteDir(flags.dir) : readNodeConfig(flags.config).dataDir;
@@ -67,14 +65,13 @@ export async function verify(flags: VerifyFlags): Promise<void> {
       `resuming the interrupted run: ${before.done.filter(isTableName).length} tables and ${before.rows} rows are already compared${at} (--restart starts over)`,
     );
   }
-  const began = systemClock.now();
-  const collector = new StatusCollector(source, systemClock);
-  await using readers = new Readers(source, collector, systemClock);
-  await using access = new RemoteMembers(source, systemClock);
+  const began = cluster.clock.now();
+  await using readers = new Readers(cluster.source, cluster.collector, cluster.clock);
+  const access = new RemoteMembers(cluster);
   const verification = new Verification({
     only,
     load: flags.load,
-    clock: systemClock,
+    clock: cluster.clock,
     readers,
     file,
     say,
@@ -84,7 +81,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
       const { node } = difference;
       const goal = maintained(node, true, `phxsql maintenance on ${node}`);
       try {
-        await reach(goal, { access, clock: systemClock, deadline: systemClock.now() + ISOLATE_MS_MAX, say });
+        await reach(goal, { access, clock: cluster.clock, deadline: cluster.clock.now() + ISOLATE_MS_MAX, say });
       } catch (error) {
         // The other tables are compared all the same.
         if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
@@ -96,15 +93,15 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   });
   const result = await verification.run();
   file.remove();
-  const tookMs = Math.round(systemClock.now() - began);
-  const lost = new LostHistograms(source, collector);
+  const tookMs = Math.round(cluster.clock.now() - began);
+  const lost = new LostHistograms(cluster.source, cluster.collector);
   await lost.learnFrom('all', (table) => isSelected(table, only));
   const histograms = await lost.tell();
   const heldMsMax = Math.round(result.heldMsMax);
   const [leftOut, skipped] = [Object.fromEntries(result.leftOut), Object.fromEntries(result.skipped)];
   if (flags.json) await printJson({ ...result, leftOut, skipped, heldMsMax, tookMs, histograms });
   else await print(resultText(result, tookMs));
-  process.exit(result.differences.length + result.unreadable.length > 0 ? 1 : isComplete(result) ? 0 : EXIT_INCOMPLETE);
+  return result.differences.length + result.unreadable.length > 0 ? 1 : isComplete(result) ? 0 : EXIT_INCOMPLETE;
 }
 
 export function resultText(result: VerifyResult, tookMs: number): string {

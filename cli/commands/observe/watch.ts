@@ -1,20 +1,18 @@
 import { delay } from '../../../base/async.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { LiveView } from '../../live-view.ts';
-import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { type Where, whereFlag } from '../../status-source.ts';
 
 export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 
 /** `phxsql watch`: shows the status until Ctrl-C. */
-export async function watch(flags: WatchOptions): Promise<void> {
-  const collector = new StatusCollector(sourceOf(flags), systemClock);
+export async function watch(cluster: ClusterClient, flags: WatchOptions): Promise<number> {
   const view = new LiveView(process.stdout, whereFlag(flags));
   process.stdout.on('error', () => process.exit(0)); // The reader has closed the pipe.
   for (;;) {
-    const status = await collector.collect();
+    const status = await cluster.status();
     if (flags.json) process.stdout.write(`${JSON.stringify(status)}\n`);
     else view.show(status);
-    await delay(systemClock, flags.interval);
+    await delay(cluster.clock, flags.interval);
   }
 }

@@ -12,8 +12,9 @@ import { quotedName } from '../../../mysql/sql/quoted-name.ts';
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { GRANT_MODE_SQL, grantModeIn } from '../../../mysqld/accounts/partial-revokes.ts';
 import { AGENT_SQL_MODE, sqlText } from '../../../mysqld/sql-text.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, report } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { readGivenPassword } from './account.ts';
 import { LogReaders } from './log-readers.ts';
@@ -71,13 +72,12 @@ function databasesIn(words: readonly string[]): readonly string[] {
 }
 
 /** `phxsql account cdc add` */
-export async function addCdc(name: string, flags: CdcAddOptions): Promise<void> {
+export async function addCdc(cluster: ClusterClient, name: string, flags: CdcAddOptions): Promise<number> {
   checkName(name);
   const databases = flags.databases === undefined ? null : databasesIn(flags.databases);
   const password = readGivenPassword(flags.passwordFile);
-  const source = sourceOf(flags);
   const action = `add the account ${name}`;
-  using master = await openMasterSession(source, action);
+  using master = await openMasterSession(cluster, action);
   const { query, view } = master;
   if (flags.holdLog && (view.logVersion ?? 0) < LOG_VERSION_OF.setHolds) {
     throw new PhxError('MEMBER_REFUSED', `${action}: not every node is known to run this release`, {
@@ -105,7 +105,7 @@ export async function addCdc(name: string, flags: CdcAddOptions): Promise<void> 
     await query(`DROP USER ${account}`).catch(() => {}); // If this fails too, `remove` drops the account.
     throw error;
   }
-  await using readers = new LogReaders(source);
+  const readers = new LogReaders(cluster);
   if (flags.holdLog) await readers.hold(holdOfCdcAccount(name));
   const { nodes } = await readers.whenExecuted(await executedOn(query));
   const dump = nodes.filter(({ kind }) => kind !== 'witness').map((node) => addressText(node.dump));
@@ -118,6 +118,7 @@ export async function addCdc(name: string, flags: CdcAddOptions): Promise<void> 
   ];
   const added = { name, databases, holdsLog: flags.holdLog === true, dump };
   await report(flags.json, added, lines.map(oneLine).join('\n'));
+  return 0;
 }
 
 const holdsText = (name: string): string =>
@@ -127,10 +128,9 @@ const executedOn = async (query: Query): Promise<string> =>
   String((await query('SELECT @@GLOBAL.gtid_executed AS gtids'))[0]?.['gtids']);
 
 /** `phxsql account cdc list` */
-export async function listCdc(flags: CdcOptions): Promise<void> {
-  const source = sourceOf(flags);
-  using master = await openMasterSession(source, 'list the CDC accounts');
-  await using readers = new LogReaders(source);
+export async function listCdc(cluster: ClusterClient, flags: CdcOptions): Promise<number> {
+  using master = await openMasterSession(cluster, 'list the CDC accounts');
+  const readers = new LogReaders(cluster);
   const { consumers, holds } = await readers.status();
   const { enabled } = grantModeIn(await master.query(GRANT_MODE_SQL));
   const grants = await master.query("SELECT User, Host, Db FROM mysql.db WHERE Select_priv = 'Y' ORDER BY Db");
@@ -157,14 +157,14 @@ export async function listCdc(flags: CdcOptions): Promise<void> {
       : columns([['account', 'databases', 'holds the log', 'connections'], ...rows]);
   if (flags.json) await printJson({ accounts });
   else await print(lines.map(oneLine).join('\n'));
+  return 0;
 }
 
 /** `phxsql account cdc remove`. It also releases the hold of an account that somebody has dropped with SQL. */
-export async function removeCdc(name: string, flags: CdcOptions): Promise<void> {
-  const source = sourceOf(flags);
-  using master = await openMasterSession(source, `remove the account ${name}`);
+export async function removeCdc(cluster: ClusterClient, name: string, flags: CdcOptions): Promise<number> {
+  using master = await openMasterSession(cluster, `remove the account ${name}`);
   const { query } = master;
-  await using readers = new LogReaders(source);
+  const readers = new LogReaders(cluster);
   const accounts = (await cdcAccounts(query)).filter((account) => account.name === name);
   const isHeld = (await readers.status()).holds.some((hold) => hold.name === holdOfCdcAccount(name));
   if (accounts.length === 0 && !isHeld) throw noSuchAccount(name);
@@ -183,25 +183,26 @@ export async function removeCdc(name: string, flags: CdcOptions): Promise<void> 
     ...(unreachable.length === 0 ? [] : [`Its connections to ${nodeList(unreachable)}, if any, could not be closed.`]),
   ];
   await report(flags.json, { name, dropped, disconnected, unreachable }, lines.map(oneLine).join('\n'));
+  return 0;
 }
 
 /** `phxsql account cdc hold`. A hold that exists stays where it is, unless it was cut off. */
-export async function holdCdc(name: string, flags: CdcOptions): Promise<void> {
-  const source = sourceOf(flags);
-  using master = await openMasterSession(source, `hold the log for ${name}`);
+export async function holdCdc(cluster: ClusterClient, name: string, flags: CdcOptions): Promise<number> {
+  using master = await openMasterSession(cluster, `hold the log for ${name}`);
   if (!(await cdcAccounts(master.query)).some((account) => account.name === name)) throw noSuchAccount(name);
-  await using readers = new LogReaders(source);
+  const readers = new LogReaders(cluster);
   const { holds, nodes } = await readers.status();
   const hold = holds.find((each) => each.name === holdOfCdcAccount(name));
   const reachable = nodes.filter((node) => node.reachable);
   if (hold === undefined || reachable.every(({ id }) => hold.cutOffOn.includes(id)))
     await readers.hold(holdOfCdcAccount(name));
   await report(flags.json, { name, holdsLog: true }, holdsText(name));
+  return 0;
 }
 
 /** `phxsql account cdc release` */
-export async function releaseCdc(name: string, flags: CdcOptions): Promise<void> {
-  await using readers = new LogReaders(sourceOf(flags));
+export async function releaseCdc(cluster: ClusterClient, name: string, flags: CdcOptions): Promise<number> {
+  const readers = new LogReaders(cluster);
   const { holds, master } = await readers.status();
   if (master !== null && !holds.some((hold) => hold.name === holdOfCdcAccount(name))) {
     throw new PhxError('CONFIG_INVALID', `The log is not held for ${oneLine(name)}.`, {
@@ -210,6 +211,7 @@ export async function releaseCdc(name: string, flags: CdcOptions): Promise<void>
   }
   await readers.release(holdOfCdcAccount(name));
   await report(flags.json, { name, holdsLog: false }, `The log is no longer held for ${name}.`);
+  return 0;
 }
 
 const noSuchAccount = (name: string): PhxError =>

@@ -14,9 +14,10 @@ import {
   SET_PARTIAL_REVOKES,
 } from '../../../mysqld/accounts/partial-revokes.ts';
 import { accountName, grantStatements, VERIFY_ACCOUNT } from '../../../mysqld/accounts/service-accounts.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { grantText, patternGrants } from '../../doctor/wildcard-grants.ts';
 import { report } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 import { openMasterSession } from './master-session.ts';
 
 export type WildcardsOptions = Where & Readonly<{ yes?: true; json?: true }>;
@@ -49,12 +50,13 @@ const isOurs = ({ schema, privileges }: Revoke): boolean =>
 const liftStatement = ({ account, schema, privileges }: Revoke): string =>
   `GRANT ${privileges.join(', ')} ON ${quotedName(schema)}.* TO ${account}`;
 
-export async function enableWildcards(flags: WildcardsOptions): Promise<void> {
-  using master = await openMasterSession(sourceOf(flags), ACTION);
+export async function enableWildcards(cluster: ClusterClient, flags: WildcardsOptions): Promise<number> {
+  using master = await openMasterSession(cluster, ACTION);
   const { query, view } = master;
   const { enabled, marked } = grantModeIn(await query(GRANT_MODE_SQL));
   if (marked && !enabled) {
-    return await report(flags.json, { enabled: true, grants: [], writers: [] }, 'Wildcard grants already work.');
+    await report(flags.json, { enabled: true, grants: [], writers: [] }, 'Wildcard grants already work.');
+    return 0;
   }
   if ((view.logVersion ?? 0) < LOG_VERSION_MIN) {
     throw new PhxError('MEMBER_REFUSED', `${ACTION}: not every node is known to run this release`, {
@@ -76,6 +78,7 @@ export async function enableWildcards(flags: WildcardsOptions): Promise<void> {
       : 'Nothing was changed. The switch cannot be undone; add --yes to make it.',
   ];
   await report(flags.json, { enabled: flags.yes === true, grants, writers }, lines.map(oneLine).join('\n'));
+  return 0;
 }
 
 /** Removing a revoke that the administrator made would open a schema to the account. */

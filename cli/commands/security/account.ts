@@ -7,14 +7,13 @@ import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { decodeText, parsePassword } from '../../../base/text/secret-text.ts';
 import { restoreRoot } from '../../../mysqld/accounts/accounts.ts';
 import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../../../node/config/replica-password.ts';
 import { newPassword, readPasswords, readSecret } from '../../../node/config/secret-file.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
@@ -36,15 +35,13 @@ const LOOK_MS = 3_000;
  * `phxsql account admin set` changes root's password through a read-write port, so the change is in the log. The new
  * password is first written to a second file. After a crash, one of the two files has the valid one.
  */
-export async function setAdmin(flags: AdminSetOptions): Promise<void> {
-  const source = sourceOf(flags);
+export async function setAdmin(cluster: ClusterClient, flags: AdminSetOptions): Promise<number> {
+  const { source } = cluster;
   const file = behindLink(rootPasswordFileOf(flags));
   const passwords = readPasswords(file);
   const next = flags.passwordFile === undefined ? newPassword() : readGivenPassword(flags.passwordFile);
   const { tls } = source.security;
-  const collector = new StatusCollector(source, systemClock);
-  const { nodes } = await collector.ask(LOOK_MS);
-  await collector.close();
+  const { nodes } = await cluster.ask(LOOK_MS);
   const faults: string[] = [];
   for (const { host, rw, old } of nodes.flatMap((node) => passwords.map((each) => ({ ...node, old: each })))) {
     let connection: Connection;
@@ -75,7 +72,7 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
     writeAtomically(file, `${next}\n`, 'durable');
     rmSync(`${file}.next`, { force: true });
     await report(flags.json, { file }, `root's new password is in ${file}`);
-    process.exit(0);
+    return 0;
   }
   throw new PhxError('UNAVAILABLE', `set the password of root: ${faults.join('; ')}`, {
     hint: `The current password must be in ${file}. To reset root to the password in that file, run phxsql account admin restore.`,
@@ -83,13 +80,14 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
 }
 
 /** `phxsql account admin restore` brings root back after it was locked, dropped or overwritten by a dump. */
-export async function restoreAdmin(flags: AdminRestoreOptions): Promise<void> {
-  const source = sourceOf(flags);
+export async function restoreAdmin(cluster: ClusterClient, flags: AdminRestoreOptions): Promise<number> {
+  const { source } = cluster;
   const file = rootPasswordFileOf(flags);
   const password = parsePassword(readSecret(file), file);
-  using master = await openMasterSession(source, 'restore root');
+  using master = await openMasterSession(cluster, 'restore root');
   await restoreRoot(master.query, password, source.security);
   await report(flags.json, { file }, `root@'%' can log in with the password in ${file}`);
+  return 0;
 }
 
 /** Nodes may share a password file through links, as under Compose. The file need not exist yet. */
@@ -124,11 +122,9 @@ export async function setReplica(flags: ReplicaSetOptions): Promise<void> {
 }
 
 /** `phxsql account replica show` */
-export async function showReplica(flags: ReplicaShowOptions): Promise<void> {
-  const source = sourceOf(flags);
-  const collector = new StatusCollector(source, systemClock);
-  const { nodes } = await collector.ask(LOOK_MS);
-  await collector.close();
+export async function showReplica(cluster: ClusterClient, flags: ReplicaShowOptions): Promise<number> {
+  const { source } = cluster;
+  const { nodes } = await cluster.ask(LOOK_MS);
   const account = {
     user: INTERNAL_ACCOUNTS.replica,
     password:
@@ -138,5 +134,5 @@ export async function showReplica(flags: ReplicaShowOptions): Promise<void> {
   };
   if (flags.json) await printJson(account);
   else await print(`user      ${account.user}\npassword  ${account.password}\ndump      ${account.dump.join(', ')}`);
-  process.exit(0);
+  return 0;
 }

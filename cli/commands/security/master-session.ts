@@ -5,10 +5,9 @@ import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
-import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { requireKnown } from '../../status-source.ts';
 
 const STATUS_MS = 5_000;
@@ -21,20 +20,14 @@ export type MasterSession = Disposable & Readonly<{ query: Query; view: View }>;
  * error messages say was being done.
  * @throws PhxError NO_MASTER, UNAVAILABLE
  */
-export async function openMasterSession(source: StatusSource, action: string): Promise<MasterSession> {
-  const collector = new StatusCollector(source, systemClock);
-  const { nodes, replies } = await collector.ask(STATUS_MS).finally(() => collector.close());
-  const view = [...replies.values()]
-    .flatMap((reply) => ('status' in reply ? [reply.status.view] : []))
-    .sort((a, b) => b.epoch - a.epoch) // A former master that hangs may not know of its successor.
-    .find(({ open, master, node, agent }) => open && master === node && agent?.servingWrites === true);
-  if (view === undefined) {
+export async function openMasterSession(cluster: ClusterClient, action: string): Promise<MasterSession> {
+  const { source } = cluster;
+  const { node, view } = await cluster.master(STATUS_MS, ({ replies }) => {
     requireKnown(replies);
-    throw new PhxError('NO_MASTER', `${action}: the cluster has no master`, { hint: 'phxsql status says why' });
-  }
-  if (!source.nodeDirs.has(nodeId(view.node))) {
-    const host = nodes.find(({ id }) => id === view.node)?.host;
-    throw new PhxError('UNAVAILABLE', `${action}: the master is node ${view.node}, on ${host}`, {
+    return new PhxError('NO_MASTER', `${action}: the cluster has no master`, { hint: 'phxsql status says why' });
+  });
+  if (!source.nodeDirs.has(nodeId(node.id))) {
+    throw new PhxError('UNAVAILABLE', `${action}: the master is node ${node.id}, on ${node.rpc.host}`, {
       hint: 'run this command there, as the user that the node runs as',
     });
   }

@@ -1,9 +1,8 @@
 /** Declares the `phxsql account` commands. */
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR } from '../../program-flags.ts';
-import type { AdminRestoreOptions, AdminSetOptions, ReplicaSetOptions, ReplicaShowOptions } from './account.ts';
-import type { CdcAddOptions, CdcOptions } from './account-cdc.ts';
-import type { WildcardsOptions } from './account-wildcards.ts';
+import type { ReplicaSetOptions } from './account.ts';
 
 export function addAccountCommands(program: Command): void {
   const account = program
@@ -30,7 +29,7 @@ Examples:
   phxsql account admin set --password-file - < new-password
 `,
     )
-    .action(async (flags: AdminSetOptions) => (await import('./account.ts')).setAdmin(flags));
+    .action(onCluster(async () => (await import('./account.ts')).setAdmin));
   where(admin.command('restore').description('bring root back after it was locked, dropped or overwritten by a dump'))
     .option('--json', 'print the path of the password file as JSON')
     .addHelpText(
@@ -42,7 +41,7 @@ Examples:
   phxsql account admin restore
 `,
     )
-    .action(async (flags: AdminRestoreOptions) => (await import('./account.ts')).restoreAdmin(flags));
+    .action(onCluster(async () => (await import('./account.ts')).restoreAdmin));
   const wildcards = account.command('wildcards').description('manage the meaning of _ and % in a GRANT');
   where(
     wildcards.command('enable').description('make escaped and wildcard grants work, by turning partial_revokes off'),
@@ -60,7 +59,7 @@ Examples:
   phxsql account wildcards enable --yes
 `,
     )
-    .action(async (flags: WildcardsOptions) => (await import('./account-wildcards.ts')).enableWildcards(flags));
+    .action(onCluster(async () => (await import('./account-wildcards.ts')).enableWildcards));
   const replica = account
     .command('replica')
     .description('manage the account with which binlog clients read the log at a dump port');
@@ -96,7 +95,7 @@ Examples:
   phxsql account replica show --json | jq -r .dump[0]
 `,
     )
-    .action(async (flags: ReplicaShowOptions) => (await import('./account.ts')).showReplica(flags));
+    .action(onCluster(async () => (await import('./account.ts')).showReplica));
   addCdcCommands(account.command('cdc').description('manage the accounts of CDC tools, such as Debezium'), where);
 }
 
@@ -118,7 +117,7 @@ Examples:
     .requiredOption('--password-file <file>', 'a file (mode 0600) with its password, or - for stdin')
     .option('--databases <names...>', 'the databases whose tables it may read (default: all)')
     .option('--hold-log', 'keep the log that it has not read, up to [log] cap_gib')
-    .action(async (name: string, flags: CdcAddOptions) => (await import('./account-cdc.ts')).addCdc(name, flags));
+    .action(onCluster(async () => (await import('./account-cdc.ts')).addCdc));
   command(
     'list',
     'list the accounts that can read the log',
@@ -126,7 +125,7 @@ Examples:
 
 Examples:
   phxsql account cdc list`,
-  ).action(async (flags: CdcOptions) => (await import('./account-cdc.ts')).listCdc(flags));
+  ).action(onCluster(async () => (await import('./account-cdc.ts')).listCdc));
   command(
     'remove <name>',
     'drop the account, release its hold and end its dumps',
@@ -134,7 +133,7 @@ Examples:
 
 Examples:
   phxsql account cdc remove debezium`,
-  ).action(async (name: string, flags: CdcOptions) => (await import('./account-cdc.ts')).removeCdc(name, flags));
+  ).action(onCluster(async () => (await import('./account-cdc.ts')).removeCdc));
   command(
     'hold <name>',
     'keep the log that the account has not read, up to [log] cap_gib',
@@ -143,7 +142,7 @@ each consumer its own account: a hold cannot tell two of them apart.
 
 Examples:
   phxsql account cdc hold debezium`,
-  ).action(async (name: string, flags: CdcOptions) => (await import('./account-cdc.ts')).holdCdc(name, flags));
+  ).action(onCluster(async () => (await import('./account-cdc.ts')).holdCdc));
   command(
     'release <name>',
     'stop keeping the log for the account',
@@ -151,5 +150,5 @@ Examples:
 
 Examples:
   phxsql account cdc release debezium`,
-  ).action(async (name: string, flags: CdcOptions) => (await import('./account-cdc.ts')).releaseCdc(name, flags));
+  ).action(onCluster(async () => (await import('./account-cdc.ts')).releaseCdc));
 }

@@ -1,8 +1,7 @@
 /** Declares `phxsql promote` and `phxsql follow`, the commands for a standby cluster. */
 import { type Command, Option } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, withWhere } from '../../program-flags.ts';
-import type { FollowFlags } from './follow.ts';
-import type { PromoteOptions } from './promote.ts';
 
 export function addStandbyCommands(program: Command): void {
   withWhere(program.command('promote'))
@@ -39,7 +38,7 @@ Examples:
   phxsql promote --force
 `,
     )
-    .action(async (flags: PromoteOptions) => (await import('./promote.ts')).promote(flags));
+    .action(onCluster(async () => (await import('./promote.ts')).promote));
   withWhere(program.command('follow'))
     .description("give a standby cluster its source's new address or password")
     .argument('<url>', 'the source, as for init --follow')
@@ -54,5 +53,5 @@ Example:
   phxsql follow mysql://mover@old --password-file mover.password
 `,
     )
-    .action(async (url: string, flags: FollowFlags) => (await import('./follow.ts')).follow(url, flags));
+    .action(onCluster(async () => (await import('./follow.ts')).follow));
 }

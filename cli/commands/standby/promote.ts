@@ -2,12 +2,13 @@
 
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
+import type { Clock } from '../../../base/ports.ts';
 import { countOf, timeText } from '../../../base/text/wording.ts';
 import { type Position, SourceWatch } from '../../../migrate/source/source-watch.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
@@ -22,9 +23,9 @@ const POLL_MS = 10;
 /** This allows for a failover in the middle of the promotion. */
 const OPEN_MS_MAX = 120_000;
 
-export async function promote(flags: PromoteOptions): Promise<void> {
-  await using cluster = await StandbyClient.open(flags);
-  const { source } = await cluster.poll();
+export async function promote(cluster: ClusterClient, flags: PromoteOptions): Promise<number> {
+  await using standby = await StandbyClient.open(cluster);
+  const { source } = await standby.poll();
   if (source === null) throw notAStandby();
   if ((flags.stopSourceWrites || flags.whenReadOnly) && source.kind === 'phxsql') {
     const flag = flags.whenReadOnly ? '--when-read-only' : '--stop-source-writes';
@@ -35,7 +36,7 @@ export async function promote(flags: PromoteOptions): Promise<void> {
   say(verifiedText(source));
   // An earlier run may have begun the promotion, which cannot be taken back.
   const needsSource = flags.force === undefined && !source.promoting;
-  using watch = await SourceWatch.open(source, cluster.security).catch((error: unknown) => {
+  using watch = await SourceWatch.open(source, standby.security).catch((error: unknown) => {
     if (!(error instanceof PhxError)) throw error;
     if (needsSource) {
       throw new PhxError(error.code, `Nothing was promoted. ${error.message}`, {
@@ -46,18 +47,23 @@ export async function promote(flags: PromoteOptions): Promise<void> {
     return null;
   });
   if (source.promoting) warnIfGiven(['--stop-source-writes', '--when-read-only'], 'on a promotion that has begun');
-  else await catchUp(cluster, watch, flags);
-  const last = await cluster.poll();
-  const end = await openForWrites(cluster);
+  else await catchUp(standby, cluster.clock, watch, flags);
+  const last = await standby.poll();
+  const end = await openForWrites(standby, cluster.clock);
   const position = (await watch?.position().catch(() => null)) ?? null;
   const outcome = outcomeOf(last.source ?? source, end, last.following, position);
   if (flags.json) await printJson({ ...outcome, ...verifiedJson(source) });
   else await print(outcomeText(outcome));
-  process.exit(outcome.missing !== '' && flags.force === undefined ? 3 : 0);
+  return outcome.missing !== '' && flags.force === undefined ? 3 : 0;
 }
 
-async function catchUp(cluster: StandbyClient, watch: SourceWatch | null, flags: PromoteOptions): Promise<void> {
-  const waits = new CatchUp({ poll: () => cluster.poll(), clock: systemClock, timeoutMs: flags.timeout * 1000, say });
+async function catchUp(
+  standby: StandbyClient,
+  clock: Clock,
+  watch: SourceWatch | null,
+  flags: PromoteOptions,
+): Promise<void> {
+  const waits = new CatchUp({ poll: () => standby.poll(), clock, timeoutMs: flags.timeout * 1000, say });
   if (watch === null || flags.force) return await waits.asFarAsPossible((await watch?.position())?.executed ?? null);
   try {
     if (flags.stopSourceWrites) {
@@ -76,20 +82,20 @@ async function catchUp(cluster: StandbyClient, watch: SourceWatch | null, flags:
 }
 
 /** Once the log has the request, every master finishes the promotion by itself. */
-async function openForWrites(cluster: StandbyClient): Promise<StandbyState> {
-  const deadline = systemClock.now() + OPEN_MS_MAX;
-  for (let why = ''; ; await delay(systemClock, POLL_MS)) {
+async function openForWrites(standby: StandbyClient, clock: Clock): Promise<StandbyState> {
+  const deadline = clock.now() + OPEN_MS_MAX;
+  for (let why = ''; ; await delay(clock, POLL_MS)) {
     try {
-      const state = await cluster.poll();
+      const state = await standby.poll();
       const { source, following } = state;
       if (source === null && following === null) return state;
       why = following?.error || 'the master has not opened yet';
-      if (source?.promoting === false) await cluster.change(state, encodeSource({ ...source, promoting: true }));
+      if (source?.promoting === false) await standby.change(state, encodeSource({ ...source, promoting: true }));
     } catch (error) {
       if (!(error instanceof PhxError) || error.code !== 'NO_MASTER') throw error;
       why = 'the cluster has no master';
     }
-    if (systemClock.now() < deadline) continue;
+    if (clock.now() < deadline) continue;
     throw new PhxError('TIMEOUT', `The promotion has not finished: ${why}.`, {
       hint: 'It may still finish by itself, so keep writes away from the source. Run the command again.',
     });

@@ -2,11 +2,10 @@
 
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeSource, skippedOf } from '../../../mysqld/standby-source.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { say } from '../../output.ts';
-import type { Where } from '../../status-source.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
 
 const POLL_MS = 100;
@@ -14,11 +13,11 @@ const POLL_MS = 100;
 const SKIP_MS_MAX = 120_000;
 
 /** Once the log has the request, every master carries it out by itself. Running this again only waits for that. */
-export async function skipOnStandby(gtids: GtidSet, where: Where, isConfirmed: boolean): Promise<void> {
-  await using cluster = await StandbyClient.open(where);
-  const deadline = systemClock.now() + SKIP_MS_MAX;
-  for (; systemClock.now() < deadline; await delay(systemClock, POLL_MS)) {
-    const state = await cluster.poll();
+export async function skipOnStandby(cluster: ClusterClient, gtids: GtidSet, isConfirmed: boolean): Promise<void> {
+  await using standby = await StandbyClient.open(cluster);
+  const deadline = cluster.clock.now() + SKIP_MS_MAX;
+  for (; cluster.clock.now() < deadline; await delay(cluster.clock, POLL_MS)) {
+    const state = await standby.poll();
     const { source, following, logged } = state;
     if (source === null) throw notAStandby();
     const skipped = skippedOf(source);
@@ -35,7 +34,7 @@ export async function skipOnStandby(gtids: GtidSet, where: Where, isConfirmed: b
         'If it can do without them, run the command again with --discard-its-changes.',
       );
     }
-    if (await cluster.change(state, encodeSource({ ...source, skipped: skipped.union(gtids).toString() }))) continue;
+    if (await standby.change(state, encodeSource({ ...source, skipped: skipped.union(gtids).toString() }))) continue;
     throw new PhxError('UNAVAILABLE', 'The cluster did not confirm the request.', { hint: 'Run the command again.' });
   }
   throw new PhxError('TIMEOUT', `The standby has not skipped ${gtids} yet.`, {

@@ -2,19 +2,16 @@
 
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import type { NodeAddress, Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Following, View } from '../../../proto/binlogsvr-types.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import { type ClusterClient, FAILOVER_MS_MAX, isMaster, mayElect } from '../../cluster-client.ts';
 
 const ASK_MS = 2_000;
 const CHANGE_MS = 10_000;
 const RETRY_MS = 100;
-/** A standby's failover includes a restart of mysqld. */
-const NO_MASTER_MS_MAX = 60_000;
 
 export type StandbyState = Readonly<{
   view: View;
@@ -27,35 +24,33 @@ export type StandbyState = Readonly<{
 
 export class StandbyClient implements AsyncDisposable {
   readonly security: Security;
+  readonly #cluster: ClusterClient;
   readonly #clients: NodeClients;
   #master = 0;
 
-  private constructor(security: Security, clients: NodeClients) {
-    this.security = security;
+  private constructor(cluster: ClusterClient, clients: NodeClients) {
+    this.security = cluster.source.security;
+    this.#cluster = cluster;
     this.#clients = clients;
   }
 
-  static async open(where: Where): Promise<StandbyClient> {
-    const cluster = sourceOf(where);
-    return new StandbyClient(cluster.security, await NodeClients.open(cluster, systemClock, ASK_MS));
+  static async open(cluster: ClusterClient): Promise<StandbyClient> {
+    return new StandbyClient(cluster, await cluster.members(ASK_MS));
   }
 
   /** Waits for a master while a majority is there to elect one. @throws PhxError NO_MASTER */
   async poll(): Promise<StandbyState> {
-    const deadline = systemClock.now() + NO_MASTER_MS_MAX;
-    for (;;) {
-      const views = await this.#views();
-      const view = views.find(isServing);
-      this.#master = view?.node ?? 0;
-      if (view !== undefined) {
-        const following = view.agent?.following ?? null;
-        return { view, source: sourceIn(view), following, logged: GtidSet.parse(view.gtidSet) };
-      }
-      if (!views.some(({ quorum }) => quorum) || systemClock.now() >= deadline) {
-        throw new PhxError('NO_MASTER', 'The cluster has no master.', { hint: '`phxsql status` shows why.' });
-      }
-      await delay(systemClock, RETRY_MS);
+    const isDecided = (views: readonly View[]): boolean => views.some(isMaster) || !mayElect(views);
+    const view = (await this.#cluster.until(() => this.#views(), isDecided, FAILOVER_MS_MAX, RETRY_MS)).find(isMaster);
+    if (view === undefined) {
+      throw new PhxError('NO_MASTER', 'The cluster has no master.', { hint: '`phxsql status` shows why.' });
     }
+    return {
+      view,
+      source: sourceIn(view),
+      following: view.agent?.following ?? null,
+      logged: GtidSet.parse(view.gtidSet),
+    };
   }
 
   /** Returns the address of the master that `state` comes from. */
@@ -71,7 +66,7 @@ export class StandbyClient implements AsyncDisposable {
     } catch (error) {
       if (!(error instanceof PhxError) || !error.retryable) throw error;
     }
-    await delay(systemClock, RETRY_MS);
+    await delay(this.#cluster.clock, RETRY_MS);
     return false;
   }
 
@@ -81,18 +76,17 @@ export class StandbyClient implements AsyncDisposable {
       .get(this.#master)
       ?.status(this.#clients.timeoutMs)
       .catch(() => undefined);
-    if (known !== undefined && isServing(known.view)) return [known.view];
+    if (known !== undefined && isMaster(known.view)) return [known.view];
     const answers = await this.#clients.each((client) => client.status(this.#clients.timeoutMs));
-    return answers.flatMap((answer) => ('value' in answer ? [answer.value.view] : []));
+    const views = answers.flatMap((answer) => ('value' in answer ? [answer.value.view] : []));
+    this.#master = views.find(isMaster)?.node ?? 0;
+    return views;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#clients[Symbol.asyncDispose]();
   }
 }
-
-const isServing = ({ node, master, open, leaseRemainingMs, agent, agentAlive }: View): boolean =>
-  open && master === node && leaseRemainingMs > 0 && agentAlive && agent?.servingWrites === true;
 
 export const notAStandby = (): PhxError =>
   new PhxError('MEMBER_REFUSED', 'Nothing was changed: the cluster is not a standby, and accepts writes.');

@@ -11,6 +11,7 @@ import { systemRandom } from '../../../base/system/system-random.ts';
 import type { LeaseTimes, NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, type BinlogsvrOptions, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import type { Applied } from '../../../binlogsvr/state/state-types.ts';
+import { ClusterClient } from '../../../cli/cluster-client.ts';
 import { RemoteMembers } from '../../../cli/member/access.ts';
 import { added, elected, joined, removed, replaced } from '../../../cli/member/goals.ts';
 import { reach } from '../../../cli/member/reach.ts';
@@ -169,7 +170,8 @@ test('phxsql member adds a joining node with its address, removes one, and repla
   // As a configuration that knows one member and the newcomer.
   const known = nodes.filter(({ id }) => id === 2 || id === 4);
   const source = { cluster: 'members', nodes: known, security: SECURITY, nodeDirs: new Map(), self: nodeId(4) };
-  await using access = new RemoteMembers(source, systemClock);
+  await using cluster = new ClusterClient(() => source, systemClock);
+  const access = new RemoteMembers(cluster);
   const options = { access, clock: systemClock, deadline: systemClock.now() + 15_000, say: () => {} };
   await reach(joined(4, ''), options);
   const { members } = await reach(added(4, 'voter', 'never', ''), options);

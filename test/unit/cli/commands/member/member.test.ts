@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { monoMs, type NodeId, nodeId } from '../../../../../base/brands.ts';
+import { type NodeId, nodeId } from '../../../../../base/brands.ts';
 import { PhxError } from '../../../../../base/errors.ts';
-import type { Clock } from '../../../../../base/ports.ts';
 import { plan } from '../../../../../cli/commands/member/force-quorum.ts';
 import { planCluster, withNewNode, withoutNode } from '../../../../../cli/local/cluster-dir.ts';
 import { added, copied, elected, joined, removed, replaced, serving } from '../../../../../cli/member/goals.ts';
@@ -16,6 +15,7 @@ import type {
   MemberStatus,
   View,
 } from '../../../../../proto/binlogsvr-types.ts';
+import { FastClock } from '../../../../support/fakes/fast-clock.ts';
 import { view } from '../../../proxy/fakes.ts';
 
 const { nodes } = planCluster(5, 0);
@@ -150,22 +150,6 @@ describe('the condition that a member command waits for', () => {
     expect(() => elected(9, 'never', '').missing(three())).toThrow(/members: 1, 2, 3/);
   });
 });
-
-/** Time passes as fast as it is waited for. */
-class FastClock implements Clock {
-  #now = 0;
-  now = () => monoMs(this.#now);
-  wall = () => this.#now;
-  soon = (work: () => void) => queueMicrotask(work);
-  after = (ms: number, work: () => void) => {
-    const at = this.#now + ms;
-    const timer = setImmediate(() => {
-      this.#now = Math.max(this.#now, at);
-      work();
-    });
-    return () => clearImmediate(timer);
-  };
-}
 
 class FakeMembers implements MemberAccess {
   state: Seen;

@@ -1,0 +1,23 @@
+// Runs a command with the client of its cluster, and ends the process with the command's exit status.
+
+import type { Command } from 'commander';
+import type { ClusterClient } from './cluster-client.ts';
+import type { Where } from './status-source.ts';
+
+type Run = (cluster: ClusterClient, ...args: never[]) => Promise<number>;
+
+/** Makes an action. The function that `load` returns gets the client, the command's arguments, its flags and `more`. */
+export const onCluster =
+  (load: () => Promise<Run>, ...more: readonly unknown[]) =>
+  async (...given: readonly unknown[]): Promise<void> => {
+    const command = given.at(-1) as Command;
+    // `phxsql node` takes the --config of its subcommands.
+    const flags = command.optsWithGlobals<Where>();
+    const [run, { clusterAt }] = await Promise.all([load(), import('./cluster-client.ts')]);
+    const status = await run(clusterAt(flags), ...([...command.processedArgs, flags, ...more] as never[]));
+    for (const stream of [process.stdout, process.stderr]) {
+      if (stream.writableLength > 0) await new Promise((written) => stream.write('', written));
+    }
+    // Connections to nodes that are down would keep the process alive for a while.
+    process.exit(status);
+  };
