@@ -5,7 +5,6 @@ import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, integer, nodeNumber, pastTime, withWhere } from '../../program-flags.ts';
 import type { DoctorOptions } from './doctor.ts';
 import type { ReportOptions } from './report.ts';
-import type { SessionsOptions } from './sessions.ts';
 
 function processOf(text: string): string {
   if (/^(mysqld|binlogsvr|agent|proxy(-\d+)?|monitor|archiver|supervisor)$/.test(text)) return text;
@@ -120,7 +119,7 @@ Examples:
   phxsql sessions --json | jq '.sessions[] | select(.transactionMs > 5000)'
 `,
     )
-    .action(async (flags: SessionsOptions) => (await import('./sessions.ts')).showSessions(flags));
+    .action(onCluster(async () => (await import('./sessions.ts')).showSessions));
   withWhere(program.command('doctor').description('find problems and risks, and say what to do about them'))
     .option('--all', 'also list the checks that passed')
     .option('--json', 'print every finding as JSON')

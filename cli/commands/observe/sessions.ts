@@ -1,18 +1,17 @@
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';
 import { listClusterSessions } from '../../sessions/cluster-sessions.ts';
 import { sessionsText } from '../../sessions/sessions-text.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 
 export type SessionsOptions = Where & Readonly<{ json?: true; active?: true }>;
 
 const ASK_MS = 3_000;
 
 /** `phxsql sessions` prints what it could learn, and exits with 1 if that is not everything. */
-export async function showSessions(flags: SessionsOptions): Promise<void> {
-  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+export async function showSessions(cluster: ClusterClient, flags: SessionsOptions): Promise<number> {
+  await using clients = await cluster.members(ASK_MS);
   const { sessions: all, missing } = await listClusterSessions(clients);
   const sessions = all.filter(
     ({ command, transactionMs }) => !flags.active || command !== 'Sleep' || transactionMs !== null,
@@ -25,5 +24,5 @@ export async function showSessions(flags: SessionsOptions): Promise<void> {
       part === 'proxy' ? `Addresses of the clients of node ${node}` : `Sessions on the MySQL of node ${node}`;
     say(oneLine(`${what} are missing: ${reason}`));
   }
-  process.exit(missing.length === 0 ? 0 : 1);
+  return missing.length === 0 ? 0 : 1;
 }

@@ -5,10 +5,8 @@ import { connect } from 'node:net';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { CDC_ROLE } from '../../../base/accounts.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
-import { existingCluster, statusSourceOf } from '../../../cli/local/cluster-dir.ts';
+import { clusterAt } from '../../../cli/cluster-client.ts';
 import { type ClusterSession, listClusterSessions, type SessionList } from '../../../cli/sessions/cluster-sessions.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
 import { type HostPort, kill, type TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -129,11 +127,7 @@ export function describeSessionList(clusterOf: () => TestCluster): void {
       const { id, rw, pids } = (await cluster.replicas())[0]!;
       const [known, unknown] = [await open(master.rw), await open(rw)];
       // The command could take so long to start that the supervisor replaces the frozen workers.
-      await using nodes = await NodeClients.open(
-        statusSourceOf(cluster.dir, existingCluster(cluster.dir)),
-        systemClock,
-        3000,
-      );
+      await using nodes = await clusterAt({ dir: cluster.dir, timeout: 0 }).members(3000);
       for (const pid of pids.proxy) kill(pid, 'SIGSTOP');
       const { sessions, ...rest } = await listClusterSessions(nodes).finally(() => {
         for (const pid of pids.proxy) kill(pid, 'SIGCONT');
