@@ -69,7 +69,7 @@ export class ClusterClient implements AsyncDisposable {
   }
 
   /** Reads the list of nodes again, and forgets what earlier polls have shown. */
-  reopen(changes: Pick<StatusSource, 'self' | 'patienceMs'> = {}): void {
+  reopen(changes: Partial<StatusSource> = {}): void {
     void this.close();
     this.#source = { ...this.#read(), ...changes };
   }

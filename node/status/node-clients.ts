@@ -1,9 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports.ts';
-import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
-import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
-import { StatusCollector, type StatusSource } from './status-collector.ts';
+import type { NodeAddress } from '../../base/topology.ts';
+import type { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 
 /** The first call on a connection takes four round trips, and a node may be 400 ms away. */
 const FIRST_CALL_MS = 2_500;
@@ -22,16 +20,6 @@ export class NodeClients implements AsyncDisposable {
     this.timeoutMs = Math.max(timeoutMs, FIRST_CALL_MS);
     this.nodes = nodes;
     this.#clients = new Map(nodes.map((node) => [node.id, connect(node)]));
-  }
-
-  /** Opens clients for the members in the log, or for the configured nodes if none answers. */
-  static async open(source: StatusSource, clock: Clock, timeoutMs: number): Promise<NodeClients> {
-    const collector = new StatusCollector(source, clock);
-    const { nodes } = await collector.ask(timeoutMs);
-    await collector.close();
-    return new NodeClients(nodes, Math.max(timeoutMs, 2 * collector.neededMs), (node) =>
-      createBinlogsvrClient(rpcAddress(node), source.security),
-    );
   }
 
   get(node: number): Client | undefined {

@@ -1,5 +1,4 @@
 import { disksUnder } from '../../../base/system/disk-space.ts';
-import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { isLoopback } from '../../../base/topology.ts';
@@ -7,10 +6,10 @@ import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { hostMemoryBytes } from '../../../node/config/server-schema.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
-import { NodeClients } from '../../../node/status/node-clients.ts';
 import { failedReply, type Reply } from '../../../node/status/reply.ts';
 import { membersIn, mergeStatus } from '../../../node/status/status.ts';
 import { problemText } from '../../../node/status/verdict.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
 import { judgeAccountHosts } from '../../doctor/account-hosts.ts';
 import { judgeAddresses } from '../../doctor/addresses.ts';
 import { withBlockerClients } from '../../doctor/blocker-clients.ts';
@@ -29,26 +28,27 @@ import { judgeSessionSettings } from '../../doctor/session-settings.ts';
 import { judgeSubstitutions } from '../../doctor/substituted-engines.ts';
 import { logsOf } from '../../node-logs.ts';
 import { type Paint, paintFor, print, printJson, worded } from '../../output.ts';
-import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
+import { type Where, whereFlag } from '../../status-source.ts';
 
 export type DoctorOptions = Where & Readonly<{ json?: true; all?: true }>;
 
 const ASK_MS = 3_000;
 
 /** `phxsql doctor`: exits with 1 if it finds an error, and with 0 otherwise. */
-export async function doctor(flags: DoctorOptions): Promise<void> {
-  const given = sourceOf(flags);
+export async function doctor(cluster: ClusterClient, flags: DoctorOptions): Promise<number> {
+  const given = cluster.source;
   const hung = await judgeHungDisks(given.nodeDirs);
   const nodeDirs = new Map([...given.nodeDirs].filter(([id]) => !hung.some(({ node }) => node === id)));
-  const source = { ...given, nodeDirs };
-  await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+  cluster.reopen({ nodeDirs });
+  const { source } = cluster;
+  await using clients = await cluster.members(ASK_MS);
   const answers = await Promise.all(
     clients.nodes.map(async (node): Promise<Answer> => {
-      const askedAt = systemClock.wall();
+      const askedAt = cluster.clock.wall();
       const reply: Reply = await (
         clients.get(node.id)?.status(clients.timeoutMs) ?? Promise.reject(new Error('not known'))
       ).then((status) => ({ status }), failedReply);
-      return { node: node.id, reply, askedAt, answeredAt: systemClock.wall() };
+      return { node: node.id, reply, askedAt, answeredAt: cluster.clock.wall() };
     }),
   );
   const replies = new Map(clients.nodes.map(({ id }, i) => [id, answers[i]?.reply as Reply]));
@@ -60,7 +60,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   const findings: Finding[] = [...judgeStatus(await withBlockerClients(status, clients), replies, where), ...hung];
   for (const { id } of clients.nodes.filter((node) => !serves(node.id))) {
     findings.push(
-      ...(await judgeLogs(id, (request) => logsOf(source, clients, id, request), systemClock.wall(), where)),
+      ...(await judgeLogs(id, (request) => logsOf(source, clients, id, request), cluster.clock.wall(), where)),
     );
   }
   findings.push(...judgeCluster(answers, members), ...judgePrograms());
@@ -71,7 +71,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
     clients,
     up.map(({ id }) => id),
   );
-  findings.push(...judgeLastDay(journals, systemClock.wall(), where));
+  findings.push(...judgeLastDay(journals, cluster.clock.wall(), where));
   const kindOf = (id: number) => members.find(({ node }) => node === id)?.kind ?? 'voter';
   findings.push(
     ...(
@@ -85,7 +85,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   const judgeTables = async (query: Query): Promise<readonly Finding[]> =>
     findings.some(({ check }) => check === 'substitutes')
       ? []
-      : [await judgeSubstitutions(journals, query, systemClock.wall()), await judgeSessionSettings(query)];
+      : [await judgeSubstitutions(journals, query, cluster.clock.wall()), await judgeSessionSettings(query)];
   for (const [id, dir] of source.nodeDirs) {
     const isNamed = findings.some(({ check, node }) => check === 'disk' && node === id);
     for (const disk of isNamed ? [] : await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
@@ -98,7 +98,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   findings.push(...(await judgeAccountHosts(source, clients.nodes, replies, flags)));
   if (flags.json) await printJson(findings);
   else await print(findingsText(findings, flags.all === true, paintFor(process.stdout)));
-  process.exit(findings.some(({ level }) => level === 'error') ? 1 : 0);
+  return findings.some(({ level }) => level === 'error') ? 1 : 0;
 }
 
 /** Returns the memory that the node on this host could use, or null if several nodes share the machine. */

@@ -3,7 +3,6 @@ import { EVENT_KINDS } from '../../../base/journal.ts';
 import { isLevel, LOG_LEVELS, type LogLevel } from '../../../node/log-level.ts';
 import { onCluster } from '../../on-cluster.ts';
 import { atLeastOne, integer, nodeNumber, pastTime, withWhere } from '../../program-flags.ts';
-import type { DoctorOptions } from './doctor.ts';
 import type { ReportOptions } from './report.ts';
 
 function processOf(text: string): string {
@@ -135,7 +134,7 @@ Examples:
   phxsql doctor --json | jq '.[] | select(.level != "ok")'
 `,
     )
-    .action(async (flags: DoctorOptions) => (await import('./doctor.ts')).doctor(flags));
+    .action(onCluster(async () => (await import('./doctor.ts')).doctor));
   withWhere(program.command('report').description('write an archive for a bug report, without secrets or row values'))
     .option('--out <file>', 'the file to create, or - for stdout (default: phxsql-report-TIME.tar.gz)')
     .addHelpText(
