@@ -55,6 +55,14 @@ export function otherPasswords(security: Pick<Security, 'otherSecrets'>, account
   return (security.otherSecrets ?? []).map((secret) => internalPassword(secret, account));
 }
 
+/** The agent's account, with the passwords to try if the first is refused. */
+export function agentLogin(
+  security: Pick<Security, 'clusterSecret' | 'otherSecrets'>,
+): Readonly<{ user: string; password: string; others: readonly string[] }> {
+  const password = internalPassword(security.clusterSecret, 'agent');
+  return { user: INTERNAL_ACCOUNTS.agent, password, others: otherPasswords(security, 'agent') };
+}
+
 /** The bearer token that peers and components present with every RPC. */
 export function rpcToken(clusterSecret: string): string {
   return createHmac('sha256', clusterSecret).update('rpc').digest('hex');

@@ -3,7 +3,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { readdir, readFile, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { agentLogin, INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { MYSQLD_START_BYTES } from '../../base/disk-budget.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
@@ -116,16 +116,7 @@ export class LocalMysqld implements MysqldServer {
     this.#paths = paths;
     const certificates = security.tls?.mysql ? [security.tls.mysqlCa, security.tls.mysql] : [];
     this.#certificates = certificates.map((file) => cachedUntilChanged(file, digestOf));
-    this.admin = new SqlMysqldAdmin(
-      {
-        socket: paths.socket,
-        user: INTERNAL_ACCOUNTS.agent,
-        password: internalPassword(security.clusterSecret, 'agent'),
-        others: otherPasswords(security, 'agent'),
-      },
-      clock,
-      log,
-    );
+    this.admin = new SqlMysqldAdmin({ socket: paths.socket, ...agentLogin(security) }, clock, log);
     const { serverSettings: settings = NO_SERVER_SETTINGS, mysqlInstall } = options;
     const { version } = mysqlInstall;
     this.startup = new LocalStartup({

@@ -1,9 +1,9 @@
 /** The check of `phxsql doctor` for accounts whose host part does not mean behind a proxy what it seems to. */
 
 import { lookup } from 'node:dns/promises';
-import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { agentLogin, INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
-import { isLoopback } from '../../base/topology.ts';
+import { isLoopback, type Security } from '../../base/topology.ts';
 import { type AccountName, hostMatches } from '../../mysql/account-match.ts';
 import { type ProxyConfig, readNodeConfig } from '../../node/config/config.ts';
 import type { Reply } from '../../node/status/reply.ts';
@@ -34,7 +34,7 @@ export async function judgeAccountHosts(
     try {
       const { proxy } = readNodeConfig(where.config ?? configFileOf(absoluteDir(where.dir), id));
       const addresses = await Promise.all(nodes.map(({ host }) => sourceAddress(host)));
-      return accountHostFindings(await readAccounts(socketPath, source.security.clusterSecret), addresses, proxy);
+      return accountHostFindings(await readAccounts(socketPath, source.security), addresses, proxy);
     } catch {
       // Other checks report a MySQL, a configuration or a host that cannot be reached.
     }
@@ -48,9 +48,8 @@ async function sourceAddress(host: string): Promise<string> {
   return family === 4 && isLoopback(address) ? '127.0.0.1' : address;
 }
 
-async function readAccounts(socketPath: string, clusterSecret: string): Promise<readonly AccountName[]> {
-  const account = { user: INTERNAL_ACCOUNTS.agent, password: internalPassword(clusterSecret, 'agent') };
-  const connection = await connectToMysql({ socketPath, ...account, connectTimeout: SQL_MS });
+async function readAccounts(socketPath: string, security: Security): Promise<readonly AccountName[]> {
+  const connection = await connectToMysql({ socketPath, ...agentLogin(security), connectTimeout: SQL_MS });
   const [rows] = await connection.query({ sql: ACCOUNTS_SQL, timeout: SQL_MS }).finally(() => connection.destroy());
   return rows as AccountName[];
 }

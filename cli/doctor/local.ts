@@ -1,10 +1,11 @@
 import { access, constants } from 'node:fs/promises';
 import type { Connection } from 'mysql2/promise';
-import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { agentLogin } from '../../base/accounts.ts';
 import { isLow, reserveBytes } from '../../base/disk-budget.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { diskSpace } from '../../base/system/disk-space.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import type { Security } from '../../base/topology.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { findRevocations, type Revocation } from '../../mysqld/datadir/adoption.ts';
 import { DataFolder } from '../../mysqld/host/data-folder.ts';
@@ -95,14 +96,13 @@ export function judgeBufferPool(node: number, poolBytes: number, memoryBytes: nu
 export async function judgeMysql(
   node: number,
   socketPath: string,
-  clusterSecret: string,
+  security: Security,
   memoryBytes: number | null,
   judgeMore: (query: Query) => Promise<readonly Finding[]> = async () => [],
 ): Promise<readonly Finding[]> {
   let connection: Connection;
   try {
-    const account = { user: INTERNAL_ACCOUNTS.agent, password: internalPassword(clusterSecret, 'agent') };
-    connection = await connectToMysql({ socketPath, ...account, connectTimeout: SQL_MS });
+    connection = await connectToMysql({ socketPath, ...agentLogin(security), connectTimeout: SQL_MS });
   } catch (error) {
     return [
       warning(

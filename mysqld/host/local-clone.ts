@@ -1,7 +1,7 @@
 // Implements the file operations, SQL and calls to other nodes that a re-clone needs.
 
 import { join } from 'node:path';
-import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { agentLogin, INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -65,12 +65,7 @@ export class LocalCloneHost implements CloneHost {
     this.mysqlVersion = options.mysqlVersion;
     this.#paths = nodePaths(options.dataDir);
     this.#folder = new DataFolder(this.#paths.datadir);
-    const login = {
-      socket: this.#paths.socket,
-      user: INTERNAL_ACCOUNTS.agent,
-      password: internalPassword(options.security.clusterSecret, 'agent'),
-      others: otherPasswords(options.security, 'agent'),
-    };
+    const login = { socket: this.#paths.socket, ...agentLogin(options.security) };
     this.#work = new AdminConnection(login, options.clock);
     this.#watch = new AdminConnection(login, options.clock);
   }

@@ -1,6 +1,6 @@
 // Serves the calls of `phxsql disk` on a node.
 
-import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { agentLogin } from '../../base/accounts.ts';
 import type { Logger } from '../../base/ports.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import type { DiskTools } from '../../binlogsvr/api/rpc-server.ts';
@@ -21,12 +21,7 @@ const OPEN_BINLOG_BYTES_MAX = 64 * 1024;
 
 export function startDiskTools(config: NodeConfig, services: NodeServices, log: Logger): DiskTools {
   const { dataDir, security } = config;
-  const login = {
-    socket: nodePaths(dataDir).socket,
-    user: INTERNAL_ACCOUNTS.agent,
-    password: internalPassword(security.clusterSecret, 'agent'),
-    others: otherPasswords(security, 'agent'),
-  };
+  const login = { socket: nodePaths(dataDir).socket, ...agentLogin(security) };
   const inSession = <T>(statementMs: number, work: (query: Query) => Promise<T>): Promise<T> => {
     const session = new AdminConnection(login, clock);
     return work(async (sql) => (await session.run([sql], statementMs)).flat()).finally(() => session.destroy());

@@ -1,7 +1,7 @@
 /** Runs `phxsql upgrade check`: tries an upgrade of MySQL on a copy of the cluster's definitions and accounts. */
 
 import { existsSync } from 'node:fs';
-import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../../base/accounts.ts';
+import { agentLogin } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { atLeast, type MysqlInstall, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
@@ -100,14 +100,9 @@ async function requireUpgrade(old: MysqlInstall, next: MysqlInstall, node: numbe
 }
 
 async function tryUpgrade(config: NodeConfig, old: MysqlInstall, next: MysqlInstall): Promise<Outcome> {
-  const { security } = config;
-  const logins = [internalPassword(security.clusterSecret, 'agent'), ...otherPasswords(security, 'agent')].map(
-    (password) => {
-      return { socketPath: nodePaths(config.dataDir).socket, user: INTERNAL_ACCOUNTS.agent, password };
-    },
-  );
+  const login = { socketPath: nodePaths(config.dataDir).socket, ...agentLogin(config.security) };
   say(`Reading the definitions and accounts of node ${config.node}.`);
-  using live = await ByteSession.open(`node ${config.node}`, ...logins);
+  using live = await ByteSession.open(`node ${config.node}`, login);
   const like = await likenessOf(config, live);
   const definitions = await readDefinitions(live, await userSchemas(live));
   const accounts = await readAccounts(live);

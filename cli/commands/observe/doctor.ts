@@ -93,7 +93,7 @@ export async function doctor(cluster: ClusterClient, flags: DoctorOptions): Prom
     const reply = replies.get(id);
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';
     if (socket !== '' && serves(id))
-      findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret, memoryOf(flags), judgeTables)));
+      findings.push(...(await judgeMysql(id, socket, source.security, memoryOf(flags), judgeTables)));
   }
   findings.push(...(await judgeAccountHosts(source, clients.nodes, replies, flags)));
   if (flags.json) await printJson(findings);

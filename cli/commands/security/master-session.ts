@@ -1,7 +1,7 @@
 /** A session on the master's MySQL as the agent's account, for account changes that root cannot make. */
 
 import type { RowDataPacket } from 'mysql2/promise';
-import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
+import { agentLogin } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
@@ -37,8 +37,7 @@ export async function openMasterSession(cluster: ClusterClient, action: string):
   };
   const connection = await connectToMysql({
     socketPath: view.agent?.mysqlSocket ?? '',
-    user: INTERNAL_ACCOUNTS.agent,
-    password: internalPassword(source.security.clusterSecret, 'agent'),
+    ...agentLogin(source.security),
   }).catch(failed);
   return {
     view,
