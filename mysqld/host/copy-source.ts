@@ -8,11 +8,10 @@ import { exists, makePrivateDirectory, syncDirectory, writeDurably } from '../..
 import { addressText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { type Fault, serverFaults } from '../datadir/adoption.ts';
-import { sqlText } from '../sql-text.ts';
 import { type Source, sourceIn } from '../standby-source.ts';
 import { type AdoptOptions, changeAccounts, factsOf, removeOwnBinlog, startArgs } from './adopt-datadir.ts';
 import { type Adopted, adoptedFileOf, type StandbyFile } from './adopted-file.ts';
-import { cloneAddress } from './clone-address.ts';
+import { cloneInstance } from './clone-instance.ts';
 import { initialiseArgs, initialiseDatadir } from './datadir.ts';
 import { PROGRESS_SQL, progressOf } from './local-clone.ts';
 import { nodePaths } from './node-paths.ts';
@@ -92,17 +91,10 @@ async function clone(options: CopyOptions, recipient: string, copy: string): Pro
     ...initialiseArgs(settings),
   ];
   await using server = await OfflineServer.start({ install, datadir: recipient, clock, args });
-  await using address = await cloneAddress(donor);
-  const { host, port } = address;
   const done = new AbortController();
   const watching = showProgress(server, options, done.signal);
   try {
-    await server.query(`SET GLOBAL clone_valid_donor_list = ${sqlText(`${host}:${port}`)}`);
-    if (donor.sslCa !== '') await server.query(`SET GLOBAL clone_ssl_ca = ${sqlText(donor.sslCa)}`);
-    await server.query(
-      `CLONE INSTANCE FROM ${sqlText(donor.user)}@${sqlText(host)}:${port} IDENTIFIED BY ${sqlText(donor.password)}
-         DATA DIRECTORY = ${sqlText(copy)} REQUIRE ${donor.sslMode === 'DISABLED' ? 'NO SSL' : 'SSL'}`,
-    );
+    await cloneInstance({ ...donor, usesTls: donor.sslMode !== 'DISABLED' }, (sql) => server.query(sql), copy);
   } catch (error) {
     // The cause is left out, because it holds the statement and so the password.
     throw new PhxError('MYSQL_UNSUITABLE', `Cannot copy ${addressText(donor)}: ${reasonOf(error)}`);

@@ -1,7 +1,7 @@
 // Implements the file operations, SQL and calls to other nodes that a re-clone needs.
 
 import { join } from 'node:path';
-import { agentLogin, INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { agentLogin } from '../../base/accounts.ts';
 import { withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -16,10 +16,8 @@ import type { PolledNode } from '../clone/clone-donor.ts';
 import type { CloneHost, CloneSource } from '../clone/clone-host.ts';
 import type { CloneProgress, DataFacts, RecloneJournal } from '../clone/reclone-plan.ts';
 import { type Row, sqlErrno } from '../mysqld-admin.ts';
-import { sqlText } from '../sql-text.ts';
 import { AdminConnection } from './admin-connection.ts';
-import { donorAddress } from './admin-port.ts';
-import { cloneAddress } from './clone-address.ts';
+import { cloneInstance, loginAtDonor } from './clone-instance.ts';
 import { DataFolder } from './data-folder.ts';
 import { type NodePaths, nodePaths } from './node-paths.ts';
 import { parseJournal } from './reclone-journal.ts';
@@ -123,26 +121,10 @@ export class LocalCloneHost implements CloneHost {
   }
 
   async clone({ maxMiBPerS, ...donor }: CloneSource): Promise<void> {
-    const { security } = this.#options;
-    const password = internalPassword(security.clusterSecret, 'clone');
-    const login = { user: INTERNAL_ACCOUNTS.clone, password };
-    await using address = await cloneAddress(await donorAddress(donor, security.tls, login));
-    const { host, port } = address;
-    const from = `${sqlText(INTERNAL_ACCOUNTS.clone)}@${sqlText(host)}:${Math.floor(port)}`;
+    const login = await loginAtDonor(donor, this.#options.security);
     try {
-      await this.#work.run(
-        [
-          `SET GLOBAL clone_valid_donor_list = ${sqlText(`${host}:${Math.floor(port)}`)}`,
-          `SET GLOBAL clone_max_data_bandwidth = ${Math.floor(maxMiBPerS)}`,
-        ],
-        SETTING_MS_MAX,
-      );
-      const { tls } = security;
-      // Given a CA, MySQL refuses a donor whose certificate that CA did not issue. It does not check the host name.
-      if (tls !== null && tls.mysql !== null)
-        await this.#work.run([`SET GLOBAL clone_ssl_ca = ${sqlText(tls.mysqlCa)}`], SETTING_MS_MAX);
-      const require = tls === null ? 'REQUIRE NO SSL' : 'REQUIRE SSL';
-      await this.#work.run([`CLONE INSTANCE FROM ${from} IDENTIFIED BY ${sqlText(password)} ${require}`], CLONE_MS_MAX);
+      await this.#work.run([`SET GLOBAL clone_max_data_bandwidth = ${Math.floor(maxMiBPerS)}`], SETTING_MS_MAX);
+      await cloneInstance(login, (sql, isTheCopy) => this.#work.run([sql], isTheCopy ? CLONE_MS_MAX : SETTING_MS_MAX));
     } catch (error) {
       if (sqlErrno(error) === ER_RESTART_SERVER_FAILED) return;
       // The cause is left out, because it holds the statement and so the password.
