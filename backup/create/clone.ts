@@ -2,7 +2,7 @@
 
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { agentLogin, INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
@@ -12,8 +12,7 @@ import { sizeText } from '../../base/text/wording.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import type { Donor } from '../../mysqld/clone/clone-donor.ts';
 import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
-import { donorAddress } from '../../mysqld/host/admin-port.ts';
-import { cloneAddress } from '../../mysqld/host/clone-address.ts';
+import { cloneInstance, loginAtDonor } from '../../mysqld/host/clone-instance.ts';
 import { progressOf } from '../../mysqld/host/local-clone.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
@@ -65,12 +64,7 @@ export async function cloneData(
   options: CloneOptions,
 ): Promise<Pick<Manifest, 'settings' | 'needsKeyring'> & ReplaySettings> {
   const { source, datadir, maxMiBPerS = 0, signal, say } = options;
-  const login = {
-    socket: nodePaths(source.dataDir).socket,
-    user: INTERNAL_ACCOUNTS.agent,
-    password: internalPassword(source.security.clusterSecret, 'agent'),
-    others: otherPasswords(source.security, 'agent'),
-  };
+  const login = { socket: nodePaths(source.dataDir).socket, ...agentLogin(source.security) };
   const work = new AdminConnection(login, systemClock);
   const watch = new AdminConnection(login, systemClock);
   const ask: Ask = async (sql) => (await watch.run([sql], STATEMENT_MS_MAX))[0] ?? [];
@@ -119,23 +113,12 @@ type Ask = (sql: string) => Promise<readonly Row[]>;
 
 async function runClone(work: AdminConnection, { source, datadir }: CloneOptions): Promise<void> {
   const { donor } = source;
-  const into = `DATA DIRECTORY = ${sqlText(datadir)}`;
   if (donor.node === source.self.id) {
-    await work.run([`CLONE LOCAL ${into}`], CLONE_MS_MAX);
+    await work.run([`CLONE LOCAL DATA DIRECTORY = ${sqlText(datadir)}`], CLONE_MS_MAX);
     return;
   }
-  const { tls, clusterSecret } = source.security;
-  const login = { user: INTERNAL_ACCOUNTS.clone, password: internalPassword(clusterSecret, 'clone') };
-  await using address = await cloneAddress(await donorAddress(donor, tls, login));
-  const settings = [
-    `SET GLOBAL clone_valid_donor_list = ${sqlText(`${address.host}:${address.port}`)}`,
-    ...(tls === null || tls.mysql === null ? [] : [`SET GLOBAL clone_ssl_ca = ${sqlText(tls.mysqlCa)}`]),
-  ];
-  await work.run(settings, STATEMENT_MS_MAX);
-  const from = `${sqlText(INTERNAL_ACCOUNTS.clone)}@${sqlText(address.host)}:${address.port}`;
-  const password = sqlText(login.password);
-  const require = tls === null ? 'REQUIRE NO SSL' : 'REQUIRE SSL';
-  await work.run([`CLONE INSTANCE FROM ${from} IDENTIFIED BY ${password} ${into} ${require}`], CLONE_MS_MAX);
+  const login = await loginAtDonor(donor, source.security);
+  await cloneInstance(login, (sql, isTheCopy) => work.run([sql], isTheCopy ? CLONE_MS_MAX : STATEMENT_MS_MAX), datadir);
 }
 
 /** Reports the progress until `clone` ends. Throws if it has to be ended. */

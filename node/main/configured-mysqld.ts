@@ -1,7 +1,7 @@
 /** Connects the node's mysqld with the keeper of its settings, in the agent's process. */
 
 import { LocalMysqld, type LocalMysqldOptions } from '../../agent/host/local-mysqld.ts';
-import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { agentLogin } from '../../base/accounts.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import { CALM_BEAT_MS } from '../../base/timing.ts';
@@ -51,12 +51,7 @@ export class ConfiguredMysqld extends LocalMysqld {
     });
     this.settings = settings;
     this.#options = options;
-    const login = {
-      socket: this.socket,
-      user: INTERNAL_ACCOUNTS.agent,
-      password: internalPassword(security.clusterSecret, 'agent'),
-      others: otherPasswords(security, 'agent'),
-    };
+    const login = { socket: this.socket, ...agentLogin(security) };
     this.#connection = new AdminConnection(login, clock);
     host.onExit((exit) => settings.exited(exit));
   }
