@@ -145,6 +145,11 @@ export class Readers implements AsyncDisposable {
     await Promise.all([...this.#sessions.keys()].map((node) => this.#disconnect(node)));
   }
 
+  /** Closes the sessions without waiting for their servers, of which one may hang. No snapshot may be open. */
+  hangUp(): void {
+    for (const { reader } of this.#sessions.values()) reader.close();
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
     await Promise.all([...this.#clients.values()].map((client) => client[Symbol.asyncDispose]()));

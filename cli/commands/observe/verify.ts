@@ -92,6 +92,7 @@ export async function verify(cluster: ClusterClient, flags: VerifyFlags): Promis
     },
   });
   const result = await verification.run();
+  readers.hangUp();
   file.remove();
   const tookMs = Math.round(cluster.clock.now() - began);
   const lost = new LostHistograms(cluster.source, cluster.collector);
