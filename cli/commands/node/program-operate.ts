@@ -179,7 +179,8 @@ Example:
 An older MySQL cannot replicate from a newer one. So while nodes run different MySQL series, such as 8.4 and 9.7, the
 newer ones cannot become master as long as an older voter is alive. Upgrade every node with phxsql node restart, then
 finalize. The command refuses until all members are connected and run the same series. It waits up to --timeout for
-nodes that are still checking their tables after the upgrade, and up to a minute for a failover.
+nodes that are still checking their tables after the upgrade, and up to a minute for a failover or
+a change of members.
 
 Example:
   phxsql upgrade finalize

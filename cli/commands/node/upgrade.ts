@@ -11,10 +11,12 @@ const AGAIN_MS = 500;
 
 /** `phxsql upgrade finalize`: exits 1 if it was refused. @throws PhxError NO_MASTER, TIMEOUT */
 export async function finalizeUpgrade(cluster: ClusterClient, flags: FinalizeOptions): Promise<number> {
-  const { accepted, isRefused, mayBeStored, reason } = await cluster.propose(async () => {
+  const deadline = cluster.clock.now() + FAILOVER_MS_MAX;
+  const { accepted, mayBeStored, reason } = await cluster.propose(async (asked) => {
+    const without = (polled: Polled): PhxError => (asked.length > 0 ? unknown('there is no master') : noMaster(polled));
     // The node that was upgraded last opens all its objects once, and has usually only just begun.
     const { node, replies } = await cluster.until(
-      () => cluster.master(FINALIZE_MS_MAX, noMaster, FAILOVER_MS_MAX),
+      () => cluster.master(FINALIZE_MS_MAX, without, deadline - cluster.clock.now()),
       (polled) => flags.force || !isStillChecking(polled.replies),
       cluster.source.patienceMs ?? 0,
       AGAIN_MS,
@@ -23,15 +25,17 @@ export async function finalizeUpgrade(cluster: ClusterClient, flags: FinalizeOpt
     if (objection !== null) return refused(`${objection}; --force finalizes it all the same`);
     return { node, call: (client) => client.finalizeUpgrade(FINALIZE_MS_MAX) };
   }, FAILOVER_MS_MAX);
-  if (!accepted && !isRefused && mayBeStored) {
-    throw new PhxError('TIMEOUT', `It is not known whether the upgrade is finalized: ${reason}`, {
-      hint: 'It is safe to run the command again.',
-    });
-  }
+  // The next master refuses a second call, also if the first one was stored.
+  if (!accepted && mayBeStored) throw unknown(reason);
   if (flags.json) await printJson({ finalized: accepted, reason });
   else await print(worded(`The upgrade is ${accepted ? '' : 'not '}finalized: ${reason}`));
   return accepted ? 0 : 1;
 }
+
+const unknown = (reason: string): PhxError =>
+  new PhxError('TIMEOUT', `It is not known whether the upgrade is finalized: ${reason}`, {
+    hint: 'It is safe to run the command again.',
+  });
 
 function noMaster({ replies }: Polled): PhxError {
   requireKnown(replies);

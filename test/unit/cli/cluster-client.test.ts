@@ -88,6 +88,17 @@ describe('upgrade finalize', () => {
   });
 
   it.each([
+    ['refuses', FAILED_OVER],
+    ['is not elected', NO_MAJORITY],
+  ])('leaves the outcome of an unanswered call open if the next master %s', async (_, replies) => {
+    const cluster = fakeCluster(
+      (ms) => (ms === 0 ? HEALTHY : replies),
+      (node) => ({ finalizeUpgrade: node === 1 ? unanswered : () => outcome('MEMBER_REFUSED', 'node 1 is away') }),
+    );
+    await expect(finalizeUpgrade(cluster, WHERE)).rejects.toThrow(/^It is not known whether/);
+  });
+
+  it.each([
     ['at once without a majority', NO_MAJORITY, 0],
     ['when no master is elected in time', ELECTING, FAILOVER_MS_MAX],
   ])('gives up %s', async (_, replies, ms) => {
