@@ -107,7 +107,10 @@ async function runSessions(connect: Connect, schema: string, sessions: readonly 
 type Fails = (scenario: Scenario) => Promise<boolean>;
 
 /** Removes ever smaller runs of `items` for as long as the rest still fails. */
-async function fewest<T>(items: readonly T[], fails: (kept: readonly T[]) => Promise<boolean>): Promise<readonly T[]> {
+export async function fewest<T>(
+  items: readonly T[],
+  fails: (kept: readonly T[]) => Promise<boolean>,
+): Promise<readonly T[]> {
   let kept = items;
   for (let size = Math.ceil(items.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let end = kept.length; end > 0; end -= size) {

@@ -1,0 +1,132 @@
+// Starts a cluster and a single server to compare it with, and lets the cluster's replicas lag and its master change.
+
+import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
+import type { NodeState } from '../../../../node/status/status.ts';
+import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
+import { TestCluster } from '../../cluster.ts';
+import { startTestMysqld, type TestMysqld } from '../../mysqld.ts';
+import { eventually } from '../../wait.ts';
+
+/** A read waits for its replica even on a busy machine. After a timeout, the master would run all reads for a while. */
+const CONFIG = '[split]\nslave_wait_ms = 2000';
+const DRAIN_SECONDS = 20;
+const OFTEN = { everyMs: 5 };
+
+const firstValue = async (connection: Connection, sql: string): Promise<string> =>
+  String(Object.values((await connection.query<RowDataPacket[]>(sql))[0][0] ?? {})[0]);
+
+export class ComparedServers implements AsyncDisposable {
+  readonly cluster: TestCluster;
+  readonly stock: TestMysqld;
+  nodes: readonly NodeState[] = [];
+  master!: NodeState;
+  /** Root's session on the read-write port. */
+  root!: Connection;
+  stockRoot!: Connection;
+  readonly #agents = new Map<number, Connection>();
+  #lags = false;
+
+  private constructor(cluster: TestCluster, stock: TestMysqld) {
+    this.cluster = cluster;
+    this.stock = stock;
+  }
+
+  static async start(): Promise<ComparedServers> {
+    const [cluster, stock] = await Promise.all([
+      TestCluster.start({ longLease: true, defaultCheck: true, config: CONFIG }),
+      startTestMysqld({
+        name: 'stock',
+        cnfOverrides: ['disabled_storage_engines=""', 'enforce_gtid_consistency=OFF', 'gtid_mode=OFF', 'sync_binlog=0'],
+      }),
+    ]);
+    const servers = new ComparedServers(cluster, stock);
+    await servers.#findMaster();
+
+    servers.stockRoot = await createConnection(stock.connectionOptions());
+    await servers.stockRoot.query(
+      `SET GLOBAL rpl_semi_sync_source_enabled = OFF, super_read_only = OFF, read_only = OFF, offline_mode = OFF,
+         sql_mode = ?, partial_revokes = ${await firstValue(servers.root, 'SELECT @@partial_revokes')}`,
+      [await firstValue(servers.root, 'SELECT @@GLOBAL.sql_mode')],
+    );
+    await servers.root.query('CREATE DATABASE lagging; CREATE TABLE lagging.gate (id SERIAL)');
+    return servers;
+  }
+
+  async #findMaster(): Promise<void> {
+    const { nodes, master } = await this.cluster.healthy();
+    this.nodes = nodes;
+    this.master = nodes.find(({ id }) => id === master)!;
+    this.root?.destroy();
+    this.root = await this.cluster.connect(this.master.rw);
+    this.root.on('error', () => {}); // A switchover closes it.
+    await this.root.query('SET lock_wait_timeout = 5');
+    for (const { id } of nodes) {
+      this.#agents.get(id)?.destroy();
+      this.#agents.set(
+        id,
+        (await this.cluster.admin(id)).on('error', () => {}),
+      );
+    }
+  }
+
+  get #replicas(): Connection[] {
+    return [...this.#agents].flatMap(([id, agent]) => (id === this.master.id ? [] : [agent]));
+  }
+
+  /** Stops the replicas at the next transaction. The agent does not kill the sessions of its own account. */
+  async lag(): Promise<void> {
+    if (this.#lags) return;
+    this.#lags = true;
+    for (const replica of this.#replicas) await replica.query('LOCK TABLES lagging.gate READ');
+    await this.root.query('INSERT INTO lagging.gate VALUES ()');
+  }
+
+  async endLag(): Promise<void> {
+    if (!this.#lags) return;
+    this.#lags = false;
+    await Promise.all(this.#replicas.map((replica) => replica.query('UNLOCK TABLES')));
+  }
+
+  async untilApplied(): Promise<void> {
+    // A replica lists the earlier GTIDs of a batch only after a while.
+    const last = Watermark.of(await firstValue(this.root, 'SELECT @@GLOBAL.gtid_executed')).beyond(Watermark.NONE);
+    for (const replica of this.#replicas) await replica.query('DO WAIT_FOR_EXECUTED_GTID_SET(?)', [last]);
+  }
+
+  /** KILL returns before its victim has released its locks. */
+  async untilKilledAreGone(): Promise<void> {
+    const sql = "SELECT COUNT(*) FROM information_schema.processlist WHERE COMMAND = 'Killed'";
+    for (const server of [this.#agents.get(this.master.id)!, this.stockRoot])
+      await eventually('killed sessions end', async () => (await firstValue(server, sql)) === '0', OFTEN);
+  }
+
+  /** Counts the plain reads of the scenarios that the present replicas have run. */
+  async readsOnReplicas(): Promise<number> {
+    const sql = `SELECT COALESCE(SUM(COUNT_STAR), 0) FROM performance_schema.events_statements_summary_by_digest
+      WHERE DIGEST_TEXT = 'SELECT * FROM \`t\`'`;
+    const counts = await Promise.all(this.#replicas.map((replica) => firstValue(replica, sql)));
+    return counts.reduce((sum, count) => sum + Number(count), 0);
+  }
+
+  /** Runs `inDrain` once the idle sessions of all nodes have left the master. */
+  async switchOver(inDrain: () => Promise<unknown>): Promise<void> {
+    using stack = new DisposableStack();
+    const ids: string[] = [];
+    for (const { split } of this.nodes) {
+      const idle = stack.adopt(await this.cluster.connect(split!), (each) => each.destroy());
+      ids.push(await firstValue(idle, 'SELECT CONNECTION_ID()'));
+    }
+    const left = `SELECT COUNT(*) FROM information_schema.processlist WHERE ID IN (${ids})`;
+    const old = this.#agents.get(this.master.id)!;
+    await Promise.all([
+      this.cluster.cli(['switchover', '--drain', String(DRAIN_SECONDS), '--timeout', '60', '--yes']),
+      eventually('the drain begins', async () => (await firstValue(old, left)) === '0', { everyMs: 20 }).then(inDrain),
+    ]);
+    await this.#findMaster();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const connection of [this.root, this.stockRoot, ...this.#agents.values()]) connection.destroy();
+    await Promise.all([this.cluster.destroy(), this.stock[Symbol.asyncDispose]()]);
+  }
+}
