@@ -2,14 +2,15 @@
  * Runs real client libraries through the three client ports of one cluster, before and after a switchover, and then
  * their pools during maintenance.
  *
- * PHXSQL_CLIENTS=short leaves out those that need a compiler. The tests of this file depend on their order.
+ * PHXSQL_CLIENTS=short leaves out those that need a compiler, and the frameworks. The tests of this file depend on their order.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { type Connection, createConnection } from 'mysql2/promise';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../support/cluster.ts';
 import { Driver, type Reply } from './driver.ts';
-import { CLIENTS, installWordPress, java } from './install.ts';
+import { CLIENTS, FRAMEWORKS, installWordPress, java } from './install.ts';
 import { describeMaintenance } from './maintenance.ts';
 
 type PortName = 'rw' | 'ro' | 'split';
@@ -29,11 +30,12 @@ const clients = CLIENTS.filter(({ compiled }) => !(SHORT && compiled)).map((clie
   database: `client${index}`,
 }));
 type TestClient = (typeof clients)[number];
+const frameworks = SHORT ? [] : FRAMEWORKS;
 
 let cluster: TestCluster;
 let ports: Readonly<Record<PortName, number>>;
 let wordPress: readonly string[];
-const drivers = new Map<TestClient, Driver>();
+const drivers = new Map<object, Driver>();
 const versions: Record<string, string> = {};
 
 beforeAll(async () => {
@@ -44,6 +46,11 @@ beforeAll(async () => {
     ...clients.map(async (client) => {
       drivers.set(client, new Driver(await client.install(), { ...ACCOUNT, DB_NAME: client.database }));
     }),
+    (async () => {
+      // Some of them share an installation.
+      for (const each of frameworks)
+        drivers.set(each, new Driver(await each.install(), { ...ACCOUNT, DB_NAME: 'client0' }));
+    })(),
   ]);
   for (const result of results) if (result.status === 'rejected') throw result.reason;
   const { rw, ro, split } = await cluster.master();
@@ -67,7 +74,7 @@ afterAll(async () => {
   console.table(versions);
 });
 
-const send = (client: TestClient, port: PortName, ...request: readonly (string | number)[]): Promise<Reply> =>
+const send = (client: object, port: PortName, ...request: readonly (string | number)[]): Promise<Reply> =>
   drivers.get(client)!.send(ports[port], ...request);
 
 async function masterServerId(): Promise<string> {
@@ -124,6 +131,12 @@ async function expectRouting(client: TestClient): Promise<void> {
   await expect.poll(() => server('split')).toBe('replica');
 }
 
+async function expectReadOnReplica(framework: object): Promise<void> {
+  const master = await masterServerId();
+  const sql = `/*phxsql:slave*/ SELECT CONCAT(@@server_id = ${master}, ' ', @@time_zone)`;
+  await expect.poll(() => send(framework, 'split', 'query', sql), { timeout: 30_000 }).toEqual({ rows: ['0 +05:00'] });
+}
+
 async function runWordPress(port: PortName, site: PortName, action: string, title = ''): Promise<unknown> {
   const [program = '', ...args] = [...wordPress, String(ports[port]), `${site}_`, action, title];
   const env = { ...process.env, ...ACCOUNT, DB_NAME: 'wordpress' };
@@ -155,6 +168,11 @@ describe('before the switchover', () => {
     });
   });
 
+  it.each(frameworks)('$name reads on a replica through port split', async (framework) => {
+    await send(framework, 'split', 'query', "SET time_zone = '+05:00'");
+    await expectReadOnReplica(framework);
+  });
+
   it.each(['REQUIRED', 'DISABLED'])(
     'a timeout of Connector/J ends only its own statement, with sslMode %s',
     async (mode) => {
@@ -169,6 +187,45 @@ describe('before the switchover', () => {
 
   it.each(WRITABLE_PORTS)('WordPress installs itself and publishes a post on port %s', async (port) => {
     expect(await runWordPress(port, port, 'install', 'Größer 🐬')).toEqual(wordPressSite(2, 'Größer 🐬'));
+  });
+});
+
+describe.skipIf(SHORT)('pt-kill through another node', () => {
+  /** Runs it for six seconds, on the sessions of the database wordpress. */
+  async function ptKill(...options: readonly string[]): Promise<void> {
+    const { port } = (await cluster.replicas())[0]!.split!;
+    const dsn = `h=127.0.0.1,P=${port},u=${ACCOUNT.DB_USER}`;
+    const args = [...options, '--match-db=wordpress', '--victims=all', '--interval=1', '--run-time=6', dsn];
+    await promisify(execFile)('pt-kill', args, { env: { ...process.env, MYSQL_PWD: ACCOUNT.DB_PASSWORD } });
+  }
+
+  async function open(): Promise<Connection> {
+    const login = { user: ACCOUNT.DB_USER, password: ACCOUNT.DB_PASSWORD, database: 'wordpress' };
+    const connection = await createConnection({ host: '127.0.0.1', port: ports.split, ...login });
+    onTestFinished(() => connection.destroy());
+    return connection.on('error', () => {});
+  }
+
+  it('ends an idle session, and spares one that only reads', async () => {
+    const [idle, reader] = [await open(), await open()];
+    await idle.query('SELECT 1');
+    let done = false;
+    const reading = async (): Promise<void> => {
+      while (!done) await reader.query('/*phxsql:slave*/ SELECT SLEEP(0.05)');
+    };
+    await Promise.all([
+      reading(),
+      ptKill('--idle-time=3', '--match-command=Sleep', '--kill').finally(() => (done = true)),
+    ]);
+    await reader.query('DO 0');
+    await expect(idle.query('DO 0')).rejects.toThrow();
+  });
+
+  it('ends a long read on a replica', async () => {
+    const reader = await open();
+    const sql = '/*phxsql:slave*/ SELECT @@super_read_only AS replica, SLEEP(30) AS killed';
+    const [[rows]] = await Promise.all([reader.query(sql), ptKill('--busy-time=2', '--kill-query')]);
+    expect(rows).toEqual([{ replica: 1, killed: 1 }]);
   });
 });
 
@@ -221,6 +278,11 @@ describe('after a switchover', () => {
       await expectRouting(client);
       expect(drivers.get(client)?.stderr).toBe('');
     });
+  });
+
+  it.each(frameworks)('$name still has its session on port split', async (framework) => {
+    expect(await send(framework, 'split', 'query', 'SELECT @@time_zone')).toEqual({ rows: ['+05:00'] });
+    await expectReadOnReplica(framework);
   });
 
   it.each(WRITABLE_PORTS)('WordPress publishes on port %s, and shows the post on port ro', async (port) => {

@@ -26,10 +26,31 @@ export const CLIENTS: readonly Client[] = [
   { name: 'PHP mysqli', install: () => php('mysqli') },
   { name: 'PHP PDO', install: () => php('pdo') },
   { name: 'Connector/J with HikariCP', install: () => java('Client.java') },
+  { name: 'MariaDB Connector/J with HikariCP', install: async () => [...(await java('Client.java')), 'mariadb'] },
   { name: 'PyMySQL with SQLAlchemy', hasOrm: true, install: () => python('pymysql') },
   { name: 'mysqlclient with SQLAlchemy', compiled: true, hasOrm: true, install: () => python('mysqldb') },
   { name: 'Go-MySQL-Driver', compiled: true, install: () => go('client.go') },
   { name: 'mysql2', install: async () => [process.execPath, source('node/client.ts')] },
+];
+
+const node = async (library: string): Promise<readonly string[]> => [
+  process.execPath,
+  source('defaults/node.ts'),
+  library,
+];
+const phpWith = async (library: string): Promise<readonly string[]> => [...PHP, source('defaults/client.php'), library];
+
+/** Only the long form runs these. Their programs answer only `query`, with the first column, and never reconnect. */
+export const FRAMEWORKS: readonly Pick<Client, 'name' | 'install'>[] = [
+  { name: 'Active Record', install: async () => ['ruby', source('defaults/client.rb')] },
+  { name: 'Django', install: () => pythonFramework('django') },
+  { name: 'Connector/Python', install: () => pythonFramework('connector') },
+  { name: 'Laravel', install: () => phpWith('laravel') },
+  { name: 'Doctrine DBAL', install: () => phpWith('doctrine') },
+  { name: 'MariaDB Connector/ODBC', install: () => phpWith('odbc') },
+  { name: 'MariaDB Connector/Node.js', install: () => node('mariadb') },
+  { name: 'Sequelize', install: () => node('sequelize') },
+  { name: 'TypeORM', install: () => node('typeorm') },
 ];
 
 /** Its `install` returns the command line of a program for application.ts. */
@@ -98,6 +119,10 @@ export async function java(program: string): Promise<readonly string[]> {
 
 async function python(dialect: 'pymysql' | 'mysqldb', program = 'client.py'): Promise<readonly string[]> {
   return [...(await pythonWith(dialect, `python/requirements-${dialect}.txt`)), source(`python/${program}`), dialect];
+}
+
+async function pythonFramework(name: string): Promise<readonly string[]> {
+  return [...(await pythonWith('frameworks', 'defaults/requirements.txt')), source('defaults/client.py'), name];
 }
 
 export async function go(program: string, module = 'go'): Promise<readonly string[]> {

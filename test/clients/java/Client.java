@@ -14,12 +14,17 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.StringJoiner;
 
-/** Answers the requests of driver.ts with Connector/J behind HikariCP. The driver uses TLS by default. */
+/**
+ * Answers the requests of driver.ts with Connector/J behind HikariCP. MySQL's driver uses TLS by default. With the
+ * argument `mariadb` it is MariaDB's driver, which by default neither does that nor prepares on the server.
+ */
 public class Client {
   private static final Map<String, HikariDataSource> pools = new HashMap<>();
   private static Connection transaction;
+  private static boolean mariadb;
 
   public static void main(String[] args) throws Exception {
+    mariadb = args.length > 0 && args[0].equals("mariadb");
     var in = new BufferedReader(new InputStreamReader(System.in, UTF_8));
     var out = new PrintStream(System.out, true, UTF_8);
     for (String line = in.readLine(); line != null; line = in.readLine()) {
@@ -33,7 +38,10 @@ public class Client {
 
   private static HikariDataSource newPool(String port) {
     var pool = new HikariDataSource();
-    pool.setJdbcUrl("jdbc:mysql://127.0.0.1:" + port + "/" + System.getenv("DB_NAME") + "?useServerPrepStmts=true");
+    String place = "://127.0.0.1:" + port + "/" + System.getenv("DB_NAME");
+    pool.setJdbcUrl(mariadb
+        ? "jdbc:mariadb" + place + "?allowPublicKeyRetrieval=true"
+        : "jdbc:mysql" + place + "?useServerPrepStmts=true");
     pool.setUsername(System.getenv("DB_USER"));
     pool.setPassword(System.getenv("DB_PASSWORD"));
     pool.setMaximumPoolSize(1);
@@ -69,7 +77,7 @@ public class Client {
     int keys = Statement.RETURN_GENERATED_KEYS;
     // HikariCP has to see the errors of a statement, or it keeps a broken connection. So only statements with
     // parameters go around its wrapper.
-    boolean escapes = request[1].equals("query") && request.length > 3;
+    boolean escapes = !mariadb && request[1].equals("query") && request.length > 3;
     try (PreparedStatement statement = escapes
         ? connection.unwrap(JdbcConnection.class).clientPrepareStatement(request[2], keys)
         : connection.prepareStatement(request[2], keys)) {
