@@ -181,8 +181,9 @@ export class MasterLink implements DrainedLink {
   lostInUse(session: BackendSession): void {
     if (this.session !== session) return;
     const { epoch, wasClosedByServer } = session.connection;
+    const { inTransaction, earlySavepoint } = this.#parts.client;
     // A transaction that was killed must not be taken for one that was lost in a failover.
-    this.#state = wasClosedByServer && this.#parts.client.inTransaction ? { kind: 'closed', epoch } : { kind: 'none' };
+    this.#state = wasClosedByServer && (inTransaction || earlySavepoint) ? { kind: 'closed', epoch } : { kind: 'none' };
     this.#on.forget(session);
     this.drain.advance();
   }

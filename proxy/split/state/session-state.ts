@@ -139,16 +139,14 @@ export class SessionState {
   /** Why the session would end with its master, or '' if it could go on with the next one. */
   get lostWithMaster(): string {
     const { inTransaction } = this;
-    if (inTransaction && (!this.outlivesTransactions() || this.transaction.mayBeCommitted))
-      return 'a transaction was open';
-    if (this.earlySavepoint) return 'a savepoint was set';
+    const mayGoOn = this.outlivesTransactions() && !this.transaction.mayBeCommitted;
+    if (inTransaction && !mayGoOn) return 'a transaction was open';
+    if (this.earlySavepoint && !mayGoOn) return 'a savepoint was set';
     if (this.tablesLocked) return 'tables were locked';
     if (this.characteristics !== '' && !inTransaction) return 'SET TRANSACTION was in effect';
     if (this.tracking.loan !== null) return SETTINGS_UNKNOWN;
-    return (
-      this.whyEndsWithMaster ||
-      (this.collation === 'unknown' ? 'the collation of the connection was not known yet' : '')
-    );
+    if (this.whyEndsWithMaster !== '') return `the session cannot move to another server (${this.whyEndsWithMaster})`;
+    return this.collation === 'unknown' ? 'the collation of the connection was not known yet' : '';
   }
 
   /** Takes the initial settings from the answer to TRACK_EVERYTHING. */
@@ -224,6 +222,7 @@ export class SessionState {
   endLostTransaction(): void {
     this.transaction.reset();
     this.status &= ~TRANSACTION_FLAGS;
+    this.earlySavepoint = false;
     this.characteristics = '';
   }
 
@@ -253,7 +252,7 @@ export class SessionState {
   forget(backend: BackendSession, now: number): void {
     this.lastStatement.forget(backend);
     if (!backend.isMaster) return;
-    this.transaction.isLost = this.inTransaction;
+    this.transaction.isLost = this.inTransaction || this.earlySavepoint;
     this.lostVariables.masterLost();
     this.lostLocks.masterLost(now);
     if (this.insertId === 'on the master' && this.savedInsertId === null) this.insertId = 'lost';

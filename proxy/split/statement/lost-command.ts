@@ -45,7 +45,7 @@ export async function fateOf(servers: Servers, lost: LostCommand): Promise<Fate>
 
 async function find(servers: Servers, { master, statement, reply }: LostCommand, sent: SentCommand): Promise<Fate> {
   const { host, state, position } = servers;
-  const isOpen = state.inTransaction;
+  const isOpen = state.transaction.isLost;
   const wasEndedByDrain = host.drain?.overdue === true;
   // Nobody will send this transaction a COMMIT any more, even if its server is alive.
   if (statement.effect === 'inside' && isOpen && state.transaction.isStatusCertain) {

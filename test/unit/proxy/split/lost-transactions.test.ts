@@ -31,6 +31,7 @@ async function answerTo({ before = ['BEGIN'], reply = FOUND, defaults = [], ...s
     if (sql === 'COMMIT') return null;
     if (sql.startsWith('DROP')) return encodeErr({ errno: 1051, sqlState: '42S02', message: 'Unknown table' });
     if (sql.includes('sql_mode=@@SESSION')) return ok([['character_set_client', 'utf8mb4'], ...defaults]);
+    if (/^(SET autocommit = 0|SAVEPOINT)/.test(sql)) return ok([], 0);
     return sql === 'BEGIN' ? IN_TRANSACTION : undefined;
   });
   const limits = { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: story.isFenced === false ? 200 : 10_000, ...story.limits };
@@ -60,6 +61,11 @@ describe('a COMMIT whose master is lost', () => {
   it.each<[string, Story, unknown]>([
     ['gets OK if the log has it', {}, 'ok'],
     ['gets error 1213 if the log lacks it', { reply: ABSENT }, 1213],
+    [
+      'gets error 1213 if only a savepoint is lost',
+      { before: ['SET autocommit = 0', 'SAVEPOINT s'], reply: ABSENT },
+      1213,
+    ],
     ['is closed if the log cannot tell', { reply: noAnswer('purged') }, 'closed'],
     ['is closed if the epoch does not end', { reply: ABSENT, isFenced: false }, 'closed'],
     ['is closed if the setting says so', { limits: { answersLostTransactions: false } }, 'closed'],

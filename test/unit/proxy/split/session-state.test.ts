@@ -37,7 +37,7 @@ describe('the state of a session', () => {
     expect(state).toMatchObject({ database: 'other', readsAtMaster: '', lostWithMaster: '' });
     state.learn(statement('SET timestamp=1'), ok(set('timestamp', '1.000000')));
     expect(state.readsAtMaster).toBe('the variable timestamp');
-    expect(state.lostWithMaster).toBe('the variable timestamp');
+    expect(state.lostWithMaster).toBe('the session cannot move to another server (the variable timestamp)');
     state.reset();
     expect(state).toMatchObject({ database: 'other', readsAtMaster: '', lostWithMaster: '' });
     expect(state.restoreStatement(true)).toBeNull();
