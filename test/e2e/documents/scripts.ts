@@ -109,7 +109,9 @@ export const EXAMPLES: readonly Step[] = [
     phxsql disk truncate shop.old_visits --yes
     phxsql disk drop shop.old_visits --yes
     phxsql config set server.refuse_writes_when_full=false
-    phxsql config unset server.refuse_writes_when_full`),
+    phxsql config unset server.refuse_writes_when_full
+    phxsql config set split.lost_transactions=close`),
+  aside('phxsql config unset split.lost_transactions'),
   aside("phxsql sql -e 'DROP DATABASE shop'"),
   aside('umask 077 && openssl rand -hex 16 > debezium.password && openssl rand -hex 16 > cache.password'),
   ...plain(`
@@ -424,6 +426,7 @@ export const DEVELOPERS: readonly Step[] = [
     npm run sim -- --seed 4711 --shrink`),
   until('npm run sim -- --canary', /^caught /m),
   until('PHXSQL_SCHEMAS=50 PHXSQL_SCHEMA_SEED=1000 npx vitest run test/e2e/cluster/row-apply.test.ts', /RUN/),
+  until('PHXSQL_SESSIONS=400 PHXSQL_SESSION_SEED=1000 npx vitest run test/e2e/proxy/same-as-mysql.test.ts', /RUN/),
   until('npm run chaos -- --minutes 5 --seed 1', /\d+ s: \d+ ok/),
   aside('ln -s chaos-results/machine-1 DIR'),
   // The interrupted run did not record everything that the final checks need.
@@ -474,6 +477,8 @@ export const DEVELOPERS: readonly Step[] = [
     node test/bench/probes/commit-stages.ts`),
   until('node test/bench/probes/proxy.ts', /round 1/),
   until('node test/bench/probes/switchover-gap.ts', /to node \d|cannot run here/),
+  until('node test/bench/transfers/main.ts', /the longest transfer|cannot run here/),
+  until('node test/bench/probes/logins-and-drains.ts', /load average/),
   until('node test/bench/probes/xa-failover.ts', /killing/),
   // The hosts of this test cannot download the engine. test/clients/shards.test.ts runs the example to its end.
   until('npm run example:shards', /Starting two clusters/),
