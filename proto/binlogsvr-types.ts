@@ -146,9 +146,11 @@ export type AgentReport = Message<
     unlogged?: UnloggedMark | null;
     reclone?: RecloneReport | null;
     repairs?: Readonly<{ tables: readonly TableRepair[] }> | null;
+    troubles?: Readonly<{ list: readonly SentTrouble[] }> | null;
   }
 >;
 
+export type SentTrouble = Message<Wire.Trouble>;
 export type ActivityNote = Message<Wire.ActivityNote, 'session'>;
 
 export type MysqlSession = Message<Wire.MysqlSession>;

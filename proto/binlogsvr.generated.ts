@@ -163,6 +163,10 @@ export interface AgentReport {
    * The HistoryView.gives_up that the agent has carried out, or ''.
    */
   'gaveUp': (string);
+  /**
+   * What is wrong on this node, as values. Release 0.4.0 omits this, and has only `reason` and `warnings`.
+   */
+  'troubles': (Troubles | null);
 }
 
 export interface Answer {
@@ -1317,6 +1321,16 @@ export interface TailTransactions {
 export interface TransferRequest {
   'epoch': (number);
   'to': (number);
+}
+
+export interface Trouble {
+  'kind': (string);
+  'factsJson': (string);
+  'text': (string);
+}
+
+export interface Troubles {
+  'list': (Trouble)[];
 }
 
 export interface Trust {
