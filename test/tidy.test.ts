@@ -36,7 +36,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   binlogsvr: ['base', 'proto', 'mysql'],
   agent: ['base', 'proto', 'mysql', 'mysqld'],
   sync: ['base', 'proto', 'mysql'],
-  proxy: ['base', 'proto', 'mysql', 'mysqld'],
+  proxy: ['base', 'proto', 'mysql'],
   chaos: ['base'],
   backup: ['base', 'proto', 'mysql', 'mysqld', 'binlogsvr', 'compare'],
   compare: ['base', 'proto', 'mysql', 'mysqld'],

@@ -3,8 +3,8 @@
  * further result wakes the agent again, and mysql2 takes longer over a column's description than over its value.
  */
 
+import { SEMI_SYNC } from '../../mysql/restrictions/mysql-settings.ts';
 import type { Probe, Row, SemiSync } from '../../mysqld/mysqld-admin.ts';
-import { SEMI_SYNC } from '../../mysqld/settings/mysql-settings.ts';
 import { BUSY_WRITERS_SQL, busyWritersIn } from '../../mysqld/stalls/busy-writers.ts';
 import { CHANNEL_SQL } from './channel-sql.ts';
 

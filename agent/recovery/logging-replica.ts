@@ -9,8 +9,8 @@
  */
 
 import { ruleHolds } from '../../base/rules.ts';
+import { SEMI_SYNC } from '../../mysql/restrictions/mysql-settings.ts';
 import type { StartOptions } from '../../mysqld/mysqld-server.ts';
-import { SEMI_SYNC } from '../../mysqld/settings/mysql-settings.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
 import type { AgentContext } from '../shared/context.ts';
 

@@ -1,8 +1,8 @@
 /** Decides about the account statements of a dump, such as `mysqldump --users` writes. */
 
+import { ROOT_PRIVILEGES } from '../../mysql/restrictions/privileges.ts';
 import { edited, splitAtCommas } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { ROOT_PRIVILEGES } from '../../mysqld/accounts/accounts.ts';
 import type { Report } from '../shared/report.ts';
 import { accountLabel, isHarmless, isReservedUser } from './accounts.ts';
 import type { Existing } from './existing.ts';

@@ -1,9 +1,9 @@
 /** Turns the rows of a dump's grant tables into account statements, which go through the log like any others. */
 import * as z from 'zod';
 import { PhxError } from '../../base/errors.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysql/restrictions/privileges.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { utf8Of } from '../../mysql/sql/token-edits.ts';
-import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysqld/accounts/accounts.ts';
 import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Report } from '../shared/report.ts';

@@ -1,6 +1,7 @@
 /** The settings that decide what a server's expressions compute and its indexes find, and which DDL it accepts. */
+
+import { normaliseSettingName } from '../../mysql/restrictions/mysql-settings.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
-import { normaliseSettingName } from '../../mysqld/settings/mysql-settings.ts';
 import { EXPLICIT_DEFAULTS, optionOf, UNLOGGED_DEFAULTS } from '../../mysqld/settings/statement-settings.ts';
 
 /**

@@ -3,6 +3,7 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysql/restrictions/privileges.ts';
 import { type Row, sqlErrno, unlessTableIsMissing } from '../mysqld-admin.ts';
 import type { MysqldServer } from '../mysqld-server.ts';
 import { sqlText } from '../sql-text.ts';
@@ -30,63 +31,6 @@ const ER_NOT_VALID_PASSWORD = 1819;
 const ROOT = `'root'@'%'`;
 /** The cluster's other accounts are part of every data directory from its creation on. */
 const REMOTE = CLUSTER_ACCOUNTS.filter(({ host }) => host === '%');
-
-/**
- * Root has what an administrator of data needs, and nothing that could bypass the log. The privileges are listed one
- * by one, so that one that a later MySQL adds is not granted unseen.
- *
- * These are left out on purpose: SUPER, SHUTDOWN, RELOAD, FILE, REPLICATION SLAVE, SYSTEM_USER (root could alter the
- * agent's account), SYSTEM_VARIABLES_ADMIN, SESSION_VARIABLES_ADMIN, PERSIST_RO_VARIABLES_ADMIN, BINLOG_ADMIN,
- * REPLICATION_APPLIER, REPLICATION_SLAVE_ADMIN, CONNECTION_ADMIN, SERVICE_CONNECTION_ADMIN, CLONE_ADMIN, BACKUP_ADMIN,
- * OPTIMIZE_LOCAL_TABLE, TRANSACTION_GTID_TAG, GROUP_REPLICATION_*, *_ENCRYPTION_* and INNODB_REDO_LOG_*.
- */
-export const ROOT_PRIVILEGES: readonly string[] = [
-  'SELECT',
-  'INSERT',
-  'UPDATE',
-  'DELETE',
-  'CREATE',
-  'DROP',
-  'PROCESS',
-  'REFERENCES',
-  'INDEX',
-  'ALTER',
-  'SHOW DATABASES',
-  'CREATE TEMPORARY TABLES',
-  'LOCK TABLES',
-  'EXECUTE',
-  'REPLICATION CLIENT',
-  'CREATE VIEW',
-  'SHOW VIEW',
-  'CREATE ROUTINE',
-  'ALTER ROUTINE',
-  'CREATE USER',
-  'EVENT',
-  'TRIGGER',
-  'CREATE TABLESPACE',
-  'CREATE ROLE',
-  'DROP ROLE',
-];
-
-/** Root gets those of these that the server knows. */
-export const ROOT_DYNAMIC_PRIVILEGES: readonly string[] = [
-  'ALLOW_NONEXISTENT_DEFINER',
-  'APPLICATION_PASSWORD_ADMIN',
-  'CREATE_SPATIAL_REFERENCE_SYSTEM',
-  'FLUSH_OPTIMIZER_COSTS',
-  'FLUSH_PRIVILEGES',
-  'FLUSH_STATUS',
-  'FLUSH_TABLES',
-  'FLUSH_USER_RESOURCES',
-  'RESOURCE_GROUP_ADMIN',
-  'RESOURCE_GROUP_USER',
-  'ROLE_ADMIN',
-  'SENSITIVE_VARIABLES_OBSERVER',
-  'SET_ANY_DEFINER',
-  'SET_USER_ID',
-  'SHOW_ROUTINE',
-  'XA_RECOVER_ADMIN',
-];
 
 /** With partial_revokes ON, these are revoked on schema mysql, which protects the cluster's accounts. */
 export const WRITES_ON_MYSQL: readonly string[] = [

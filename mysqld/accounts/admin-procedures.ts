@@ -8,6 +8,7 @@
  *   CALL mysql.phxsql_set_session('innodb_strict_mode', 'OFF')
  *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
  */
+import { SESSION_VARIABLES, type Variables } from '../../mysql/restrictions/privileges.ts';
 import { OPEN_WORK_FUNCTION, SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
 import { DESCRIBE_PROCEDURE, describeProcedureStatements } from './describe-procedure.ts';
 import { callerMay } from './kill-procedures.ts';
@@ -26,16 +27,6 @@ const FLUSHES = {
 const FLUSH_OF = { ...FLUSHES, all: Object.values(FLUSHES).join(' ') };
 const LOGS = Object.keys(FLUSH_OF);
 
-type Variables = Readonly<Record<string, 'switch' | 'integer' | 'seconds'>>;
-export const SESSION_VARIABLES: Variables = {
-  innodb_strict_mode: 'switch',
-  sql_require_primary_key: 'switch',
-  sql_generate_invisible_primary_key: 'switch',
-  histogram_generation_max_mem_size: 'integer',
-  max_error_count: 'integer',
-  min_examined_row_limit: 'integer',
-  bulk_insert_buffer_size: 'integer',
-};
 /** A MySQL older than this does not know the variable, and would refuse the whole procedure. */
 const KNOWN_SINCE: Readonly<Record<string, number>> = { sql_generate_invisible_primary_key: 80030 };
 const GLOBAL_VARIABLES: Variables = {

@@ -1,6 +1,7 @@
 /** Decides whether an existing server can become a cluster's first node, and which privileges its accounts lose. */
 
-import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES, TIME_ZONE_TABLES, WRITES_ON_MYSQL } from '../accounts/accounts.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysql/restrictions/privileges.ts';
+import { TIME_ZONE_TABLES, WRITES_ON_MYSQL } from '../accounts/accounts.ts';
 import { type BypassGrant, isAllowedGrant, SERVICE_USERS } from '../accounts/bypass-privileges.ts';
 import { grantModeIn } from '../accounts/partial-revokes.ts';
 import type { Row } from '../mysqld-admin.ts';

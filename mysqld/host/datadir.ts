@@ -10,9 +10,9 @@ import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { exists, syncDirectory } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
+import { normaliseSettingName } from '../../mysql/restrictions/mysql-settings.ts';
 import { mysqldEnv } from '../mysqld-command.ts';
 import { checkUserSettings, type UserSettings } from '../settings/my-cnf.ts';
-import { normaliseSettingName } from '../settings/mysql-settings.ts';
 import { sqlText } from '../sql-text.ts';
 import { complaintsIn, KILLED_HINT } from './mysqld-complaint.ts';
 

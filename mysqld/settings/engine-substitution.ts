@@ -3,9 +3,10 @@
  * place of a MyISAM or MEMORY table. A marker in the data says that the cluster began so. It travels with the log,
  * clones and backups, and the data of older or adopted servers does not have it.
  */
+
+import { normaliseSettingName } from '../../mysql/restrictions/mysql-settings.ts';
 import { MARKER } from '../accounts/substitution-marker.ts';
 import type { UserSettings } from './my-cnf.ts';
-import { normaliseSettingName } from './mysql-settings.ts';
 
 const hasRoutine = (name: string): string =>
   `EXISTS (SELECT 1 FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = 'mysql' AND ROUTINE_NAME = '${name}')`;

@@ -5,11 +5,10 @@
  *
  * The file has a header, a 32-bit offset for each text, and then the texts, each of which ends in NUL.
  */
+import { REMEDY_MARK } from '../../mysql/restrictions/privileges.ts';
+
 const MAGIC = Buffer.from([254, 254, 3, 1, 1]);
 const [HEADER_BYTES, TEXT_BYTES_AT, COUNT_AT] = [32, 6, 10];
-
-/** This stands between MySQL's words and ours. */
-export const REMEDY_MARK = ' -- PhxSQL: ';
 
 /** A whole message has at most 511 bytes, and a remedy must not contain a percent sign. */
 const REMEDIES: ReadonlyMap<string, string> = new Map([

@@ -10,7 +10,7 @@ import {
   refusalOf,
   SEMI_SYNC,
   type Setting,
-} from './mysql-settings.ts';
+} from '../../mysql/restrictions/mysql-settings.ts';
 
 /** A value of the [mysqld] section. An array repeats the option, as plugin_load_add needs it. */
 export type UserSettingValue = string | number | boolean | readonly string[];

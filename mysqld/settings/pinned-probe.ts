@@ -1,7 +1,12 @@
 // Reads the pinned variables of a running mysqld, which may lack those that MySQL has deprecated.
 
+import {
+  PINNED_VARIABLES,
+  type PinnedVariable,
+  pinnedDeviations,
+  pinnedProbeSql,
+} from '../../mysql/restrictions/mysql-settings.ts';
 import { type Row, sqlErrno } from '../mysqld-admin.ts';
-import { PINNED_VARIABLES, type PinnedVariable, pinnedDeviations, pinnedProbeSql } from './mysql-settings.ts';
 
 export const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 

@@ -2,10 +2,11 @@
  * The settings that change what a statement does. A node has them in its my.cnf. Every private mysqld that runs
  * statements or applies the log gets them from here.
  */
+
+import { DEFAULTS, normaliseSettingName, PINNED } from '../../mysql/restrictions/mysql-settings.ts';
 import type { Row } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 import { type UserSettings, valuesOf } from './my-cnf.ts';
-import { DEFAULTS, normaliseSettingName, PINNED } from './mysql-settings.ts';
 
 /** These decide which words go into a FULLTEXT index. */
 export const FULL_TEXT = [

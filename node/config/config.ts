@@ -11,8 +11,8 @@ import {
   type Security,
   type TlsFiles,
 } from '../../base/topology.ts';
+import { refusalOf } from '../../mysql/restrictions/mysql-settings.ts';
 import { checkUserSettings, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
-import { refusalOf } from '../../mysqld/settings/mysql-settings.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import { backupConfigOf } from './backup-schema.ts';
 import { checkConfigOf } from './check-schema.ts';

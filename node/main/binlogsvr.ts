@@ -16,10 +16,10 @@ import { type DumpServer, startDumpServer } from '../../binlogsvr/dump/dump-serv
 import type { DumpAccount } from '../../binlogsvr/dump/dump-session.ts';
 import { LogHold } from '../../binlogsvr/log/log-hold.ts';
 import type { NodeServices } from '../../binlogsvr/node-services.ts';
+import { normaliseSettingName } from '../../mysql/restrictions/mysql-settings.ts';
 import { readAdopted } from '../../mysqld/host/adopted-file.ts';
 import { BinlogGuard } from '../../mysqld/host/binlog-guard.ts';
 import { nodePaths } from '../../mysqld/host/node-paths.ts';
-import { normaliseSettingName } from '../../mysqld/settings/mysql-settings.ts';
 import { EXPLICIT_DEFAULTS, leavesOn } from '../../mysqld/settings/statement-settings.ts';
 import { certificateStatus, mysqlCertificateFiles } from '../../proto/tls-files.ts';
 import { NO_VIEW, type ToProxy } from '../../proxy/routing/view.ts';

@@ -4,8 +4,8 @@ import { CAPABILITY, hasCapability } from '../../mysql/protocol/capabilities.ts'
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodeErr } from '../../mysql/protocol/result.ts';
 import { encodeQueryFor, queryTextAt } from '../../mysql/protocol/statement.ts';
+import { REMEDY_MARK } from '../../mysql/restrictions/privileges.ts';
 import { engineWithoutSubstitute } from '../../mysql/sql/table-engines.ts';
-import { REMEDY_MARK } from '../../mysqld/settings/error-messages.ts';
 import type { BackendSession } from './connections/backend-session.ts';
 import type { Command } from './connections/client-channel.ts';
 import { QUERY_INTERRUPTED } from './connections/server-connection.ts';

@@ -2,7 +2,7 @@
 
 import type { ClusterSetting } from '../../../base/cluster-settings.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
+import { refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
 import { RELOADED, settingTables } from '../../../node/config/config-schema.ts';
 import { FIXED_NAMES } from '../../../node/config/mysqld/fixed-settings.ts';
 import { MYSQLD_PREFIX, plainName, variableName } from '../../../node/config/mysqld/option-names.ts';

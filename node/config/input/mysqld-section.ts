@@ -1,6 +1,6 @@
 /** Turns a [mysqld] section, with the option files that it includes, into plain settings for my.cnf. */
 import { dirname, resolve } from 'node:path';
-import { BOOT, PINNED, refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
+import { BOOT, PINNED, refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
 import { mergeOptions, REPEATABLE, variableName } from '../mysqld/option-names.ts';
 import { LINE_MARK, type Settings } from './lenient-toml.ts';
 import { readOptions } from './option-file.ts';

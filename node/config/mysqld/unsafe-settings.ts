@@ -4,8 +4,9 @@
  *
  * Validation refuses them. Earlier releases accepted them, so a node that finds one starts without it and warns.
  */
+
+import { normaliseSettingName, refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
 import type { UserSettings, UserSettingValue } from '../../../mysqld/settings/my-cnf.ts';
-import { normaliseSettingName, refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
 import { variableName } from './option-names.ts';
 
 const ON = /^(on|true|1)$/i;

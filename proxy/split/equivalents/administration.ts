@@ -1,7 +1,7 @@
 // The equivalents of KILL, FLUSH, GRANT ALL and a few more statements for which root lacks the privilege.
 
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysql/restrictions/privileges.ts';
 import { edited } from '../../../mysql/sql/token-edits.ts';
-import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysqld/accounts/accounts.ts';
 import { literal } from '../connections/own-sql.ts';
 import { keysOf, NOTHING, ownWarning, type Refused, unquoted, type Verdict } from './equivalent.ts';
 

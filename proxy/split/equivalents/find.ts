@@ -3,8 +3,8 @@
  * the client's own session, so nobody gains a privilege. A statement that succeeds never comes here.
  */
 
+import { REMEDY_MARK } from '../../../mysql/restrictions/privileges.ts';
 import { tokensOf } from '../../../mysql/sql/tokenizer.ts';
-import { REMEDY_MARK } from '../../../mysqld/settings/error-messages.ts';
 import { allPrivileges, flush, kill, show } from './administration.ts';
 import { ENGINE_ERRORS, withInnodb } from './engines.ts';
 import type { Refused, Verdict } from './equivalent.ts';

@@ -1,10 +1,10 @@
 // The equivalent of a SET that needs a privilege which root lacks.
 
 import { shellWord } from '../../../base/text/wording.ts';
+import { refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
+import { SESSION_VARIABLES } from '../../../mysql/restrictions/privileges.ts';
 import { splitAtCommas } from '../../../mysql/sql/token-edits.ts';
 import type { Token } from '../../../mysql/sql/tokenizer.ts';
-import { SESSION_VARIABLES } from '../../../mysqld/accounts/admin-procedures.ts';
-import { refusalOf } from '../../../mysqld/settings/mysql-settings.ts';
 import { literal, select } from '../connections/own-sql.ts';
 import { READ_FUNCTIONS } from '../sql/sql-functions.ts';
 import { type Call, keysOf, NOTHING, ownWarning, type Refused, unquoted, type Verdict } from './equivalent.ts';

@@ -6,7 +6,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { INITIAL_VARIABLES } from '../../../mysql/protocol/session-track.ts';
-import { initialiseDatadir } from '../../../mysqld/host/datadir.ts';
 import {
   BOOT,
   DEFAULTS,
@@ -14,7 +13,8 @@ import {
   PINNED_VARIABLES,
   pinnedDeviations,
   pinnedProbeSql,
-} from '../../../mysqld/settings/mysql-settings.ts';
+} from '../../../mysql/restrictions/mysql-settings.ts';
+import { initialiseDatadir } from '../../../mysqld/host/datadir.ts';
 import { PinnedProbe } from '../../../mysqld/settings/pinned-probe.ts';
 import { UNLOGGED_SETTINGS_SQL } from '../../../mysqld/settings/statement-settings.ts';
 import {

@@ -5,7 +5,7 @@
  */
 import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
-import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysqld/accounts/accounts.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysql/restrictions/privileges.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
 const FLUSHES = ['STATUS', 'TABLES', 'TABLES t', 'USER_RESOURCES', 'OPTIMIZER_COSTS'];

@@ -16,7 +16,7 @@ import { internalPassword } from '../../../base/accounts.ts';
 import type { FromAgent, ToAgent } from '../../../base/messages/ipc.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
-import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysqld/accounts/accounts.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysql/restrictions/privileges.ts';
 import { findMysqlds, lockHolders, parseLocks, runsWith, startTicks } from '../../../mysqld/host/mysqld-process.ts';
 import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';

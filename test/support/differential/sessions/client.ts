@@ -6,7 +6,7 @@ import { COMMAND } from '../../../../mysql/protocol/command.ts';
 import { isErr, parseColumnName, parseErr, parseTextRow } from '../../../../mysql/protocol/result.ts';
 import { parseEofAsOk, parseTrackedOk } from '../../../../mysql/protocol/session-track.ts';
 import { encodeStatementCommand, parsePrepared } from '../../../../mysql/protocol/statement.ts';
-import { REMEDY_MARK } from '../../../../mysqld/settings/error-messages.ts';
+import { REMEDY_MARK } from '../../../../mysql/restrictions/privileges.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
 
 export const CLOSED = 'the connection is closed';

@@ -1,6 +1,6 @@
 // Names the databases and accounts that one scenario at a time uses, and has the SQL that sets them up.
 
-import { ROOT_PRIVILEGES } from '../../../../mysqld/accounts/accounts.ts';
+import { ROOT_PRIVILEGES } from '../../../../mysql/restrictions/privileges.ts';
 
 export const ADMIN_PRIVILEGES = [...ROOT_PRIVILEGES, 'ROLE_ADMIN'].join(', ');
 /** The stock server allows the restricted SET statements with these. They take effect at once, even in an open session. */

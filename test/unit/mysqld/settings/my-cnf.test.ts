@@ -1,7 +1,5 @@
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { mysqldCommand, mysqldEnv } from '../../../../mysqld/mysqld-command.ts';
-import { checkUserSettings, type MyCnfOptions, renderMyCnf } from '../../../../mysqld/settings/my-cnf.ts';
 import {
   logsCascades,
   normaliseSettingName,
@@ -9,7 +7,9 @@ import {
   PINNED_VARIABLES,
   pinnedDeviations,
   pinnedProbeSql,
-} from '../../../../mysqld/settings/mysql-settings.ts';
+} from '../../../../mysql/restrictions/mysql-settings.ts';
+import { mysqldCommand, mysqldEnv } from '../../../../mysqld/mysqld-command.ts';
+import { checkUserSettings, type MyCnfOptions, renderMyCnf } from '../../../../mysqld/settings/my-cnf.ts';
 
 const OPTIONS: MyCnfOptions = {
   version: '9.7.4',

@@ -8,7 +8,7 @@
 
 import { atLeast, type MysqlVersion, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { SEMI_SYNC_REPLICA_COUNT } from '../../base/server-ids.ts';
-import { BINLOG_FILE_BYTES_MAX } from '../../mysql/binlog/binlog-file.ts';
+import { BINLOG_FILE_BYTES_MAX } from '../binlog/binlog-file.ts';
 
 export type Setting = Readonly<{
   name: string;
