@@ -3,6 +3,7 @@
  * their bytes, except those of generated columns.
  */
 import { PhxError } from '../../base/errors.ts';
+import { assignmentsOf } from '../../mysql/sql/assignments.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { type Edit, edited, utf8Of } from '../../mysql/sql/token-edits.ts';
 import { type TextMode, type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
@@ -11,7 +12,7 @@ import { accountLabel } from '../accounts/accounts.ts';
 import type { Existing } from '../accounts/existing.ts';
 import { GrantTables, isGrantTable } from '../accounts/grant-tables.ts';
 import type { Report } from '../shared/report.ts';
-import { assignmentsOf, Session } from '../shared/session.ts';
+import { changeBy, Session } from '../shared/session.ts';
 import { type Collations, fitCollations, OLD_DEFAULT_COLLATION } from './collations.ts';
 import { Origin } from './origin.ts';
 import type { Statement } from './statements.ts';
@@ -235,7 +236,7 @@ export class Planner {
   #set(sql: Buffer): Buffer | null {
     const { mode } = this;
     const tokens = [...tokensOf(sql, mode)];
-    const assignments = assignmentsOf(tokens);
+    const assignments = assignmentsOf(sql, tokens, mode).map(changeBy);
     const refused = assignments.filter(({ variable, global }) => global || BYPASSING_VARIABLES.includes(variable));
     // MySQL itself refuses a statement that mixes both kinds. mysqldump writes none.
     if (refused.length === assignments.length) {

@@ -1,31 +1,29 @@
 /** Follows the SET statements of a dump, because some of them change how the text after them is read. */
 
-import { splitAtCommas } from '../../mysql/sql/token-edits.ts';
+import type { Assignment } from '../../mysql/sql/assignments.ts';
 import { type TextMode, type Token, textOf } from '../../mysql/sql/tokenizer.ts';
 
 export const FIRST_CHARSET = 'utf8mb4';
-const BEYOND_SESSION = ['GLOBAL', 'PERSIST', 'PERSIST_ONLY'];
 
-/** One assignment of a SET statement. `variable` is in upper case, and a user variable begins with `@`. */
-export type Assignment = Readonly<{ variable: string; global: boolean; value: readonly Token[] }>;
+/** What one assignment changes. `variable` is in upper case, and a user variable begins with `@`. */
+export type Change = Readonly<{ variable: string; global: boolean; value: readonly Token[] }>;
 
-/** `tokens` are those of a whole SET statement. */
-export function assignmentsOf(tokens: readonly Token[]): readonly Assignment[] {
-  return splitAtCommas(tokens.slice(1)).map((part) => {
-    const equals = part.findIndex(({ key }) => key === '=');
-    if (equals >= 0) return { ...variableIn(part.slice(0, equals)), value: part.slice(equals + 1) };
-    const [first, second] = part;
-    const charsetAt = first?.key === 'NAMES' || first?.key === 'CHARSET' ? 1 : second?.key === 'SET' ? 2 : 0;
-    const variable = charsetAt === 0 ? '' : 'CHARACTER_SET_CLIENT';
-    return { variable, global: false, value: part.slice(charsetAt, charsetAt + 1) };
-  });
+export function changeBy({ name, isGlobal: global, value }: Assignment): Change {
+  if (name !== '') return { variable: name.toUpperCase(), global, value };
+  const equals = value.findIndex(({ key }) => key === '=');
+  if (equals >= 0) return { variable: variableIn(value.slice(0, equals)), global, value: value.slice(equals + 1) };
+  const [first, second] = value;
+  const charsetAt = first?.key === 'NAMES' || first?.key === 'CHARSET' ? 1 : second?.key === 'SET' ? 2 : 0;
+  return {
+    variable: charsetAt === 0 ? '' : 'CHARACTER_SET_CLIENT',
+    global,
+    value: value.slice(charsetAt, charsetAt + 1),
+  };
 }
 
-function variableIn(tokens: readonly Token[]): Omit<Assignment, 'value'> {
+function variableIn(tokens: readonly Token[]): string {
   const words = tokens.filter(({ kind }) => kind === 'word').map(({ key }) => key);
-  const isUsers = tokens[0]?.key === '@' && tokens[1]?.key !== '@';
-  if (isUsers) return { variable: `@${words.join('.')}`, global: false };
-  return { variable: words.at(-1) ?? '', global: BEYOND_SESSION.includes(words[0] ?? '') };
+  return tokens[0]?.key === '@' && tokens[1]?.key !== '@' ? `@${words.join('.')}` : (words.at(-1) ?? '');
 }
 
 export class Session {
@@ -33,9 +31,9 @@ export class Session {
   /** A dump saves both settings in user variables and restores them from there. */
   readonly #values = new Map([['CHARACTER_SET_CLIENT', FIRST_CHARSET]]);
 
-  assign(sql: Buffer, assignments: readonly Assignment[]): void {
+  assign(sql: Buffer, assignments: readonly Change[]): void {
     const values = assignments.map(({ value }) =>
-      value[0]?.key === '@' ? this.#values.get(variableIn(value).variable) : textOf(sql, value[0], this.mode),
+      value[0]?.key === '@' ? this.#values.get(variableIn(value)) : textOf(sql, value[0], this.mode),
     );
     assignments.forEach(({ variable, global }, i) => {
       if (!global) this.#values.set(variable, values[i] ?? '');

@@ -3,16 +3,13 @@
 import { shellWord } from '../../../base/text/wording.ts';
 import { refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
 import { SESSION_VARIABLES } from '../../../mysql/restrictions/privileges.ts';
-import { splitAtCommas } from '../../../mysql/sql/token-edits.ts';
-import type { Token } from '../../../mysql/sql/tokenizer.ts';
+import { type Assignment, assignmentsOf } from '../../../mysql/sql/assignments.ts';
 import { literal, select } from '../connections/own-sql.ts';
 import { READ_FUNCTIONS } from '../sql/sql-functions.ts';
 import { type Call, keysOf, NOTHING, ownWarning, type Refused, unquoted, type Verdict } from './equivalent.ts';
 
 /** mysqldump saves sql_log_bin in this variable before it turns that off. */
 const SAVED = '@MYSQLDUMP_TEMP_LOG_BIN';
-const SCOPES = 'GLOBAL|PERSIST|PERSIST_ONLY|SESSION|LOCAL';
-const TARGET = new RegExp(`^(?:(${SCOPES}) |(@ @ )(?:(${SCOPES}) \\. )?)?(\\w+(?: \\. \\w+)?) (?:: )?= `);
 const LOG_BIN_REMEDY =
   'Every change has to reach the other nodes. Remove this statement, or load the file with phxsql import.';
 const EXPRESSION_REMEDY =
@@ -21,12 +18,10 @@ const LIST_REMEDY = 'Give the restricted variable a SET statement of its own.';
 const SYSTEM_TABLES_REMEDY =
   "This dump would replace MySQL's system tables, with all accounts. Load it with phxsql import.";
 
-type Assignment = Readonly<{ name: string; isGlobal: boolean; value: readonly Token[]; text: string }>;
-
 export async function set(refused: Refused): Promise<Verdict> {
   const ofDump = await inDump(refused);
   if (ofDump !== null) return ofDump;
-  const all = assignmentsIn(refused);
+  const all = assignmentsOf(refused.sql, refused.tokens, refused.mode);
   const calls: Call[] = [];
   /** The present values of the variables that the calls change. */
   const before = new Map<string, string>();
@@ -101,22 +96,6 @@ async function inDump(refused: Refused): Promise<Verdict> {
   if (saved !== '1' && (turnsOff || saved !== 'ON')) return null;
   if (turnsOn) return { sql: `SET ${SAVED} = ${literal('ON')}` };
   return { sql: NOTHING, warning: ownWarning('This dump is replicated to all nodes, and its GTIDs are left out.') };
-}
-
-/** `name` is '' for anything but a system variable. A keyword for the scope also counts for later assignments. */
-function assignmentsIn(refused: Refused): readonly Assignment[] {
-  let carried = 'SESSION';
-  return splitAtCommas(refused.tokens.slice(1)).map((tokens) => {
-    const words = tokens.map((token) => (token.kind === 'name' ? unquoted(refused, token) : token.key || "'"));
-    const [target = '', keyword, at, scope = 'SESSION', name = ''] = TARGET.exec(words.join(' ')) ?? [];
-    carried = keyword ?? carried;
-    return {
-      name: name.replaceAll(' ', '').toLowerCase(),
-      isGlobal: !['SESSION', 'LOCAL'].includes(at === undefined ? carried : scope),
-      value: tokens.slice(target.split(' ').length - 1),
-      text: refused.sql.toString('latin1', tokens[0]?.from, tokens.at(-1)?.to),
-    };
-  });
 }
 
 /** Returns null for an expression that may do more than give a value. */

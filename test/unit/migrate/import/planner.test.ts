@@ -8,6 +8,7 @@ describe('planning the statements of a dump', () => {
     'set sql_log_bin := 0',
     "SET @@GLOBAL.GTID_PURGED=/*!80000 '+'*/ 'a:1-5,\nb:1'",
     '/*!50606 SET GLOBAL INNODB_STATS_AUTO_RECALC=OFF */',
+    'SET GLOBAL max_connections = 500, wait_timeout = 5',
     "CHANGE MASTER TO MASTER_LOG_FILE='binlog.000001', MASTER_LOG_POS=4",
     'STOP REPLICA',
     '/*! FLUSH PRIVILEGES */',
