@@ -61,6 +61,8 @@ export const RULES = {
   'chunks-do-not-count': 'an unfinished transaction in the log makes no candidate ineligible',
   'fence-names-epoch': 'a fence closes only the epoch that it names',
   'closed-epoch-takes-nothing': 'a closed epoch accepts no append, chunk or renewal',
+  // Planned operations.
+  'one-operation-at-a-time': 'a planned operation gets its turn only when that of the one before has ended or expired',
   // Log retention.
   'purge-keeps-what-is-needed':
     "while the log is within its cap, it keeps whatever a member's MySQL does not hold durably",

@@ -40,6 +40,7 @@ import { Switchover } from './election/switchover.ts';
 import { GivingUp } from './history/giving-up.ts';
 import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
+import { OperationKeeper } from './operation-keeper.ts';
 import { RecentDdl } from './recent-ddl.ts';
 import type { ReplicatedLogOptions } from './replicated-log.ts';
 import { ReplicatedLog } from './replicated-log.ts';
@@ -81,6 +82,7 @@ export class NodeServices {
   readonly lease: LeaseService;
   readonly feed: ViewFeed;
   readonly check: CheckKeeper;
+  readonly operations: OperationKeeper;
   readonly drainer: Drainer;
   readonly recentDdl = new RecentDdl();
   readonly repairedTables = new RepairedTables();
@@ -201,6 +203,7 @@ export class NodeServices {
     });
     const { repairsItself = () => false } = process;
     this.check = new CheckKeeper({ replicatedLog, clock, repairsItself, changed: () => this.feed.touch() });
+    this.operations = new OperationKeeper({ replicatedLog, clock, switchesOver: () => this.#switchover.isBusy });
     this.#damage = new DamageKeeper({
       self,
       clock,
@@ -237,6 +240,7 @@ export class NodeServices {
       this.feed.touch();
       this.#succession.poke();
       this.drainer.poke();
+      this.operations.poke();
     });
   }
 
@@ -382,6 +386,7 @@ export class NodeServices {
       pidsJson: this.#pidsJson,
       backupJson: this.#backupJson,
       check: this.check.report,
+      operation: this.operations.current,
       version: this.#process.version,
       uptimeMs: this.#clock.now() - this.#startedAt,
       purge: this.replicatedLog.retention.purger.status(),
@@ -536,7 +541,7 @@ export class NodeServices {
   async close(): Promise<void> {
     this.feed.close();
     this.#succession.close();
-    await this.replicatedLog.close();
+    await this.replicatedLog.close().finally(() => this.operations.close());
   }
 
   /** A node that has just started or has lost its store replays what others have long recorded with the right time. */

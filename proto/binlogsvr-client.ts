@@ -29,6 +29,8 @@ import type {
   MysqlSession,
   NodeStatus,
   NodeToolClient,
+  OperationReply,
+  OperationRequest,
   Outcome,
   PauseRequest,
   RecentDdlReply,
@@ -182,6 +184,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   setPause(request: PauseRequest, timeoutMs: number): Promise<MemberOutcome> {
     return this.#call(this.#admin, 'setPause', request, timeoutMs);
+  }
+
+  setOperation(request: OperationRequest, timeoutMs: number): Promise<OperationReply> {
+    return this.#call(this.#admin, 'setOperation', request, timeoutMs);
   }
 
   async noteCommand(note: CommandNote, timeoutMs: number): Promise<void> {

@@ -227,6 +227,13 @@ export type View = Message<
 
 export type Pause = Message<Wire.Pause>;
 export type PauseRequest = Message<Wire.PauseRequest>;
+export type Operation = Message<Wire.Operation>;
+export type OperationRequest = Message<Wire.OperationRequest, never, { step: 'take' | 'renew' | 'end' }>;
+export type OperationReply = Message<
+  Wire.OperationReply,
+  never,
+  { result: 'done' | 'taken' | 'later' | 'older'; holder: Operation | null }
+>;
 export type CommandNote = Message<Wire.CommandNote>;
 
 export type LeaseReply = Message<Wire.LeaseReply, 'mark'>;
@@ -282,6 +289,7 @@ export type NodeStatus = Message<
     peers: readonly PeerStatus[];
     purge: PurgeStatus | null;
     space?: DiskReport | null;
+    operation?: Operation | null;
     directory?: Message<Wire.Directory> | null;
     flow?: FlowStatus | null;
     settings?: ClusterSettings | null;
@@ -400,6 +408,8 @@ export interface MembershipClient {
   holdLog(request: HoldLogRequest, timeoutMs: number): Promise<MemberOutcome>;
   /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated. */
   setPause(request: PauseRequest, timeoutMs: number): Promise<MemberOutcome>;
+  /** @throws PhxError if the outcome is unknown. The call can be repeated. */
+  setOperation(request: OperationRequest, timeoutMs: number): Promise<OperationReply>;
   /**
    * If the request is not accepted, nothing was changed.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened.

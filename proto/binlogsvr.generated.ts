@@ -884,6 +884,10 @@ export interface NodeStatus {
    * The node's data_dir. Older builds omit this.
    */
   'directory': (Directory | null);
+  /**
+   * The planned operation that has the turn, if there is one.
+   */
+  'operation': (Operation | null);
 }
 
 export interface NoteVerifyReply {
@@ -892,6 +896,31 @@ export interface NoteVerifyReply {
 export interface NoteVerifyRequest {
   'text': (string);
   'factsJson': (string);
+}
+
+export interface Operation {
+  'what': (string);
+  'by': (string);
+  'since': (number);
+}
+
+export interface OperationReply {
+  /**
+   * 'done', 'taken' if the turn is not this command's, 'later' if the request should be repeated, or 'older' if the log
+   * cannot hold a turn yet.
+   */
+  'result': (string);
+  /**
+   * With 'taken'. It is absent if only a switchover that no command waits for is in the way.
+   */
+  'holder': (Operation | null);
+}
+
+export interface OperationRequest {
+  'step': (string);
+  'id': (string);
+  'what': (string);
+  'by': (string);
 }
 
 export interface OtherHistory {

@@ -173,6 +173,14 @@ export interface SetMaintenance {
   'configVersion': (number);
 }
 
+export interface SetOperation {
+  'version': (number);
+  'id': (string);
+  'what': (string);
+  'by': (string);
+  'since': (number);
+}
+
 export interface SetPause {
   'version': (number);
   'since': (number);
@@ -241,5 +249,9 @@ export interface Value {
    * It needs log version 4.
    */
   'markHistory'?: (MarkHistory | null);
-  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters"|"markHistory";
+  /**
+   * It needs log version 4.
+   */
+  'setOperation'?: (SetOperation | null);
+  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters"|"markHistory"|"setOperation";
 }

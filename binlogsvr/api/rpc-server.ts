@@ -29,6 +29,7 @@ import type {
   LogsRequest,
   MemberChange,
   MysqlSession,
+  OperationRequest,
   PauseRequest,
   SetAsideRequest,
   SnapshotHoldRequest,
@@ -311,6 +312,8 @@ export function registerRpc(
       replicatedLog.membership.changeSettings(change, ms),
     ),
     setPause: unary('administrators', (request: PauseRequest, ms) => replicatedLog.membership.setPause(request, ms)),
+    // Restarting a replica needs no administrator's certificate, so neither does its turn.
+    setOperation: unary('members', (request: OperationRequest, ms) => services.operations.request(request, ms)),
     noteCommand: (call: Unary<CommandNote>, done: sendUnaryData<unknown>): void =>
       unary('administrators', (note: CommandNote) => {
         toolsOf(tools).noteCommand?.(note, call.getPeer().replace(/:\d+$/, ''));

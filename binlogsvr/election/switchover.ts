@@ -88,6 +88,10 @@ export class Switchover {
     this.#p = port;
   }
 
+  get isBusy(): boolean {
+    return this.#busy !== '';
+  }
+
   /** If `to` is 0, the freshest replica is chosen. @throws PhxError TIMEOUT if the outcome is unknown */
   async switchover(
     to: number,

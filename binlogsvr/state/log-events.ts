@@ -80,6 +80,7 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
     case 'noop':
     case 'setHolds':
     case 'setCheck':
+    case 'setOperation':
     case 'append':
     case 'renew':
       return null;

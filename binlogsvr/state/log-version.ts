@@ -36,6 +36,7 @@ export const LOG_VERSION_OF = {
   setPause: 3,
   setWantedVoters: 3,
   markHistory: 4,
+  setOperation: 4,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

@@ -15,6 +15,7 @@ import { historyAfter } from './history-rule.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
+import { NO_OPERATION } from './operation.ts';
 import { NO_PAUSE } from './pause.ts';
 import { judgeSettings } from './settings-rule.ts';
 import { judgeSkip } from './skip.ts';
@@ -79,6 +80,7 @@ export function initialState(): ReplicatedState {
     history: NO_HISTORY,
     digest: 0,
     lastCommitAt: 0,
+    operation: NO_OPERATION,
   };
 }
 
@@ -141,6 +143,12 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
       return version === state.pause.version
         ? { change: { pause: { version: version + 1, since, until, by } } }
         : refuse('NOT_SUCCESSOR', 'somebody else has paused or resumed automatic failover at the same time');
+    }
+    case 'setOperation': {
+      const { version, id, what, by, since } = value;
+      return version === state.operation.version
+        ? { change: { operation: { version: version + 1, id, what, by, since } } }
+        : refuse('NOT_SUCCESSOR', `the turn is at version ${state.operation.version}, not ${version}`);
     }
     case 'setWantedVoters':
       return judgeWantedVoters(state, value);
@@ -435,6 +443,9 @@ const StateJson = z.object({
     .optional(),
   digest: count.default(0),
   lastCommitAt: count.default(0),
+  operation: z
+    .object({ version: count, id: z.string(), what: z.string(), by: z.string(), since: count })
+    .default(NO_OPERATION),
 });
 
 /** A fixed order of keys makes equal states give equal bytes. */
@@ -474,13 +485,11 @@ function toSave(
     case 'disabledEvents':
       return state.disabledEvents.length === 0 ? undefined : state.disabledEvents;
     case 'settings':
-      return state.settings.version === 0 ? undefined : state.settings;
     case 'holds':
-      return state.holds.version === 0 ? undefined : state.holds;
     case 'check':
-      return state.check.version === 0 ? undefined : state.check;
     case 'pause':
-      return state.pause.version === 0 ? undefined : state.pause;
+    case 'operation':
+      return state[key].version === 0 ? undefined : state[key];
     case 'wantedVoters':
     case 'digest':
     case 'lastCommitAt':

@@ -7,6 +7,7 @@ import type { XaStep } from '../../mysql/binlog/xa.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { DisabledEvents } from './disabled-events.ts';
 import type { NamedHolds } from './named-holds.ts';
+import type { OperationValue } from './operation.ts';
 import type { PauseValue } from './pause.ts';
 import type { UnresolvedXa } from './unresolved-xa.ts';
 import type { CheckValue, LogValue, Member } from './values.ts';
@@ -74,6 +75,7 @@ export type ReplicatedState = Readonly<{
   digest: number;
   /** The master's Unix time in seconds at the newest transaction. It is 0 before log version 4. */
   lastCommitAt: number;
+  operation: OperationValue;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

@@ -99,6 +99,8 @@ function toPlain(value: LogValue): Outgoing<Wire.Value> {
       return { setCheck: value };
     case 'setPause':
       return { setPause: value };
+    case 'setOperation':
+      return { setOperation: value };
     case 'setWantedVoters':
       return { setWantedVoters: value };
     case 'markHistory':
@@ -189,6 +191,10 @@ function fromPlain(plain: Wire.Value, length: number): LogValue {
   if (plain.setPause) {
     const { version, since, until, by } = plain.setPause;
     return { kind: 'setPause', version: count(version), since: count(since), until: count(until), by };
+  }
+  if (plain.setOperation) {
+    const { version, id, what, by, since } = plain.setOperation;
+    return { kind: 'setOperation', version: count(version), id, what, by, since: count(since) };
   }
   if (plain.changeSource) return { kind: 'changeSource', from: plain.changeSource.from, to: plain.changeSource.to };
   if (plain.markHistory) return { kind: 'markHistory', nonce: count(plain.markHistory.nonce) };

@@ -4,6 +4,7 @@ import type { NodePorts } from '../../base/topology.ts';
 import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import type { NamedHolds } from './named-holds.ts';
+import type { OperationValue } from './operation.ts';
 import type { PauseValue } from './pause.ts';
 
 /**
@@ -55,6 +56,8 @@ export type LogValue =
   | Readonly<{ kind: 'setWantedVoters'; voters: number; configVersion: number }>
   /** Adds a mark with a random number to the history, and begins the history of an upgraded log (history-rule.ts). */
   | Readonly<{ kind: 'markHistory'; nonce: number }>
+  /** Gives, renews or ends the turn of a planned operation, if that is still at `version` (operation.ts). */
+  | (Readonly<{ kind: 'setOperation' }> & OperationValue)
   | MembershipValue;
 
 /** `json` is a CheckState (base/check/check-state.ts), or '' before the check has reported anything. */

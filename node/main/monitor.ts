@@ -1,7 +1,7 @@
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import { rpcAddress } from '../../base/topology.ts';
+import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { certificateFiles, mysqlCertificateFiles } from '../../proto/tls-files.ts';
@@ -99,9 +99,16 @@ export async function runMonitor(): Promise<void> {
       switchOver: async (to, address) => {
         log.event('command', 'a holder of the token asked for a switchover over HTTP', { address, to });
         const { requestSwitchover } = await import('../status/request-switchover.ts');
+        const { OperationTurn, switchoverName } = await import('../status/operation-turn.ts');
         const asked = new StatusCollector(admin, clock);
+        const say = (line: string): void => log.info(line);
+        const node = (at: NodeAddress) => createBinlogsvrClient(rpcAddress(at), admin.security, at.id);
+        const terms = { what: switchoverName(to), by: `${address} over HTTP`, say };
         try {
-          return await requestSwitchover(admin, asked, to, SWITCHOVER_MS, (line) => log.info(line));
+          await using turn = new OperationTurn({ clock, ask: () => asked.ask(), node }, terms);
+          // It does not wait, or a second click would move the master again.
+          await turn.take(0, 0);
+          return await requestSwitchover(admin, asked, to, SWITCHOVER_MS, say);
         } finally {
           await asked.close();
         }

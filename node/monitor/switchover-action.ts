@@ -33,7 +33,7 @@ export async function switchoverAnswer(
     return json(outcome.result === 'done' ? 200 : 409, withText(outcome));
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;
-    return json(503, withText({ result: 'refused', reason: reasonOf(error) }));
+    return json(error.code === 'BUSY' ? 409 : 503, withText({ result: 'refused', reason: reasonOf(error) }));
   }
 }
 

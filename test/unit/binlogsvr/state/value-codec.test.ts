@@ -61,6 +61,8 @@ const values: readonly LogValue[] = [
   { kind: 'setCheck', version: big, json: '{"off":"ü"}' },
   { kind: 'setPause', version: 0, since: 0, until: 0, by: '' },
   { kind: 'setPause', version: 2, since: big, until: big, by: 'ü@db1' },
+  { kind: 'setOperation', version: 0, id: '', what: '', by: '', since: 0 },
+  { kind: 'setOperation', version: 2, id: 'a', what: 'switchover', by: 'ü@db1', since: big },
   { kind: 'setHolds', version: 0, list: [] },
   { kind: 'setHolds', version: 3, list: [{ name: 'cdc:a', from: instanceId(5), next: instanceId(9) }] },
 ];
