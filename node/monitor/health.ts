@@ -33,14 +33,21 @@ const NOT_CAUGHT_UP = 'its replication lag is unknown, because it has not caught
 const PASSED: CheckResult = { passed: true, reason: '' };
 const failed = (reason: string): CheckResult => ({ passed: false, reason });
 
-/** Passes if this node holds the lease and its MySQL accepts writes. At most one node of a cluster passes. */
-export function primary(facts: HealthFacts): CheckResult {
+/** Passes if this node is the master and holds the lease. At most one node of a cluster passes. */
+export function leader(facts: HealthFacts): CheckResult {
   const { view, self, now, wall } = facts;
   const fault = frozenSupervisor(facts);
   if (fault !== null) return fault;
   if (view === null || view.master === null) return failed(view?.reason ?? 'this node has no news of the cluster yet');
   if (view.master.node !== self) return failed(`node ${view.master.node} is the master`);
   return now <= view.readUntil && wall <= view.readUntilWall ? PASSED : failed('its lease is not confirmed');
+}
+
+/** Passes on a master that takes the writes of clients, which that of a standby cluster does not. */
+export function primary(facts: HealthFacts): CheckResult {
+  const result = leader(facts);
+  const { source, agent } = typeof facts.status === 'string' ? {} : facts.status.view;
+  return result.passed && (source || agent?.following) ? failed('it is the master of a standby cluster') : result;
 }
 
 /** Returns the most that the node can lag, or null if it cannot tell. */
@@ -68,7 +75,7 @@ export function replica(facts: HealthFacts, lagMsMax: number): CheckResult {
 
 /** Passes if reads may be sent to this node, as master or as replica. */
 export function readOnly(facts: HealthFacts, lagMsMax: number): CheckResult {
-  return stopping(facts) ?? (primary(facts).passed ? PASSED : replica(facts, lagMsMax));
+  return stopping(facts) ?? (leader(facts).passed ? PASSED : replica(facts, lagMsMax));
 }
 
 /** Passes if this node's MySQL serves in some role. A witness passes if its processes run. */
@@ -107,7 +114,7 @@ export function ready(facts: HealthFacts, needsMajority = true): CheckResult {
   if (
     status.view.agent?.role === 'master' &&
     status.view.leaseRemainingMs <= 0 &&
-    !primary(facts).passed &&
+    !leader(facts).passed &&
     needsMajority
   )
     return failed('its lease is not confirmed');
@@ -119,7 +126,7 @@ function frozenSupervisor({ silentMs }: HealthFacts): CheckResult | null {
   return silentMs > SILENT_MS_MAX ? failed(`the supervisor has been silent for ${Math.round(silentMs)} ms`) : null;
 }
 
-/** A node that stops is about to close its ports. Only `primary` passes until the switchover, because no other node can. */
+/** A node that stops is about to close its ports. Only `leader` and `primary` pass until the switchover, as no other node can. */
 function stopping({ news }: HealthFacts): CheckResult | null {
   return news?.stopping ? failed('the node is stopping') : null;
 }

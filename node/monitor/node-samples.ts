@@ -4,7 +4,7 @@ import { applierSamples } from '../metrics/of-applier.ts';
 import { standbySamples } from '../metrics/of-standby.ts';
 import { residentBytes } from '../pids/processes.ts';
 import type { HealthFacts } from './health.ts';
-import { primary, replica } from './health.ts';
+import { leader, replica } from './health.ts';
 
 // This file provides the metrics of the node as a whole.
 
@@ -33,7 +33,7 @@ export function nodeSamples(facts: NodeFacts): readonly Sample[] {
       { name: 'phxsql_process_starts_total', labels: { process: name }, value: starts },
     ]),
     ...(mysqld === undefined ? [] : mysqldSamples(mysqld)),
-    { name: 'phxsql_is_master', value: flag(primary(facts).passed) },
+    { name: 'phxsql_is_master', value: flag(leader(facts).passed) },
     { name: 'phxsql_is_replica', value: flag(replica(facts, Number.POSITIVE_INFINITY).passed) },
     { name: 'phxsql_has_master', value: flag((view?.master ?? null) !== null) },
     ...standbySamples(typeof status === 'string' ? null : status.view.agent),

@@ -9,6 +9,7 @@ import {
   type HealthFacts,
   health,
   LAG_MS_DEFAULT,
+  leader,
   ownLagOf,
   primary,
   readOnly,
@@ -89,7 +90,7 @@ export function routesOf(
   return {
     '/primary': toPrimary,
     '/master': toPrimary,
-    '/leader': toPrimary,
+    '/leader': check(leader),
     '/read-write': toPrimary,
     '/replica': lagged(replica),
     '/read-only': lagged(readOnly),
@@ -151,7 +152,7 @@ function checkResponse(facts: HealthFacts, { passed, reason }: CheckResult): Htt
 
 function roleOf(facts: HealthFacts): 'primary' | 'replica' | 'witness' | 'none' {
   if (facts.witness) return 'witness';
-  if (primary(facts).passed) return 'primary';
+  if (leader(facts).passed) return 'primary';
   return replica(facts, Number.POSITIVE_INFINITY).passed ? 'replica' : 'none';
 }
 

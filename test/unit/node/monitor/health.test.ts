@@ -3,6 +3,7 @@ import { monoMs } from '../../../../base/brands.ts';
 import {
   type HealthFacts,
   health,
+  leader,
   primary,
   readOnly,
   ready,
@@ -67,6 +68,16 @@ it('A node that stops fails the checks that send it clients, but a master passes
 });
 
 describe('/primary', () => {
+  it.each([
+    ['the log names a source', { source: '{}' }],
+    ['mysqld has yet to open after a promotion', { agent: { ...asMaster.view.agent, following: {} } }],
+  ])("fails on a standby's master, which passes the other checks, while %s", (_, more) => {
+    const standby = facts({ status: status(asMaster.view.agent, more) });
+    expect(primary(standby)).toEqual({ passed: false, reason: 'it is the master of a standby cluster' });
+    for (const { passed } of [leader(standby), readOnly(standby, 1000), health(standby), ready(standby)])
+      expect(passed).toBe(true);
+  });
+
   it('passes only on the node whose lease is confirmed', () => {
     expect(primary(facts({})).passed).toBe(true);
     expect(primary(ofReplica())).toEqual({ passed: false, reason: 'node 2 is the master' });
