@@ -20,7 +20,7 @@ export function entryText(entry: MergedEntry, paint: Paint): string {
 }
 
 function headline({ kind, what, facts }: MergedEntry): string {
-  if (kind === 'role') return `${String(facts['from'])} -> ${String(facts['to'])}`;
+  if (kind === 'role' && 'to' in facts) return `${String(facts['from'])} -> ${String(facts['to'])}`;
   const { ms, side } = facts;
   if (typeof ms !== 'object' || ms === null || side === undefined || isVerbose()) return what;
   const took = durationText(Math.max(0, ...(Object.values(ms) as number[])));

@@ -99,7 +99,7 @@ function gapsOf({ gtid, nodes }: ClusterStatus): PageData['gaps'] {
 /** Adds `text`, the event as one line for people. */
 export function withEventText(entry: MergedEntry): MergedEntry & Readonly<{ text: string }> {
   const { kind, what, facts } = entry;
-  const words = kind === 'role' ? `${String(facts['from'])} → ${String(facts['to'])}` : what;
+  const words = kind === 'role' && 'to' in facts ? `${String(facts['from'])} → ${String(facts['to'])}` : what;
   const cause = plainWords(String(facts['reason'] ?? facts['how'] ?? facts['end'] ?? ''));
   return { ...entry, text: plainWords(words.includes(cause) ? words : `${words} (${cause})`) };
 }

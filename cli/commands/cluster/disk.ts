@@ -43,7 +43,7 @@ export async function showDisks(cluster: ClusterClient, flags: DiskOptions, free
     ...(tables === undefined ? [] : [tablesText(tables)]),
     ...failed.map(({ id, error }) => `Node ${id} gave no result: ${worded(error)}.`),
   ];
-  await (flags.json ? printJson({ nodes: [...nodes, ...failed] }) : print(lines.join('\n')));
+  await (flags.json ? printJson({ nodes: [...nodes, ...failed] }) : print(lines));
   return failed.length === 0 ? 0 : 1;
 }
 
@@ -73,7 +73,7 @@ export async function dropTables(
       hint: 'Look at the tables before you repeat the command, because clients may have written new rows.',
     });
   });
-  await print(names.map((name) => `${name} was ${done}.`).join('\n'));
+  await print(names.map((name) => `${name} was ${done}.`));
   if (status.writesRefused) await print(`\`phxsql status${whereFlag(flags)}\` shows whether writes have resumed.`);
   return 0;
 }

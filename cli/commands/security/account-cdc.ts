@@ -117,7 +117,7 @@ export async function addCdc(cluster: ClusterClient, name: string, flags: CdcAdd
     ...(flags.holdLog ? [holdsText(name)] : []),
   ];
   const added = { name, databases, holdsLog: flags.holdLog === true, dump };
-  await report(flags.json, added, lines.map(oneLine).join('\n'));
+  await report(flags.json, added, lines);
   return 0;
 }
 
@@ -156,7 +156,7 @@ export async function listCdc(cluster: ClusterClient, flags: CdcOptions): Promis
       ? ['There are no CDC accounts.']
       : columns([['account', 'databases', 'holds the log', 'connections'], ...rows]);
   if (flags.json) await printJson({ accounts });
-  else await print(lines.map(oneLine).join('\n'));
+  else await print(lines);
   return 0;
 }
 
@@ -182,7 +182,7 @@ export async function removeCdc(cluster: ClusterClient, name: string, flags: Cdc
       : `The account ${name} can no longer read the log. It still exists, because this command did not create it.`,
     ...(unreachable.length === 0 ? [] : [`Its connections to ${nodeList(unreachable)}, if any, could not be closed.`]),
   ];
-  await report(flags.json, { name, dropped, disconnected, unreachable }, lines.map(oneLine).join('\n'));
+  await report(flags.json, { name, dropped, disconnected, unreachable }, lines);
   return 0;
 }
 
