@@ -100,10 +100,7 @@ export async function adoptOfficialVolume(config: NodeConfig): Promise<void> {
   await syncDirectory(MYSQL_VOLUME);
   for (const index of await indexesIn(COLLECTED))
     await setBinlogsAside(await readBinlogIndex(index), COLLECTED, NODE_DIR, say);
-  if (existsSync(join(COLLECTED, PERSISTED))) {
-    await rename(join(COLLECTED, PERSISTED), join(NODE_DIR, PERSISTED));
-    say(`warning: the values of SET PERSIST in ${join(NODE_DIR, PERSISTED)} are not used. Use \`phxsql config set\`.`);
-  }
+  await setPersistedAside(COLLECTED, NODE_DIR);
   await rename(COLLECTED, datadir);
   await syncDirectory(NODE_DIR);
   say(
@@ -133,4 +130,11 @@ async function prepareData(config: NodeConfig): Promise<void> {
   await removeOwnBinlog(datadir);
   const file: AdoptedFile = { format: 1, ...adopted, binlogs: { path: nodePaths(NODE_DIR).binlogIndex, lines: [] } };
   await writeDurably(adoptedFileOf(NODE_DIR), `${JSON.stringify(file, null, 2)}\n`);
+}
+
+/** A node never loads that file, because all nodes must have the same settings. */
+export async function setPersistedAside(datadir: string, nodeDir: string): Promise<void> {
+  if (!existsSync(join(datadir, PERSISTED))) return;
+  await rename(join(datadir, PERSISTED), join(nodeDir, PERSISTED));
+  say(`warning: the values of SET PERSIST in ${join(nodeDir, PERSISTED)} are not used. Use \`phxsql config set\`.`);
 }

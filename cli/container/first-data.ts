@@ -27,7 +27,7 @@ import { readText } from '../../node/config/secret-file.ts';
 import { checkMysqldSettings } from '../../node/install/config-check.ts';
 import { firstNode } from '../commands/cluster/init.ts';
 import { say } from '../output.ts';
-import { imageMysqld } from './adopt-volume.ts';
+import { imageMysqld, setPersistedAside } from './adopt-volume.ts';
 import { runInitScripts } from './init-scripts.ts';
 import type { Variables } from './variables.ts';
 
@@ -102,6 +102,7 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
     const adopted = await changeAccounts(server, { ...node, say: (line) => line.includes("'root'@") || say(line) });
     await server.stop();
     await removeOwnBinlog(datadir);
+    await setPersistedAside(datadir, dataDir);
     const file: AdoptedFile = { format: 1, ...adopted, binlogs: { path: paths.binlogIndex, lines: [] } };
     await writeDurably(adoptedFileOf(dataDir), `${JSON.stringify(file, null, 2)}\n`);
     await rename(datadir, paths.datadir);

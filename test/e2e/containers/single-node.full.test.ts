@@ -52,7 +52,7 @@ describe.runIf(canRun(await dockerMissing()))('a single node', () => {
       `SET sql_log_bin = 0;
       CREATE TABLE steps (id SERIAL PRIMARY KEY, word TEXT); ${add('größe')}
       CREATE VIEW words AS SELECT GROUP_CONCAT(word ORDER BY id) AS words FROM steps;
-      GRANT ALL ON *.* TO app; FLUSH PRIVILEGES;`,
+      GRANT ALL ON *.* TO app; FLUSH PRIVILEGES; SET PERSIST max_connections = 99;`,
     );
     user.write('initdb/2.sql.gz', gzipSync(add('gz')));
     user.write('initdb/3.sql.zst', zstdCompressSync(add('zst')));
@@ -87,6 +87,7 @@ describe.runIf(canRun(await dockerMissing()))('a single node', () => {
     for (const said of [
       '/5.sh did not finish',
       'notes.txt is ignored',
+      'the values of SET PERSIST in /var/lib/phxsql/mysqld-auto.cnf are not used',
       'MYSQL_ONETIME_PASSWORD is not supported',
       "revoking from 'app'",
     ]) {
