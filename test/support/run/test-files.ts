@@ -52,7 +52,7 @@ export const ISOLATED = [
   'test/*.test.ts',
   'test/sim/**/*.test.ts',
   'test/unit/chaos/inflict.test.ts',
-  'test/unit/cli/{default-config,local/cluster,commands/cluster/init-hosts}.test.ts',
+  'test/unit/cli/{default-config,named-commands,local/cluster,commands/cluster/init-hosts}.test.ts',
   'test/unit/node/{journal/journal,monitor/access,monitor/hooks}.test.ts',
   'test/unit/support/small-disk.test.ts',
 ];
