@@ -326,8 +326,14 @@ export class NodeServices {
   }
 
   /** @throws PhxError TIMEOUT if the outcome is unknown. The status then shows what happened. */
-  switchover(to: number, timeoutMs: number, drainMs?: number, force?: boolean): Promise<SwitchoverOutcome> {
-    return this.#switchover.switchover(to, timeoutMs, drainMs, force);
+  switchover(
+    to: number,
+    timeoutMs: number,
+    drainMs?: number,
+    force?: boolean,
+    isCancelled?: () => boolean,
+  ): Promise<SwitchoverOutcome> {
+    return this.#switchover.switchover(to, timeoutMs, drainMs, force, isCancelled);
   }
 
   /** Waits until the node `to` has executed the whole log, and then calls LeaseService.transfer. */

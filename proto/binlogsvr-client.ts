@@ -287,12 +287,19 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return (await this.#ask('sessionStates', { ids }, timeoutMs)).states;
   }
 
-  switchover(to: number, timeoutMs: number, drainMs?: number, force?: boolean): Promise<SwitchoverOutcome> {
+  switchover(
+    to: number,
+    timeoutMs: number,
+    drainMs?: number,
+    force?: boolean,
+    signal?: AbortSignal,
+  ): Promise<SwitchoverOutcome> {
     return this.#call(
       this.#admin,
       'switchover',
       { to, timeoutMs, drainMs, force },
       timeoutMs + (drainMs ?? 0) + SWITCHOVER_END_MS,
+      signal,
     );
   }
 
@@ -374,13 +381,23 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return await this.#requests.ask(what, of, timeoutMs);
   }
 
-  #call<T>(client: Raw, method: string, request: object, timeoutMs: number): Promise<T> {
+  #call<T>(client: Raw, method: string, request: object, timeoutMs: number, signal?: AbortSignal): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
-      (client[method] as Unary).call(client, request, this.#metadata, deadline(timeoutMs), (error, reply) => {
-        if (error !== null) reject(this.#explained(fromServiceError(error, `${method} at ${this.address}`)));
-        else resolve(reply as T);
-      });
+      signal?.throwIfAborted();
+      const cancel = (): void => call.cancel();
+      const call = (client[method] as Unary).call(
+        client,
+        request,
+        this.#metadata,
+        deadline(timeoutMs),
+        (error, reply) => {
+          signal?.removeEventListener('abort', cancel);
+          if (error !== null) reject(this.#explained(fromServiceError(error, `${method} at ${this.address}`)));
+          else resolve(reply as T);
+        },
+      );
+      signal?.addEventListener('abort', cancel);
     });
   }
 

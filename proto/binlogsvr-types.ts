@@ -393,10 +393,16 @@ export interface MembershipClient {
   skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome>;
   /**
    * Switches over to the node `to`, or to the most up-to-date replica if `to` is 0. If that is refused, the master
-   * continues.
+   * continues. `signal` cancels the call, and the master then calls the switchover off if it has not ordered it yet.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown
    */
-  switchover(to: number, timeoutMs: number, drainMs?: number, force?: boolean): Promise<SwitchoverOutcome>;
+  switchover(
+    to: number,
+    timeoutMs: number,
+    drainMs?: number,
+    force?: boolean,
+    signal?: AbortSignal,
+  ): Promise<SwitchoverOutcome>;
   /**
    * If the request is accepted, `reason` names what was finalized.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated.

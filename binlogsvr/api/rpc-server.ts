@@ -325,11 +325,13 @@ export function registerRpc(
     })),
     finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
     busySessions: unary('administrators', () => services.drainer.busySessions()),
-    switchover: unary(
-      'administrators',
-      ({ to, timeoutMs, drainMs, force }: { to: number; timeoutMs: number; drainMs?: number; force: boolean }) =>
-        services.switchover(to, timeoutMs, drainMs, force),
-    ),
+    switchover: (
+      call: Unary<{ to: number; timeoutMs: number; drainMs?: number; force: boolean }>,
+      done: sendUnaryData<unknown>,
+    ) =>
+      unary('administrators', ({ to, timeoutMs, drainMs, force }: typeof call.request) =>
+        services.switchover(to, timeoutMs, drainMs, force, () => call.cancelled),
+      )(call, done),
     changeMember: unary('administrators', (change: MemberChange, ms) => services.changeMember(change, ms)),
   });
 }

@@ -31,6 +31,7 @@ const DISAGREES_MS_MAX = 2000;
 const SEES_XA_MS = 1000;
 /** After this long without a question, a successor takes the next one for a new switchover. */
 const FORGETS_MS = 1500;
+const CANCELLED = 'the command that asked for it was interrupted';
 const XA_ADVICE = 'Switch over again, and the successor will first restart its mysqld to take over the XA transactions';
 
 type Attempt = Readonly<{
@@ -73,7 +74,7 @@ export type SwitchoverPort = Readonly<{
  * agreed. After the drain, the agent closes mysqld and asks for the transfer.
  *
  *   choose ─► agreed, close behind ─► notice ─► drain ─► order ──► agent: closes, Transfer ──► another epoch
- *                 └─ refused, late: nothing was done                       └─ undone: the master goes on
+ *                 └─ refused, late, cancelled: nothing was done            └─ undone: the master goes on
  */
 export class Switchover {
   readonly #p: SwitchoverPort;
@@ -83,6 +84,8 @@ export class Switchover {
   #namedNode = 0;
   /** The last switchover may leave unlogged writes behind. */
   #isForced = false;
+  /** Whoever asked for the last switchover has cancelled the call, or is gone. */
+  #isCancelled = (): boolean => false;
 
   constructor(port: SwitchoverPort) {
     this.#p = port;
@@ -98,6 +101,7 @@ export class Switchover {
     timeoutMs: number,
     drainMs = this.#drainWithin(timeoutMs),
     force = false,
+    isCancelled = (): boolean => false,
   ): Promise<SwitchoverOutcome> {
     const { clock, state, self } = this.#p;
     const deadline = clock.now() + timeoutMs;
@@ -115,6 +119,7 @@ export class Switchover {
       await this.#alone(to === 0 ? 'a switchover' : `a switchover to node ${to}`, async () => {
         this.#namedNode = to;
         this.#isForced = force;
+        this.#isCancelled = isCancelled;
         this.#requireAllLogged();
         const readyBy = clock.now() + timeoutMs * READY_SHARE;
         const successor = to === 0 ? await this.#choose(epoch, readyBy) : this.#named(to);
@@ -177,6 +182,7 @@ export class Switchover {
     this.#busy = what;
     this.#namedNode = 0;
     this.#isForced = false;
+    this.#isCancelled = () => false;
     try {
       await work();
     } finally {
@@ -214,7 +220,12 @@ export class Switchover {
       );
     const all = (): boolean => nodes.every((node) => succession.wordOf(node, epoch)?.refusal === '');
     await succession.until(nodes, epoch, all, Math.min(readyBy, clock.now() + CHOICE_MS));
-    await succession.until(nodes, epoch, () => nodes.length === 0 || choose().node !== null, readyBy);
+    await succession.until(
+      nodes,
+      epoch,
+      () => nodes.length === 0 || choose().node !== null || this.#isCancelled(),
+      readyBy,
+    );
     const chosen = choose();
     if (chosen.node === null) throw refused(`nobody can take over: ${chosen.reason}`);
     return chosen.node;
@@ -226,12 +237,16 @@ export class Switchover {
     if (agent() === null)
       throw refused('the agent of this master does not answer, so its mysqld cannot be made read-only');
     const over = (): boolean => !(state().open && state().master === self && state().epoch === epoch);
-    await this.#untilClose(to, epoch, readyBy, over, 'nothing was done');
+    // Until the agent has its order, no transaction has been ended and mysqld is open, so the master can simply go on.
+    const isOff = (): boolean => over() || this.#isCancelled();
+    await this.#untilClose(to, epoch, readyBy, isOff, 'nothing was done');
     this.#requireAllLogged();
     const leftMs = attempt.deadline - clock.now();
-    await this.#giveNotice(to, epoch, over);
+    if (!this.#isCancelled()) await this.#giveNotice(to, epoch, isOff);
+    if (this.#isCancelled()) throw refused(`it was called off before the drain: ${CANCELLED}`);
     const id = this.#freshId();
-    const drain = await this.#drain(id, to, attempt, over);
+    const drain = await this.#drain(id, to, attempt, isOff);
+    this.#requireWanted(to);
     const deadline = clock.now() + leftMs;
     recordEnded(log, drain);
     attempt.onDrained?.(drain);
@@ -322,6 +337,10 @@ export class Switchover {
     throw refused(`${this.#calledOff(to, succession.objection(to, epoch))}. Try again when phxsql status shows no lag`);
   }
 
+  #requireWanted(to: NodeId): void {
+    if (this.#isCancelled()) throw refused(this.#calledOff(to, CANCELLED));
+  }
+
   /** Records the event, and returns the reason for the refusal. */
   #calledOff(to: NodeId, why: string): string {
     this.#p.log.event('session', 'a switchover was called off during its drain', { to, reason: why });
@@ -348,6 +367,7 @@ export class Switchover {
         isLastCheck = isDone();
         if (isLastCheck && hasNewXa()) await until(() => !agrees() || !hasNewXa(), SEES_XA_MS);
         if (!agrees()) await until(agrees, DISAGREES_MS_MAX);
+        this.#requireWanted(to);
         if (over()) throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master during the drain`);
         if (!isConnected() || !agrees()) {
           const why = isConnected() ? succession.objection(to, epoch) : `node ${to} does not answer`;

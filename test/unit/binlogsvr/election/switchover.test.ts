@@ -319,6 +319,26 @@ describe('the drain of a switchover', () => {
     expect(await trio.of(outcome)).toMatchObject({ accepted: true, drain: { tookMs: 100 } });
   });
 
+  test.each([0, 100, 5100])('is called off if its call is cancelled after %i ms', async (ms) => {
+    trio.drainer.addProxies(3);
+    const at = trio.clock.now() + ms;
+    const outcome = trio.service.switchover(2, 10_000, 5000, false, () => trio.clock.now() >= at);
+    await trio.clock.run(ms + 50);
+    expect(trio.drainer.announced).toBeNull();
+    expect(await outcome).toMatchObject({ accepted: false, master: 1, reason: expect.stringContaining('interrupted') });
+    expect(await trio.of(trio.service.switchover(2, 10_000, 0))).toMatchObject({ accepted: true, master: 2 });
+  });
+
+  test('goes on if its call is cancelled after the agent has got the order', async () => {
+    let isOrdered = false;
+    trio.onOrder = (to) => {
+      isOrdered = true;
+      trio.clock.after(500, () => trio.transferred(to));
+    };
+    const outcome = trio.service.switchover(2, 10_000, 5000, false, () => isOrdered);
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, master: 2 });
+  });
+
   test.each([
     ['node', () => trio.cut.add(2)],
     ['agent', () => Object.assign(trio.agents, { 2: null })],
