@@ -1,9 +1,10 @@
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { writeDurably } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { nodeList, shellWord } from '../../base/text/wording.ts';
@@ -45,11 +46,23 @@ export function requireManager(dir: string): void {
   });
 }
 
+/** It says for what a node was created, and exists until a command has finished that work. */
+const purposeFileOf = (dir: string, id: number): string => join(dir, 'run', `node-${id}.unfinished`);
+
+/** Returns the node that an earlier command has created for `purpose`, if that was interrupted or has failed. */
+export function unfinishedNode(dir: string, purpose: string): number | undefined {
+  const isFor = (file: string): boolean => existsSync(file) && readFileSync(file, 'utf8') === purpose;
+  return existingCluster(dir).nodes.find(({ id }) => isFor(purposeFileOf(dir, id)))?.id;
+}
+
+export const finishNode = (dir: string, id: number): void => rmSync(purposeFileOf(dir, id), { force: true });
+
 /** Creates the next node, which the manager then starts, or continues with the node that is named. */
 export async function beginNode(
   dir: string,
   wanted: number | undefined,
   join: JoinConfig,
+  purpose: string,
   takenIds: readonly number[],
   say: (line: string) => void,
 ): Promise<Readonly<{ node: NodeId; join: JoinConfig }>> {
@@ -59,6 +72,7 @@ export async function beginNode(
   await checkDisk(dir, 1, 0);
   await checkPorts(portsOf([node]), say);
   await provideClusterCertificates(dir, cluster, systemClock.wall());
+  await writeDurably(purposeFileOf(dir, node.id), purpose);
   ensureNode(dir, cluster, node.id, join);
   readNodeConfig(configFileOf(dir, node.id));
   writeCluster(dir, cluster);
@@ -75,6 +89,7 @@ export function joinOf(dir: string, id: number): JoinConfig | null {
 export async function dropNode(dir: string, id: number, deleteData: boolean, clock: Clock): Promise<void> {
   const nodeDir = nodeDirOf(dir, id);
   writeCluster(dir, withoutNode(existingCluster(dir), id));
+  finishNode(dir, id);
   const end = clock.now() + NODE_STOP_MS;
   while (managedNodes(dir).includes(id) && clock.now() < end) await delay(clock, POLL_MS);
   if (existsSync(nodeDir)) await endAllOf(nodeDir, 'node', clock);

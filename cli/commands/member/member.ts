@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs';
 import { PhxError } from '../../../base/errors.ts';
 import { type JoinConfig, type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
+import { readLivePids } from '../../../node/pids/pids-file.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import type { ElectionRule, MemberKind } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
@@ -19,7 +21,14 @@ import {
   serving,
 } from '../../member/goals.ts';
 import { listText, memberList } from '../../member/list.ts';
-import { beginNode, dropNode, lockMembers, requireManager } from '../../member/one-machine.ts';
+import {
+  beginNode,
+  dropNode,
+  finishNode,
+  lockMembers,
+  requireManager,
+  unfinishedNode,
+} from '../../member/one-machine.ts';
 import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../member/reach.ts';
 import { memberIn, type Seen } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
@@ -123,9 +132,25 @@ async function addHere(cluster: ClusterClient, wanted: number | undefined, flags
   await using _lock = await lockMembers(dir);
   requireManager(dir);
   const asked = { kind: flags.kind ?? 'voter', election: flags.election ?? 'neutral' };
-  const { node, join } = await beginNode(dir, wanted, asked, await takenIds(cluster), say);
+  const purpose = `add a ${asked.kind}`;
+  const { node, join } = await beginNode(
+    dir,
+    wanted ?? continued(dir, purpose),
+    asked,
+    purpose,
+    await takenIds(cluster),
+    say,
+  );
   const { options } = begin(cluster, flags, { self: node });
-  return add(node, join, flags, again(`add ${node}`, flags), options);
+  const seen = await add(node, join, flags, again(`add ${node}`, flags), options);
+  finishNode(dir, node);
+  return seen;
+}
+
+function continued(dir: string, purpose: string): number | undefined {
+  const node = unfinishedNode(dir, purpose);
+  if (node !== undefined) say(`Continuing with node ${node}, which an earlier command has left unfinished.`);
+  return node;
 }
 
 /** Adds the node of the configuration, starting it if necessary, or another node that is already running. */
@@ -172,7 +197,10 @@ async function removeHere(cluster: ClusterClient, node: number, flags: RemoveOpt
   const dir = absoluteDir(flags.dir);
   await using _lock = await lockMembers(dir);
   requireManager(dir);
-  const isOurs = existingCluster(dir).nodes.some(({ id }) => id === node);
+  const { nodes, removed: gone } = existingCluster(dir);
+  // An interrupted command may have left the data that it was to delete.
+  const isLeft = flags.deleteData === true && gone.includes(node) && existsSync(nodeDirOf(dir, node));
+  const isOurs = isLeft || nodes.some(({ id }) => id === node);
   const seen = await removeMember(cluster, node, flags, isOurs);
   if (!isOurs) {
     warnIfGiven(['--delete-data'], `on node ${node}, which has no directory in ${dir}`);
@@ -186,7 +214,12 @@ async function removeHere(cluster: ClusterClient, node: number, flags: RemoveOpt
 
 async function removeRemote(cluster: ClusterClient, node: number, flags: RemoveOptions, file: string): Promise<Seen> {
   const own = readNodeConfig(file);
-  const seen = await removeMember(cluster, node, flags, false);
+  const seen = await removeMember(
+    cluster,
+    node,
+    flags,
+    own.node === node && readLivePids(own.dataDir).supervisor !== null,
+  );
   const stopping = own.node === node && askNodeToStop(own.dataDir);
   say(`Node ${node} was removed. ${stopping ? 'It is stopping.' : 'Stop it on its host.'}`);
   return seen;
@@ -204,14 +237,17 @@ async function replaceHere(cluster: ClusterClient, old: number, flags: ReplaceOp
   const dir = absoluteDir(flags.dir);
   await using _lock = await lockMembers(dir);
   requireManager(dir);
-  const join = await joinInPlaceOf(cluster, old, flags.by);
-  const { node } = await beginNode(dir, flags.by, join, await takenIds(cluster), say);
+  const purpose = `replace node ${old}`;
+  const by = flags.by ?? continued(dir, purpose);
+  const join = await joinInPlaceOf(cluster, old, by);
+  const { node } = await beginNode(dir, by, join, purpose, await takenIds(cluster), say);
   const { options } = begin(cluster, flags, { self: node });
   const seen = await replace(old, node, join, again(`replace ${old} --by ${node}`, flags), options);
   if (existingCluster(dir).nodes.some(({ id }) => id === old)) {
     await dropNode(dir, old, false, cluster.clock);
     say(`Node ${old} is stopped. Its data is in ${nodeDirOf(dir, old)}.`);
   }
+  finishNode(dir, node);
   return seen;
 }
 

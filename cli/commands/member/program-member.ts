@@ -49,7 +49,7 @@ export function addMemberCommands(program: Command): void {
     learner
       .command('add')
       .description('the same as member add --kind learner')
-      .argument('[node]', 'a node that is already running, or whose addition was interrupted', nodeNumber),
+      .argument('[node]', 'a node that is already running', nodeNumber),
   )
     .addHelpText('after', '\nExamples:\n  phxsql learner add\n  phxsql learner add --config /etc/phxsql/node.toml\n')
     .action(onCluster(async () => (await load()).learnerAdd));
@@ -69,7 +69,7 @@ export function addMemberCommands(program: Command): void {
     member
       .command('add')
       .description('add a node, and wait until it has caught up and votes')
-      .argument('[node]', 'a node that is already running, or whose addition was interrupted', nodeNumber),
+      .argument('[node]', 'a node that is already running', nodeNumber),
   )
     .addOption(kind())
     .addOption(election())
@@ -101,7 +101,7 @@ Examples:
       .command('replace')
       .description('replace a member with a new node')
       .argument('<node>', 'the node that leaves', nodeNumber)
-      .option('--by <id>', 'the new node, if it is already running or the replacement was interrupted', nodeNumber),
+      .option('--by <id>', 'the new node, if it is already running', nodeNumber),
   )
     .addHelpText(
       'after',
