@@ -1,12 +1,17 @@
 // The client through which commands look at a cluster, wait for it and change it.
 
-import { delay } from '../base/async.ts';
+import { delay, unlessAborted } from '../base/async.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { type NodeAddress, rpcAddress } from '../base/topology.ts';
 import { NodeClients } from '../node/status/node-clients.ts';
-import { requestSwitchover, type SwitchoverResult, type SwitchoverTerms } from '../node/status/request-switchover.ts';
+import {
+  requestSwitchover,
+  type SwitchoverResult,
+  type SwitchoverTerms,
+  switchoverText,
+} from '../node/status/request-switchover.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { type Collected, StatusCollector, type StatusSource } from '../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../proto/binlogsvr-client.ts';
@@ -44,15 +49,20 @@ export type Round =
 /** `mayBeStored` says that some call got no answer, so that the log may have the value even if it was not accepted. */
 export type Proposed = Answer & Readonly<{ isRefused: boolean; mayBeStored: boolean }>;
 
-/** It reads no file and opens no connection until it is used, so a command can check its arguments first. */
+/**
+ * It reads no file and opens no connection until it is used, so a command can check its arguments first. Once the
+ * command is interrupted, every poll and every wait throws the signal's reason.
+ */
 export class ClusterClient implements AsyncDisposable {
   readonly clock: Clock;
+  readonly signal: AbortSignal;
   readonly #read: () => StatusSource;
   readonly #network: Network;
   #source: StatusSource | undefined;
   #collector: StatusCollector | undefined;
 
-  constructor(read: () => StatusSource, clock: Clock, network: Network = RPC) {
+  constructor(read: () => StatusSource, clock: Clock, network: Network = RPC, signal = new AbortController().signal) {
+    this.signal = signal;
     this.#read = read;
     this.clock = clock;
     this.#network = network;
@@ -68,6 +78,17 @@ export class ClusterClient implements AsyncDisposable {
     return this.#collector;
   }
 
+  /** Returns another client, which still works after an interruption, for releasing what the command holds. */
+  uninterrupted(): ClusterClient {
+    return new ClusterClient(() => this.source, this.clock, this.#network);
+  }
+
+  /** Neither begins nor awaits `work` after an interruption. It is for work that may be abandoned at any point. */
+  async unlessInterrupted<T>(work: () => Promise<T>): Promise<T> {
+    this.signal.throwIfAborted();
+    return await unlessAborted(this.signal, 'interrupted', work()).finally(() => this.signal.throwIfAborted());
+  }
+
   /** Reads the list of nodes again, and forgets what earlier polls have shown. */
   reopen(changes: Partial<StatusSource> = {}): void {
     void this.close();
@@ -76,15 +97,15 @@ export class ClusterClient implements AsyncDisposable {
 
   /** Returns the members' addresses and their replies. */
   ask(askMs?: number): Promise<Collected> {
-    return this.collector.ask(askMs);
+    return this.unlessInterrupted(() => this.collector.ask(askMs));
   }
 
   poll(askMs?: number): Promise<Polled> {
-    return this.collector.poll(askMs);
+    return this.unlessInterrupted(() => this.collector.poll(askMs));
   }
 
   status(askMs?: number): Promise<ClusterStatus> {
-    return this.collector.collect(askMs);
+    return this.unlessInterrupted(() => this.collector.collect(askMs));
   }
 
   /**
@@ -156,8 +177,13 @@ export class ClusterClient implements AsyncDisposable {
   }
 
   /** Switches over to node `to`, or to the replica with the least lag if that is 0. @throws PhxError NO_MASTER */
-  switchover(to: number, timeoutMs: number, terms: SwitchoverTerms): Promise<SwitchoverResult> {
-    return requestSwitchover(this.source, this.collector, to, timeoutMs, say, terms);
+  async switchover(to: number, timeoutMs: number, terms: SwitchoverTerms): Promise<SwitchoverResult> {
+    const { source, collector, clock, signal } = this;
+    const caller = { clock, signal, connect: this.#network.connect };
+    const result = await requestSwitchover(source, collector, to, timeoutMs, say, terms, caller);
+    if (signal.aborted) say(switchoverText(result));
+    signal.throwIfAborted();
+    return result;
   }
 
   /** Looks at least once, and then until `isDone` holds or the time is over. Returns what it saw last in either case. */
@@ -168,6 +194,7 @@ export class ClusterClient implements AsyncDisposable {
     pauseMs = POLL_MS,
   ): Promise<T> {
     for (const deadline = this.clock.now() + timeoutMs; ; await delay(this.clock, pauseMs)) {
+      this.signal.throwIfAborted();
       const seen = await look();
       if (isDone(seen) || this.clock.now() >= deadline) return seen;
     }
@@ -185,7 +212,8 @@ export class ClusterClient implements AsyncDisposable {
   }
 }
 
-export const clusterAt = (where: Where): ClusterClient => new ClusterClient(() => sourceOf(where), systemClock);
+export const clusterAt = (where: Where, signal?: AbortSignal): ClusterClient =>
+  new ClusterClient(() => sourceOf(where), systemClock, RPC, signal);
 
 export const viewsIn = (replies: Collected['replies']): readonly View[] =>
   [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status.view] : []));

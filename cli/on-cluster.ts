@@ -2,7 +2,11 @@
 
 import type { Command } from 'commander';
 import type { ClusterClient } from './cluster-client.ts';
+import { exitWith, interruptibly } from './interruption.ts';
 import type { Where } from './status-source.ts';
+
+/** An interrupted command gets this long to call its work off and to release what it holds. */
+const CALL_OFF_MS_MAX = 10_000;
 
 type Run = (cluster: ClusterClient, ...args: never[]) => Promise<number>;
 
@@ -14,10 +18,12 @@ export const onCluster =
     // `phxsql node` takes the --config of its subcommands.
     const flags = command.optsWithGlobals<Where>();
     const [run, { clusterAt }] = await Promise.all([load(), import('./cluster-client.ts')]);
-    const status = await run(clusterAt(flags), ...([...command.processedArgs, flags, ...more] as never[]));
+    const status = await interruptibly(CALL_OFF_MS_MAX, (signal) =>
+      run(clusterAt(flags, signal), ...([...command.processedArgs, flags, ...more] as never[])),
+    );
     for (const stream of [process.stdout, process.stderr]) {
       if (stream.writableLength > 0) await new Promise((written) => stream.write('', written));
     }
     // Connections to nodes that are down would keep the process alive for a while.
-    process.exit(status);
+    exitWith(status);
   };

@@ -29,9 +29,10 @@ import { addShardsCommands } from './commands/shards/program-shards.ts';
 import { addStandbyCommands } from './commands/standby/program-standby.ts';
 import { takeDefaultConfig } from './default-config.ts';
 import { recordGivenFlags, warnOfIgnoredFlags } from './ignored-flags.ts';
+import { handleInterruption } from './interruption.ts';
 import { onCluster } from './on-cluster.ts';
 import { setVerbose } from './output.ts';
-import { addTimeouts, addYesFlags, noteIfChanging } from './program-common.ts';
+import { addTimeouts, addYesFlags, nameOf, noteIfChanging } from './program-common.ts';
 import { addCompletionCommand } from './program-completion.ts';
 import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
 
@@ -73,7 +74,7 @@ Exit status:
   2    wrong usage
   3    the result is uncertain: a switchover is still undecided, or verify could not compare all nodes
   70   a bug in phxsql
-  130  interrupted
+  130  interrupted; the command has called its work off, or says what goes on
 
 A command without --config and --dir uses the configuration file that PHXSQL_CONFIG names. Without that variable it
 uses the cluster in ./.phxsql, or else the node of /etc/phxsql/node.toml.
@@ -84,9 +85,11 @@ Colours are used only on a terminal. NO_COLOR turns them off.
     );
   program.hook('preAction', async (_, command) => {
     takeDefaultConfig(command);
-    const { verbose, json } = command.optsWithGlobals<{ verbose?: true; json?: true }>();
+    const { verbose, json, dryRun, detach } = command.optsWithGlobals<Record<string, true | undefined>>();
     setVerbose(verbose === true || json === true);
     warnOfIgnoredFlags(command);
+    // A cluster in the foreground takes Ctrl-C as the order to stop.
+    if (nameOf(command) !== 'cluster start' || detach) handleInterruption(nameOf(command), dryRun === true);
     await noteIfChanging(command);
   });
   addClusterCommands(program);

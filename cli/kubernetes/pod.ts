@@ -15,6 +15,7 @@ import { LogFollower } from '../../node/log-follower.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { runNode } from '../commands/node/node.ts';
+import { handleInterruption } from '../interruption.ts';
 import { say } from '../output.ts';
 import { sourceOf } from '../status-source.ts';
 import { CONFIG_FILE, DATA_DIR, type Part, podConfig } from './pod-config.ts';
@@ -79,6 +80,7 @@ async function restoreFrom(json: string, { hasBackupKey }: Release): Promise<voi
   const { restore } = await import('../commands/backup/restore.ts');
   const given = Object.entries(parseRestore(json)).filter(([, value]) => value !== '');
   const key = hasBackupKey ? { keyFile: join(dirname(CONFIG_FILE), 'backup.key') } : {};
+  handleInterruption('restore', false);
   await restore({ ...Object.fromEntries(given), ...key, config: CONFIG_FILE });
 }
 

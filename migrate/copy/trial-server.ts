@@ -19,7 +19,6 @@ import { sqlText } from '../../mysqld/sql-text.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
 import { ByteSession } from '../shared/byte-session.ts';
 
-const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** Nothing has to survive a crash. */
 export const UNSYNCED_ARGS: readonly string[] = [
   '--skip-log-bin',
@@ -53,7 +52,7 @@ export class TrialServer implements AsyncDisposable {
   private constructor(home: string, like: Likeness) {
     this.#home = home;
     this.#like = like;
-    for (const signal of SIGNALS) process.once(signal, this.#interrupted);
+    process.once('exit', this.#remove);
   }
 
   /** @throws PhxError MYSQL_UNSUITABLE, DISK_TOO_SMALL */
@@ -126,14 +125,11 @@ export class TrialServer implements AsyncDisposable {
   }
 
   /** mysqld dies with this process. */
-  readonly #interrupted = (signal: NodeJS.Signals): void => {
-    rmSync(this.#home, { recursive: true, force: true, maxRetries: 3 });
-    process.kill(process.pid, signal);
-  };
+  readonly #remove = (): void => rmSync(this.#home, { recursive: true, force: true, maxRetries: 3 });
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const signal of SIGNALS) process.off(signal, this.#interrupted);
+    process.off('exit', this.#remove);
     await this.#server?.kill();
-    rmSync(this.#home, { recursive: true, force: true });
+    this.#remove();
   }
 }

@@ -1,10 +1,12 @@
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { durationText } from '../../base/text/wording.ts';
 import { rpcAddress } from '../../base/topology.ts';
 import { endedLines } from '../../binlogsvr/drain/ended-sessions.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
-import type { DrainResult, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
+import type { DrainResult, SwitchoverOutcome, View } from '../../proto/binlogsvr-types.ts';
 import { type LastFailover, lastFailover } from './last-failover.ts';
 import type { ClusterStatus } from './status.ts';
 import type { StatusCollector, StatusSource } from './status-collector.ts';
@@ -22,6 +24,8 @@ const ASKED_MAX = 3;
 const TIMELINE_MS_MAX = 1500;
 /** The former master has usually become a replica by then. */
 const FOLLOWS_MS_MAX = 1500;
+/** By then a switchover whose call was cancelled has usually been called off, or is done. */
+const CALLED_OFF_MS_MAX = 3000;
 
 export type SwitchoverResult = Readonly<{
   result: 'done' | 'refused' | 'unknown';
@@ -45,6 +49,15 @@ export type SwitchoverResult = Readonly<{
 /** With `force`, the master switches over even if it may hold writes that are not in the log. */
 export type SwitchoverTerms = Readonly<{ drainMs?: number | undefined; force?: boolean | undefined }>;
 
+/** `signal` calls the switchover off, unless the master has begun to close its mysqld. */
+type Caller = Readonly<{ clock: Clock; connect: typeof createBinlogsvrClient; signal?: AbortSignal }>;
+
+export function switchoverText({ result, reason, from, to, tookMs }: SwitchoverResult): string {
+  if (result === 'done') return `Node ${to} has taken over from node ${from} as master, in ${durationText(tookMs)}.`;
+  if (result === 'refused') return `The switchover was not done, and node ${from} is still the master: ${reason}`;
+  return `The result of the switchover is not known yet: ${reason}`;
+}
+
 /**
  * Asks the master to switch over to node `to`, or to the replica with the least lag if that is 0, and waits for the
  * result.
@@ -57,14 +70,18 @@ export async function requestSwitchover(
   timeoutMs: number,
   progress: (line: string) => void,
   terms: SwitchoverTerms = {},
+  caller: Caller = { clock: systemClock, connect: createBinlogsvrClient },
 ): Promise<SwitchoverResult> {
+  const { clock, signal } = caller;
   const before = await collector.collect(FIRST_MS_MAX);
+  if (signal?.aborted) progress('No switchover was begun.');
+  signal?.throwIfAborted();
   if (before.master === null) {
     throw new PhxError('NO_MASTER', `Cannot switch over, because there is no master: ${before.writesStopped}`, {
       hint: 'Run `phxsql status` to see what to do.',
     });
   }
-  const began = systemClock.now();
+  const began = clock.now();
   progress(`Asking the master, node ${before.master}, to switch over${to === 0 ? '' : ` to node ${to}`}.`);
   const warningOf = (node: number): Pick<SwitchoverResult, 'warning'> =>
     before.check?.differing.includes(node)
@@ -78,15 +95,17 @@ export async function requestSwitchover(
     reason: string,
     now: Readonly<{ to: number; epoch: number }>,
   ): Promise<SwitchoverResult> => {
-    const tookMs = Math.round(systemClock.now() - began);
-    const timeline = result === 'done' ? await awaitTimeline(collector, now.epoch) : null;
-    const harm = result === 'refused' && drain === null ? {} : await aftermath(collector, before, progress);
+    const tookMs = Math.round(clock.now() - began);
+    const timeline = result === 'done' && !signal?.aborted ? await awaitTimeline(collector, clock, now.epoch) : null;
+    const isHarmless = result === 'refused' && drain === null;
+    const harm = isHarmless || signal?.aborted ? {} : await aftermath(collector, clock, before, progress);
     return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, drain, ...warningOf(now.to), ...harm };
   };
   let outcome: SwitchoverOutcome;
   try {
-    outcome = await ask(source, before, to, timeoutMs, before.master, terms);
+    outcome = await ask(source, before, to, timeoutMs, before.master, terms, caller);
   } catch (error) {
+    if (signal?.aborted) return await end(...(await afterCancellation(collector, clock, before)));
     const now = await collector.collect();
     return await end('unknown', reasonOf(error), { to: now.master ?? 0, epoch: now.epoch });
   }
@@ -97,28 +116,49 @@ export async function requestSwitchover(
   if (!outcome.accepted) return await end('refused', outcome.reason, now);
   progress(`Node ${outcome.master} is elected, and is opening for writes.`);
   // The time in which the master let its sessions go does not count.
-  const deadline = systemClock.now() + timeoutMs;
-  await untilOpened(collector, outcome, Math.min(OPENING_MS_MAX, deadline - systemClock.now()));
-  const status = await serving(collector, outcome.epoch, deadline);
+  const deadline = clock.now() + timeoutMs;
+  await untilOpened(collector, outcome, Math.min(OPENING_MS_MAX, deadline - clock.now()));
+  const status = await serving(collector, caller, outcome.epoch, deadline);
   if (status.master === outcome.master) return await end('done', '', now);
   const reason = status.nodes.find(({ id }) => id === outcome.master)?.reason ?? '';
   return await end('unknown', `node ${outcome.master} was elected but does not accept writes yet: ${reason}`, now);
 }
 
+/** The master cannot answer a cancelled call. Its switchover is over when it neither drains nor asks a successor. */
+async function afterCancellation(
+  collector: StatusCollector,
+  clock: Clock,
+  before: ClusterStatus,
+): Promise<[SwitchoverResult['result'], string, { to: number; epoch: number }]> {
+  for (const deadline = clock.now() + CALLED_OFF_MS_MAX; ; ) {
+    await delay(clock, POLL_MS);
+    const { status, replies } = await collector.poll();
+    const now = { to: status.master ?? 0, epoch: status.epoch };
+    const goesOn = replies.values().some((reply) => 'status' in reply && isInSwitchover(reply.status.view));
+    if (status.master !== null && status.master !== before.master) return ['done', '', now];
+    if (status.master !== null && !goesOn) return ['refused', 'it was called off.', now];
+    if (clock.now() >= deadline) return ['unknown', 'the master has not called it off, so it goes on.', now];
+  }
+}
+
+const isInSwitchover = ({ drain, drainNotice, membership }: View): boolean =>
+  Boolean(drain || drainNotice || membership?.takesOver);
+
 /** Says which mysqlds have not survived, and why the former master is not a replica yet. */
 async function aftermath(
   collector: StatusCollector,
+  clock: Clock,
   before: ClusterStatus,
   progress: (line: string) => void,
 ): Promise<Pick<SwitchoverResult, 'killed'>> {
-  for (const deadline = systemClock.now() + FOLLOWS_MS_MAX; ; await delay(systemClock, POLL_MS)) {
+  for (const deadline = clock.now() + FOLLOWS_MS_MAX; ; await delay(clock, POLL_MS)) {
     const { nodes } = await collector.collect();
     const killed = nodes.flatMap(({ id, reachable, pids }) => {
       const pid = before.nodes.find((node) => node.id === id)?.pids.mysqld;
       return reachable && pid && pids.mysqld !== pid ? id : [];
     });
     const late = nodes.find(({ id, state }) => id === before.master && state === 'recovering' && !killed.includes(id));
-    if (late !== undefined && systemClock.now() < deadline) continue;
+    if (late !== undefined && clock.now() < deadline) continue;
     if (late !== undefined) progress(`Node ${late.id} does not serve yet: ${late.reason}.`);
     for (const id of killed)
       progress(`warning: The mysqld of node ${id} was killed or has crashed meanwhile. \`phxsql events\` says why.`);
@@ -133,14 +173,15 @@ async function ask(
   timeoutMs: number,
   master: number,
   { drainMs, force }: SwitchoverTerms,
+  { connect, signal }: Caller,
 ): Promise<SwitchoverOutcome> {
   let node = master;
   for (let asked = 1; ; asked += 1) {
     const rpc = nodes.find(({ id }) => id === node)?.rpc;
     if (rpc === undefined)
       throw new PhxError('NO_MASTER', `Cannot switch over: the address of node ${node} is not known.`);
-    await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, node);
-    const outcome = await client.switchover(to, timeoutMs, drainMs, force);
+    await using client = connect(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, node);
+    const outcome = await client.switchover(to, timeoutMs, drainMs, force, signal);
     if (outcome.accepted || outcome.ask === 0 || asked === ASKED_MAX) return outcome;
     node = outcome.ask;
   }
@@ -160,22 +201,27 @@ async function untilOpened(
   });
 }
 
-async function serving(collector: StatusCollector, epoch: number, deadline: number): Promise<ClusterStatus> {
+async function serving(
+  collector: StatusCollector,
+  { clock, signal }: Caller,
+  epoch: number,
+  deadline: number,
+): Promise<ClusterStatus> {
   for (;;) {
     // The clients that have waited for the new master go first.
-    await delay(systemClock, POLL_MS);
+    await delay(clock, POLL_MS);
     const status = await collector.collect();
-    if ((status.master !== null && status.epoch >= epoch) || systemClock.now() >= deadline) return status;
+    if ((status.master !== null && status.epoch >= epoch) || clock.now() >= deadline || signal?.aborted) return status;
   }
 }
 
 /** The timelines arrive with the agents' next reports, and the first write, if there is one, a little later. */
-async function awaitTimeline(collector: StatusCollector, epoch: number): Promise<LastFailover | null> {
-  const deadline = systemClock.now() + TIMELINE_MS_MAX;
+async function awaitTimeline(collector: StatusCollector, clock: Clock, epoch: number): Promise<LastFailover | null> {
+  const deadline = clock.now() + TIMELINE_MS_MAX;
   for (;;) {
     const last = lastFailover((await collector.ask()).replies);
     const whole = last?.epoch === epoch && last.from !== 0 && last.toFirstWriteMs !== null;
-    if (whole || systemClock.now() >= deadline) return last?.epoch === epoch ? last : null;
-    await delay(systemClock, POLL_MS);
+    if (whole || clock.now() >= deadline) return last?.epoch === epoch ? last : null;
+    await delay(clock, POLL_MS);
   }
 }

@@ -3,10 +3,9 @@
 import type { Progress, Watched } from '../../../backup/progress.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { durationText, sentence, sizeText } from '../../../base/text/wording.ts';
-import { onStopSignals } from '../../../node/process/signals.ts';
+import { interruptibly } from '../../interruption.ts';
 import { say } from '../../output.ts';
 
-const EXIT_INTERRUPTED = 130;
 /** A terminal redraws one line. Anywhere else each report is a line of its own. */
 const REDRAW_MS = 250;
 const LINE_MS = 5000;
@@ -49,23 +48,12 @@ export async function showingProgress<T>(work: (display: Display) => Promise<T>)
 
 /** After Ctrl-C it waits until `work` has cleaned up, says `undone`, and exits. */
 export function watching<T>(undone: string, work: (watched: Watched) => Promise<T>): Promise<T> {
-  const abort = new AbortController();
-  return showingProgress(async (display) => {
-    onStopSignals(
-      () => {
-        display.say('Stopping and cleaning up.');
-        abort.abort();
-      },
-      () => process.exit(EXIT_INTERRUPTED),
-      // Under nohup the work goes on when the terminal is closed.
-      () => {},
-    );
-    try {
-      return await work({ ...display, signal: abort.signal });
-    } catch (error) {
-      if (!abort.signal.aborted) throw error;
-      display.say(undone);
-      return process.exit(EXIT_INTERRUPTED);
-    }
-  });
+  return interruptibly(Infinity, (signal) =>
+    showingProgress((display) =>
+      work({ ...display, signal }).catch((error: unknown) => {
+        if (signal.aborted) display.say(undone);
+        throw error;
+      }),
+    ),
+  );
 }

@@ -7,6 +7,7 @@ import { kindsOf } from '../../../chaos/run/schedule.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readRootPassword } from '../../../node/config/old-secrets.ts';
 import { version } from '../../../node/entry.ts';
+import { interruptibly } from '../../interruption.ts';
 import { absoluteDir, configFileOf, existingCluster, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, say } from '../../output.ts';
 import { RunningTarget } from '../../running-target.ts';
@@ -39,25 +40,24 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   }
   const { passwordFile, dir, leaseMs } = testCluster(flags);
   const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
-  const stop = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => stop.abort());
-  // The terminal is gone, and SIGHUP follows.
-  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
   const source = { ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 };
   await using target = new RunningTarget('running cluster', source, { user: 'root', password }, dir);
   await target.view();
-  const summary = await runChaos({
-    target,
-    kinds,
-    seed: flags.seed,
-    durationMs: flags.minutes * 60_000,
-    leaseMs,
-    out,
-    commit: version(),
-    say,
-    signal: stop.signal,
-  });
+  // An interruption ends the faults early. The cluster is still healed, and the history is checked.
+  const summary = await interruptibly(Infinity, (signal) =>
+    runChaos({
+      target,
+      kinds,
+      seed: flags.seed,
+      durationMs: flags.minutes * 60_000,
+      leaseMs,
+      out,
+      commit: version(),
+      say,
+      signal,
+    }),
+  );
   await target[Symbol.asyncDispose]();
   await end(flags, summary, `${summaryText(summary)}\nseed ${flags.seed}; ${join(out, 'report.html')}`);
 }

@@ -33,7 +33,7 @@ async function confirmDestroy(dir: string): Promise<void> {
   if (!process.stdin.isTTY)
     throw new PhxError('CONFIG_INVALID', `Destroying ${dir} needs a confirmation.`, { hint: 'Add --yes.' });
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const answer = await terminal.question(`Remove ${dir} with all its data? (yes/no) `);
+  const answer = await terminal.question(`Remove ${dir} with all its data? (yes/no) `).catch(() => 'no');
   terminal.close();
   if (answer.trim() !== 'yes') throw new PhxError('CANCELLED', `${dir} was not destroyed.`);
 }

@@ -47,7 +47,6 @@ export async function keepHistory(cluster: ClusterClient, keep: number, flags: K
         hint: 'If you accept all of that, repeat the command with --yes.',
       });
     }
-    say('If this command is interrupted, repeat it.');
     await carryOut(cluster, choice, keep, until);
   }
   if (flags.json)

@@ -59,12 +59,14 @@ export async function confirmLongStatements(
   if (node === undefined || master !== (leaving ?? master)) return;
   await using client = cluster.node(node);
   const list = (): Promise<BusySessionsReply> =>
-    client.busySessions(ASK_MS_MAX).catch((error: unknown) => {
-      say(
-        `warning: Node ${master} did not list its long statements. It may run an older release (${reasonOf(error)}).`,
-      );
-      return { sessions: [], drainMs: 0 };
-    });
+    cluster.unlessInterrupted(() =>
+      client.busySessions(ASK_MS_MAX).catch((error: unknown) => {
+        say(
+          `warning: Node ${master} did not list its long statements. It may run an older release (${reasonOf(error)}).`,
+        );
+        return { sessions: [], drainMs: 0 };
+      }),
+    );
   const { sessions, drainMs } = await list();
   if (!isAtTerminal())
     return await awaitLarge(cluster.clock, sessions.filter(isLarge), list, Math.max(LARGE_WAIT_MS, drain ?? drainMs));

@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import type { NodeId } from '../../../base/brands.ts';
 import { type ErrorCode, PhxError, reasonOf } from '../../../base/errors.ts';
@@ -70,7 +71,6 @@ const ASK_MS_MAX = 5_000;
 /** A service manager or the cluster's manager restarts a node within this time. */
 const OTHERS_MS = 5_000;
 const STILL_STOPPING_MS = 15_000;
-const EXIT_INTERRUPTED = 130;
 const RESTARTED: Readonly<Record<RestartScope, string>> = {
   nothing: 'needs no restart, because a witness has no MySQL',
   mysqld: 'restarting only MySQL, so its proxy keeps running',
@@ -97,12 +97,7 @@ export async function restartNodes(
   const done: number[] = [];
   const killed: number[] = [];
   const left = new Set(wanted);
-  process.once('SIGINT', () => {
-    say(
-      `\nInterrupted. Restarted: ${list(done)}. Not restarted: ${list([...left])}. A node that is restarting comes back by itself.`,
-    );
-    process.exit(EXIT_INTERRUPTED);
-  });
+  using _ = addAbortListener(cluster.signal, () => say(`Restarted: ${list(done)}. Not finished: ${list([...left])}.`));
   while (left.size > 0) {
     const { master } = await cluster.status(ASK_MS_MAX);
     const node = nextToRestart([...left], master);
@@ -112,7 +107,7 @@ export async function restartNodes(
     });
     left.delete(node);
     done.push(node);
-    await awaitPoolReload(cluster, node, flags.timeout * 1000);
+    await cluster.unlessInterrupted(() => awaitPoolReload(cluster, node, flags.timeout * 1000));
   }
   await report(flags.json, { restarted: done, ...killedField(killed) }, `restarted ${list(done)}`);
   const waiting = flags.appliesConfig ? awaitingRestart((await cluster.ask(ASK_MS_MAX)).replies) : [];
@@ -218,6 +213,7 @@ async function restart(cluster: ClusterClient, node: number, flags: RestartOptio
     });
   }
   await makeWay(cluster, looked, node, 'restart', flags);
+  cluster.signal.throwIfAborted();
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
   const lastGood = flags.appliesConfig && wasGood ? readStartedFile(dataDir) : null;

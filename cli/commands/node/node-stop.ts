@@ -62,6 +62,7 @@ export async function stopNode(
   }
   const since = cluster.clock.wall();
   if (refusal === null) await makeWay(cluster, looked, node, 'stop', flags);
+  cluster.signal.throwIfAborted();
   if (flags.config === undefined) await mark(flags, node, true);
   else askNodeToStop(dir);
   if (flags.timeout * 1000 < STOP_MS_MIN)

@@ -45,7 +45,7 @@ Writes continue until the next master has nearly caught up. Then new transaction
 Those that outlast --drain are ended and named. At a terminal, it asks first if a statement has run for over a second.
 Without a terminal, it refuses to end a transaction of 20,000 changed rows or more, unless --yes or --force is given.
 If a step fails, the old master stays the master.
-The master carries out the switchover, so Ctrl-C only ends the waiting. --verbose shows how long each step took.
+Ctrl-C calls the switchover off until the drain has ended. --verbose shows how long each step took.
 Exit status: 0 if it is done, 1 if it was refused or undone, 3 if the result is not known yet (see phxsql status).
 
 Examples:

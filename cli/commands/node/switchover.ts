@@ -1,8 +1,7 @@
 import { PhxError } from '../../../base/errors.ts';
-import { durationText } from '../../../base/text/wording.ts';
 import { SUCCESSOR_LAG_MS_MAX } from '../../../base/timing.ts';
 import { lastFailoverText } from '../../../node/status/last-failover.ts';
-import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
+import { type SwitchoverResult, switchoverText } from '../../../node/status/request-switchover.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
 import type { ClusterClient, Polled } from '../../cluster-client.ts';
@@ -34,7 +33,7 @@ export async function switchover(
   const histograms = new LostHistograms(cluster.source, cluster.collector);
   let successor = to ?? 0;
   const prepare = async (): Promise<void> => {
-    if (flags.warm) successor = await warmSuccessor(cluster, successor);
+    if (flags.warm) successor = await cluster.unlessInterrupted(() => warmSuccessor(cluster, successor));
     await Promise.all([confirmLongStatements(cluster, flags), histograms.learnFrom('master')]);
   };
   const result =
@@ -53,6 +52,7 @@ async function earlyRefusal(cluster: ClusterClient, prepare: () => Promise<void>
     await prepare();
     return null;
   } catch (error) {
+    if (cluster.signal.aborted) say('No switchover was begun.');
     if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
     const { master, epoch } = await cluster.status(MAKE_WAY_MS);
     const reason = `${error.message} ${error.hint}`;
@@ -130,11 +130,9 @@ async function untilReplicaIsClose(cluster: ClusterClient): Promise<void> {
   await cluster.until(() => cluster.status(), isClose, MAKE_WAY_MS, POLL_MS);
 }
 
-function describe({ result, reason, from, to, tookMs, timeline }: SwitchoverResult): string {
-  if (result === 'done') {
-    const done = `Node ${to} has taken over from node ${from} as master, in ${durationText(tookMs)}.`;
-    return timeline === null || !isVerbose() ? done : `${done}\n\n${lastFailoverText(timeline)}`;
-  }
-  if (result === 'refused') return `The switchover was not done, and node ${from} is still the master: ${reason}`;
-  return `The result of the switchover is not known yet: ${reason}\nhint: Run \`phxsql status\` to see which node is the master.`;
+function describe(outcome: SwitchoverResult): string {
+  const { result, timeline } = outcome;
+  const text = switchoverText(outcome);
+  if (result === 'unknown') return `${text}\nhint: Run \`phxsql status\` to see which node is the master.`;
+  return timeline === null || !isVerbose() ? text : `${text}\n\n${lastFailoverText(timeline)}`;
 }

@@ -47,7 +47,7 @@ export async function checkUpgrade(cluster: ClusterClient, flags: CheckOptions):
   const config = await nodeToCheck(cluster, flags);
   const old = readMysqlInstall(config);
   await requireUpgrade(old, next, config.node);
-  const { objects, faults, warnings } = await tryUpgrade(config, old, next);
+  const { objects, faults, warnings } = await cluster.unlessInterrupted(() => tryUpgrade(config, old, next));
   for (const dir of cluster.source.nodeDirs.values()) {
     if (existsSync(nodePaths(dir).datadir)) noteUpgradeCheck(dir, next.version, faults.length === 0);
   }

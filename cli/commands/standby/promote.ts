@@ -10,6 +10,7 @@ import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-s
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
+import { Interrupted } from '../../interruption.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { CatchUp } from './catch-up.ts';
@@ -47,9 +48,8 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
     return null;
   });
   if (source.promoting) warnIfGiven(['--stop-source-writes', '--when-read-only'], 'on a promotion that has begun');
-  else await catchUp(standby, cluster.clock, watch, flags);
-  const last = await standby.poll();
-  const end = await openForWrites(standby, cluster.clock);
+  const last = source.promoting ? await standby.poll() : await catchUp(standby, cluster.clock, watch, flags);
+  const end = await openForWrites(standby, cluster.clock, last);
   const position = (await watch?.position().catch(() => null)) ?? null;
   const outcome = outcomeOf(last.source ?? source, end, last.following, position);
   if (flags.json) await printJson({ ...outcome, ...verifiedJson(source) });
@@ -57,14 +57,18 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
   return outcome.missing !== '' && flags.force === undefined ? 3 : 0;
 }
 
+/** Returns the state from which the promotion begins. If it fails or is interrupted, the source takes writes again. */
 async function catchUp(
   standby: StandbyClient,
   clock: Clock,
   watch: SourceWatch | null,
   flags: PromoteOptions,
-): Promise<void> {
+): Promise<StandbyState> {
   const waits = new CatchUp({ poll: () => standby.poll(), clock, timeoutMs: flags.timeout * 1000, say });
-  if (watch === null || flags.force) return await waits.asFarAsPossible((await watch?.position())?.executed ?? null);
+  if (watch === null || flags.force) {
+    await waits.asFarAsPossible((await watch?.position())?.executed ?? null);
+    return await standby.poll();
+  }
   try {
     if (flags.stopSourceWrites) {
       await waits.untilClose(watch);
@@ -72,7 +76,9 @@ async function catchUp(
       say('the source has super_read_only = ON now');
     }
     await waits.untilComplete(watch, flags.whenReadOnly);
+    return await standby.poll();
   } catch (error) {
+    if (error instanceof Interrupted) say('Nothing was promoted.');
     await watch.resumeWrites().then(
       (resumed) => resumed && say('the source accepts writes again'),
       (failure: unknown) => say(`warning: the source is still read-only. ${reasonOf(failure)}`),
@@ -82,11 +88,11 @@ async function catchUp(
 }
 
 /** Once the log has the request, every master finishes the promotion by itself. */
-async function openForWrites(standby: StandbyClient, clock: Clock): Promise<StandbyState> {
+async function openForWrites(standby: StandbyClient, clock: Clock, first: StandbyState): Promise<StandbyState> {
   const deadline = clock.now() + OPEN_MS_MAX;
   for (let why = ''; ; await delay(clock, POLL_MS)) {
     try {
-      const state = await standby.poll();
+      const state = why === '' ? first : await standby.poll();
       const { source, following } = state;
       if (source === null && following === null) return state;
       why = following?.error || 'the master has not opened yet';

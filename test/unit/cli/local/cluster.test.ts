@@ -23,7 +23,8 @@ import { managedNodes, managerOf } from '../../../../cli/local/manager.ts';
 import { readNodeConfig } from '../../../../node/config/config.ts';
 import { readLivePids } from '../../../../node/pids/pids-file.ts';
 import { identify, isAlive, processesOf } from '../../../../node/pids/processes.ts';
-import { checkDisk, checkPorts, portsOf } from '../../../../node/process/host-checks.ts';
+import { checkDisk, portsOf } from '../../../../node/process/host-checks.ts';
+import { freeOffset } from '../../../support/free-offset.ts';
 import { Arena, exitOf, until } from '../../node/process/fake/events.ts';
 
 const INSTALL: MysqlInstall = {
@@ -47,24 +48,12 @@ let offset = 0;
 beforeEach(async () => {
   arena = new Arena();
   dir = join(arena.dir, 'cluster');
-  offset = await freeOffset();
+  offset = await freeOffset(3);
 });
 afterEach(async () => {
   vi.unstubAllEnvs();
   await arena[Symbol.asyncDispose]();
 });
-
-/** An offset at which nobody listens. */
-async function freeOffset(): Promise<number> {
-  for (let tried = -5000 + (process.pid % 1000); ; tried += 97) {
-    if (tried > 9000) throw new Error('no free ports');
-    const free = await checkPorts(portsOf(planCluster(3, tried).nodes)).then(
-      () => true,
-      () => false,
-    );
-    if (free) return tried;
-  }
-}
 
 const prepare = async (flags: StartFlags = {}, where = dir) => {
   const prepared = await prepareCluster(

@@ -1,0 +1,110 @@
+// Gives Ctrl-C one meaning for all commands that change something. docs/OPERATIONS.md states the rule.
+
+import { constants } from 'node:os';
+import { onStopSignals } from '../node/process/signals.ts';
+import { say } from './output.ts';
+
+/** It is no PhxError, so that the handling of a failed step, such as a rollback, does not take it for one. */
+export class Interrupted extends Error {}
+
+type Row = readonly [commands: string, leaves: string];
+
+/** What an interrupted command leaves behind, and how to go on. Each text must be true at every step. */
+const ROWS: readonly Row[] = [
+  ['switchover', '`phxsql status` shows which node is the master.'],
+  [
+    'node restart, config apply',
+    'A node that is restarting goes on. If `phxsql status` then shows it as down, run `phxsql node start`.',
+  ],
+  [
+    'node stop, node start, cluster stop, cluster start',
+    'A stop or a start that has begun goes on. `phxsql status` shows how far it is.',
+  ],
+  ['repair', 'A clone that has begun goes on, as `phxsql status` shows. Repeat the command to continue.'],
+  [
+    'member add, member remove, member replace, member set, learner add, learner remove, maintenance on, maintenance off',
+    'The step that has begun goes on, as `phxsql members` shows. Repeat the command to continue.',
+  ],
+  [
+    'force-quorum',
+    'If `phxsql status` shows no master, repeat the command. Otherwise remove each lost voter with `phxsql member remove`.',
+  ],
+  [
+    'promote',
+    'A promotion that the cluster has stored goes on, as `phxsql status` shows. Repeat the command to continue.',
+  ],
+  [
+    'keep-history, secret rotate, ca rotate, account wildcards enable, scheduler resume, backup archive, backup prune, verify, cluster destroy',
+    'The finished steps are kept. Repeat the command to continue.',
+  ],
+  [
+    'pause, resume, config set, config unset, log level, upgrade finalize, skip-transaction, follow, disk free, ca issue, shards config, ' +
+      'account admin set, account admin restore, account replica set, account cdc add, account cdc remove, account cdc hold, account cdc release',
+    'The change may have been made. It is safe to repeat the command.',
+  ],
+  ['disk drop, disk truncate', 'The change may have been made. Look at `phxsql disk show` before you repeat it.'],
+  ['import', 'The dump may be partly imported. Add --replace when you import it again.'],
+  ['init, restore, backup create', 'Repeat the command to finish the work.'],
+  ['backup verify, upgrade check, chaos', 'The check has not finished.'],
+];
+
+export const LEFT_BEHIND: ReadonlyMap<string, string> = new Map(
+  ROWS.flatMap(([commands, leaves]) => commands.split(', ').map((name) => [name, leaves] as const)),
+);
+
+/** These were released with exit status 130. The others end by the signal, which also stops a shell's loop. */
+const EXITS_WITH_130 = /^(node restart|config apply|backup create|backup verify|restore|init)$/;
+
+const abort = new AbortController();
+/** How long the running command may take to call its work off. It is 0 while it has nothing to call off. */
+let limitMs = 0;
+let end = (_isFinished: boolean): void => {};
+
+/** From now on, Ctrl-C, SIGTERM and a closed terminal interrupt the command `name`, if it is one that changes something. */
+export function handleInterruption(name: string, isDryRun: boolean): void {
+  const leaves = isDryRun ? 'Nothing was changed.' : LEFT_BEHIND.get(name);
+  if (leaves === undefined) return;
+  const interrupt = (signal: string): void => {
+    end = (isFinished) => {
+      if (!isFinished) say(`Interrupted. ${leaves}`);
+      if (EXITS_WITH_130.test(name)) process.exit(130);
+      process.once('exit', () => process.removeAllListeners(signal).kill(process.pid, signal));
+      process.exit(128 + constants.signals[signal as NodeJS.Signals]);
+    };
+    // The terminal, or the reader of a pipe, may have gone with the same signal.
+    for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+    if (process.stderr.isTTY) process.stderr.write('\r\x1b[K');
+    if (limitMs === 0) end(false);
+    say('Stopping. Press Ctrl-C again to end at once.');
+    if (limitMs !== Infinity) setTimeout(end, limitMs, false);
+    abort.abort(new Interrupted());
+  };
+  // Under nohup the work goes on when the terminal is closed.
+  onStopSignals(
+    interrupt,
+    () => end(false),
+    () => {},
+  );
+}
+
+/**
+ * Runs work that has something to call off or to dispose of. After an interruption it gets `ms` to do so, and if it then
+ * throws, the process ends. Outside such work, an interruption ends the process at once.
+ */
+export async function interruptibly<T>(ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  limitMs = ms;
+  try {
+    return await work(abort.signal);
+  } catch (error) {
+    end(false);
+    throw error;
+  } finally {
+    limitMs = 0;
+  }
+}
+
+/** A command that has finished in spite of an interruption still tells its caller of it. */
+export function exitWith(status: number): never {
+  end(true);
+  process.exit(status);
+}

@@ -1,0 +1,273 @@
+/** Interrupts commands at each poll and at each call, and then repeats them. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { delay } from '../../../base/async.ts';
+import { afterChange, type ClusterSettings, NO_CLUSTER_SETTINGS } from '../../../base/cluster-settings.ts';
+import { PhxError } from '../../../base/errors.ts';
+import type { ClusterClient, NodeClient } from '../../../cli/cluster-client.ts';
+import { unsetSettings } from '../../../cli/commands/cluster/config-set.ts';
+import { dropTables } from '../../../cli/commands/cluster/disk.ts';
+import * as member from '../../../cli/commands/member/member.ts';
+import { setLogLevel } from '../../../cli/commands/node/log-level.ts';
+import { stopNode } from '../../../cli/commands/node/node-stop.ts';
+import { setPause } from '../../../cli/commands/node/pause.ts';
+import { repair } from '../../../cli/commands/node/repair.ts';
+import { switchover } from '../../../cli/commands/node/switchover.ts';
+import { finalizeUpgrade } from '../../../cli/commands/node/upgrade.ts';
+import { Interrupted } from '../../../cli/interruption.ts';
+import { existingCluster, planCluster, writeCluster, writeSecrets } from '../../../cli/local/cluster-dir.ts';
+import { LostHistograms } from '../../../cli/lost-histograms.ts';
+import { lockMembers } from '../../../cli/member/one-machine.ts';
+import { identify } from '../../../node/pids/processes.ts';
+import { DirLock } from '../../../node/process/dir-lock.ts';
+import type { Reply } from '../../../node/status/reply.ts';
+import type { MemberChange, MemberStatus, Pause } from '../../../proto/binlogsvr-types.ts';
+import { fakeCluster } from '../../support/fakes/fake-cluster.ts';
+import { MASTER, up } from '../../support/fakes/status-replies.ts';
+import { freeOffset } from '../../support/free-offset.ts';
+
+/** A command checks that the ports of a new node are free. */
+const offset = await freeOffset(5);
+const ACCEPTED = { accepted: true, code: '', reason: '', ask: 0 };
+const memberOf = (node: number, kind: MemberStatus['kind'] = 'voter'): MemberStatus =>
+  ({ ...planCluster(5, 0).nodes[node - 1], node, kind, storeId: `s${node}`, election: 'neutral' }) as MemberStatus;
+
+/** A cluster that does at once what it is asked for, except that a switchover drains first. */
+class World {
+  readonly dir = mkdtempSync(join(tmpdir(), 'phxsql-interrupted-'));
+  master = 1;
+  epoch = 4;
+  members = [1, 2, 3].map((node) => memberOf(node));
+  pause: Pause | null = null;
+  settings: ClusterSettings = { ...NO_CLUSTER_SETTINGS, version: 1, values: [{ name: 'log.keep_hours', value: '5' }] };
+  isDraining = false;
+  /** An older master does not call a switchover off. */
+  heedsCancellation = true;
+  readonly clones = new Map<number, number>();
+  /** The calls that have changed something. */
+  readonly changes: string[] = [];
+  changesAtInterruption = 0;
+  openClients = 0;
+  readonly #joined = new Set([1, 2, 3]);
+
+  /** This process stands in for the manager of the directory. */
+  static async create(): Promise<World> {
+    const world = new World();
+    const { dir } = world;
+    const lock = await DirLock.take(dir, () => null);
+    onTestFinished(() => lock.release().then(() => rmSync(dir, { recursive: true })));
+    writeSecrets(dir, 'password');
+    writeCluster(dir, planCluster(3, offset));
+    mkdirSync(join(dir, 'run'), { recursive: true });
+    writeFileSync(join(dir, 'run', 'manager.json'), JSON.stringify(identify(process.pid)));
+    return world;
+  }
+
+  /** Returns a client that is interrupted in its poll or call number `at`. */
+  client(at = Infinity): ClusterClient {
+    const abort = new AbortController();
+    let steps = 0;
+    const step = (change?: string): void => {
+      if (change !== undefined) this.changes.push(change);
+      steps += 1;
+      if (steps !== at) return;
+      this.changesAtInterruption = this.changes.length;
+      abort.abort(new Interrupted());
+    };
+    const replies = (): readonly Reply[] => {
+      step();
+      return this.#replies();
+    };
+    const nodeDirs = new Map(planCluster(3, 0).nodes.map(({ id }) => [id, join(this.dir, `node-${id}`)]));
+    const cluster = fakeCluster(replies, (node) => this.#calls(node, step, cluster), abort.signal, { nodeDirs });
+    return cluster;
+  }
+
+  #replies(): readonly Reply[] {
+    const { nodes } = existingCluster(this.dir);
+    for (const { id } of nodes.filter(({ id }) => !this.#joined.has(id))) {
+      this.#joined.add(id);
+      this.members.push(memberOf(id, 'learner'));
+    }
+    const { master, epoch, pause, settings } = this;
+    return [...this.#joined].map((id) => {
+      const leads = id === master;
+      const drain = leads && this.isDraining ? { id: 1, to: 2, overdue: false } : null;
+      const reclone = { cloneId: this.clones.get(id) ?? 0, donor: 2, refusal: '', waitsFor: '', orderId: 0 };
+      const agent = {
+        ...(leads ? MASTER : {}),
+        epoch,
+        reclone,
+        cloneBase: '',
+        settings: { ...settings, pendingRestart: [], failures: [] },
+      };
+      const view = { master, epoch, pause, drain, leader: leads, leaseRemainingMs: leads ? 2000 : 0 };
+      return up(id, view, agent as never, {
+        members: [...this.members],
+        configVersion: 1,
+        settings,
+        check: { json: '' } as never,
+      });
+    });
+  }
+
+  #calls(node: number, step: (change?: string) => void, { clock }: ClusterClient): Partial<NodeClient> {
+    const changing =
+      <A extends unknown[]>(name: string, apply: (...args: A) => unknown = () => {}) =>
+      async (...args: A): Promise<never> => {
+        step(name);
+        apply(...args);
+        return ACCEPTED as never;
+      };
+    this.openClients += 1;
+    return {
+      [Symbol.asyncDispose]: async () => {
+        this.openClients -= 1;
+      },
+      busySessions: async () => ({ sessions: [], drainMs: 0 }),
+      barrier: async () => ({ pause: this.pause }) as never,
+      setPause: changing('setPause', ({ on }) => (this.pause = on ? { by: 'a', since: 1, until: 0 } : null)),
+      changeSettings: changing('changeSettings', (change) => (this.settings = afterChange(this.settings, change))),
+      changeMember: changing('changeMember', (change) => this.#change(change)),
+      repair: async () => {
+        step('repair');
+        this.clones.set(node, this.changes.length);
+        return this.changes.length;
+      },
+      finalizeUpgrade: changing('finalizeUpgrade'),
+      dropTables: changing('dropTables'),
+      logLevel: async () => step(),
+      switchover: async (to, _timeoutMs, _drainMs, _force, signal) => {
+        if (to === this.master) return { ...ACCEPTED, accepted: false, master: to, epoch: this.epoch };
+        this.isDraining = true;
+        step();
+        await delay(clock, 100);
+        const cancelled = new PhxError('CANCELLED', 'the call was cancelled');
+        if (signal?.aborted && !this.heedsCancellation) throw cancelled;
+        this.isDraining = false;
+        if (signal?.aborted) throw cancelled;
+        [this.master, this.epoch] = [to || 2, this.epoch + 1];
+        step('switchover');
+        if (signal?.aborted) throw cancelled;
+        return { ...ACCEPTED, master: this.master, epoch: this.epoch };
+      },
+    };
+  }
+
+  #change(change: MemberChange): void {
+    const set = (node: number, fields: Partial<MemberStatus>): void => {
+      this.members = this.members.map((each) => (each.node === node ? { ...each, ...fields } : each));
+    };
+    if (change.change === 'add') set(change.node, { kind: change.kind });
+    if (change.change === 'setElection') set(change.node, { election: change.election });
+    if (change.change === 'setMaintenance') set(change.node, { maintenance: change.on });
+    if (change.change === 'replace') set(change.by, { kind: 'voter' });
+    if (change.change === 'remove' || change.change === 'replace')
+      this.members = this.members.filter(({ node }) => node !== change.node);
+  }
+
+  get summary() {
+    const { nodes, stopped } = existingCluster(this.dir);
+    const { master, members, pause, settings, clones } = this;
+    return { master, members, pause, settings, cloned: [...clones.keys()].sort(), nodes, stopped };
+  }
+}
+
+let said = '';
+beforeEach(() => {
+  vi.spyOn(LostHistograms.prototype, 'learnFrom').mockResolvedValue();
+  const write = (text: string, written?: () => void): boolean => {
+    said += text;
+    written?.();
+    return true;
+  };
+  for (const stream of [process.stdout, process.stderr]) vi.spyOn(stream, 'write').mockImplementation(write as never);
+});
+afterEach(() => void vi.restoreAllMocks());
+
+type Flags = Readonly<{ dir: string; timeout: number }>;
+type Run = (cluster: ClusterClient, flags: Flags) => Promise<number>;
+
+const COMMANDS: Readonly<Record<string, Run>> = {
+  switchover: (cluster, flags) => switchover(cluster, 2, flags),
+  'node stop --force': (cluster, flags) => stopNode(cluster, 1, { ...flags, force: true, timeout: 60 }),
+  repair: (cluster, flags) => repair(cluster, [1, 3], { ...flags, from: 2 }),
+  'member add': (cluster, flags) => member.memberAdd(cluster, undefined, flags),
+  'learner add': (cluster, flags) => member.learnerAdd(cluster, undefined, flags),
+  'member replace': (cluster, flags) => member.memberReplace(cluster, 3, flags),
+  'member remove': (cluster, flags) => member.memberRemove(cluster, 3, flags),
+  'member set': (cluster, flags) => member.memberSet(cluster, 3, { ...flags, election: 'never' }),
+  'maintenance on': (cluster, flags) => member.setMaintenance(cluster, 3, flags, true),
+  pause: (cluster, flags) => setPause(cluster, flags, true),
+  resume: (cluster, flags) => setPause(cluster, flags, false),
+  'config unset': (cluster, flags) => unsetSettings(cluster, ['log.keep_hours'], flags),
+  'log level': (cluster, flags) => setLogLevel(cluster, 'debug', flags),
+  'upgrade finalize': (cluster, flags) => finalizeUpgrade(cluster, flags),
+  'disk drop': (cluster, flags) => dropTables(cluster, ['a.b'], { ...flags, yes: true }, 'drop'),
+};
+
+/** Returns true if the command was cut short. */
+async function isCutShort(run: Run, world: World, cluster: ClusterClient): Promise<boolean> {
+  said = '';
+  return await run(cluster, { dir: world.dir, timeout: 30 }).then(
+    () => false,
+    (error: unknown) => error instanceof Interrupted || Promise.reject(error),
+  );
+}
+
+it.each(Object.entries(COMMANDS))('%s can be interrupted at each step, and repeated', async (_, run) => {
+  const undisturbed = await World.create();
+  await isCutShort(run, undisturbed, undisturbed.client());
+  for (let at = 1; ; at += 1) {
+    const world = await World.create();
+    const cluster = world.client(at);
+    const isLeft = await isCutShort(run, world, cluster);
+    if (!cluster.signal.aborted) return expect(at).toBeGreaterThan(1);
+    expect(world.changes.slice(world.changesAtInterruption), `changes after step ${at}`).toEqual([]);
+    if (isLeft) expect(world.summary.stopped ?? [], `stopped at step ${at}`).toEqual([]);
+    expect(world.openClients, `open clients at step ${at}`).toBe(0);
+    await (await lockMembers(world.dir)).release();
+    if (isLeft) await isCutShort(run, world, world.client());
+    expect(world.summary, `repeated after step ${at}`).toEqual(undisturbed.summary);
+  }
+});
+
+describe('an interrupted switchover', () => {
+  const run = COMMANDS['switchover'] as Run;
+
+  async function lastLines(heedsCancellation: boolean): Promise<readonly string[]> {
+    const lines = new Set<string>();
+    for (let at = 1; ; at += 1) {
+      const world = Object.assign(await World.create(), { heedsCancellation });
+      if (!(await isCutShort(run, world, world.client(at)))) return [...lines];
+      const last = (said.trimEnd().split('\n').at(-1) ?? '').replace(/, in .*/, '');
+      lines.add(`${world.master}: ${last}`);
+    }
+  }
+
+  it('says what has become of it', async () => {
+    expect(await lastLines(true)).toEqual([
+      '1: No switchover was begun.',
+      '1: The switchover was not done, and node 1 is still the master: it was called off.',
+      '2: Node 2 has taken over from node 1 as master',
+    ]);
+  });
+
+  it('says that it goes on if the master does not call it off', async () => {
+    expect((await lastLines(false)).join('\n')).toContain('the master has not called it off, so it goes on.');
+  });
+});
+
+it('a command can still reach the cluster to release what it holds', async () => {
+  const cluster = (await World.create()).client(1);
+  await expect(cluster.status()).rejects.toThrow(Interrupted);
+  expect((await cluster.uninterrupted().status()).master).toBe(1);
+});
+
+it('member add adds another node once the first is finished', async () => {
+  const world = await World.create();
+  for (const at of [2, Infinity, Infinity]) await isCutShort(COMMANDS['member add'] as Run, world, world.client(at));
+  expect(world.members.map(({ node, kind }) => `${node} ${kind}`).slice(3)).toEqual(['4 voter', '5 voter']);
+});
