@@ -1,6 +1,7 @@
 // Keeps the agent's role, and what the status says about it.
 
 import type { Logger } from '../base/ports.ts';
+import type { Trouble } from '../mysqld/troubles.ts';
 import type { AgentRole } from '../proto/binlogsvr-types.ts';
 import { sameExposure } from './report.ts';
 import { move } from './roles/roles.ts';
@@ -20,6 +21,8 @@ export class AgentState {
   /** A promotion goes on for a moment after the role has become 'master'. */
   promotes = false;
   stopping = false;
+  /** The trouble that `reason` describes, if it describes one. */
+  trouble: Trouble | undefined;
   readonly #log: Logger;
   #role: AgentRole = 'stopped';
   #reason = 'starts';
@@ -48,11 +51,13 @@ export class AgentState {
     const before = this.#role;
     this.#role = move(before, role);
     this.#reason = reason;
+    this.trouble = undefined;
     if (before !== role) this.#log.event('role', 'role', { from: before, to: role, reason });
     return before !== role;
   }
 
-  say(reason: string): void {
+  say(reason: string, trouble?: Trouble): void {
+    this.trouble = trouble;
     if (reason === this.#reason) return;
     this.#reason = reason;
     this.#log.debug('waits', { role: this.#role, reason });

@@ -154,7 +154,7 @@ class AgentRunner implements Agent {
       candidacy.answerTakeOver(observation);
       const action = decide(observation);
       if (action.do === 'wait') {
-        context.say(action.reason);
+        state.say(action.reason, action.trouble);
         await (this.#maySleep() ? this.#rest.sleepWhile(() => this.#maySleep()) : this.#rest.sleep(ALERT_BEAT_MS));
         continue;
       }

@@ -17,6 +17,7 @@ import type { LeaseTimes } from '../base/topology.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { RecloneFacts } from '../mysqld/clone/reclone-plan.ts';
 import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
+import type { Trouble } from '../mysqld/troubles.ts';
 import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import { SOURCE_CHANNEL } from './mysqld/source-channel.ts';
@@ -128,7 +129,7 @@ export type Observation = Readonly<{
 
 export type Action =
   /** Nothing to do but wait; mysqld stays as it is. */
-  | Readonly<{ do: 'wait'; reason: string }>
+  | Readonly<{ do: 'wait'; reason: string; trouble?: Trouble }>
   /**
    * Kill and reap mysqld, release this node's open epoch, truncate the binlog and start mysqld. See xa.ts for
    * `logsReplicated`.
@@ -178,7 +179,8 @@ export type Action =
 
 export const NOT_RUNNING = 'mysqld does not run';
 
-const wait = (reason: string): Action => ({ do: 'wait', reason });
+const wait = (reason: string, trouble?: Trouble): Action => ({ do: 'wait', reason, ...(trouble && { trouble }) });
+const leaseInDoubt = (why: string): Action => wait(`master; ${why}`, { kind: 'lease', facts: { why } });
 const kill = (reason: string, suspects = false): Action => ({ do: 'recover', reason, suspects });
 
 /** The reason that a removed node reports. */
@@ -380,11 +382,12 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
     return { do: 'reclone', cause: { kind: 'slowReplay' }, reason: cloneIsFaster };
   }
   if (probe.offlineMode && o.trustedMs > 0) {
-    return wait('its mysqld stays offline for a few seconds, until no proxy can take it for the master');
+    const reason = 'its mysqld stays offline for a few seconds, until no proxy can take it for the master';
+    return wait(reason, { kind: 'offline', facts: {} });
   }
   const partly = view.xa?.complete === false && (probe.prepared?.length ?? 0) > 0;
   const note = partly ? '; the log does not know all XA transactions that are prepared: compared in part only' : '';
-  return wait(`follows node ${view.master}, the master${note}`);
+  return wait(`follows node ${view.master}, the master${note}`, { kind: 'follows', facts: {} });
 }
 
 /**
@@ -543,12 +546,12 @@ function decideMaster(o: Observation): Action {
   if (view?.drain && !o.eventsAreStopped && o.unhealthy === null) return { do: 'stopEvents' };
   if (!view?.drain && o.eventsAreStopped && o.unhealthy === null) return { do: 'resumeEvents' };
   if (o.followerIsDue && o.unhealthy === null) return { do: 'followSource' };
-  if (o.unhealthy !== null) return wait(`master; the lease is not being renewed, because ${o.unhealthy.reason}`);
-  if (view === null) return wait('master; binlogsvr does not answer');
+  if (o.unhealthy !== null) return leaseInDoubt(`the lease is not being renewed, because ${o.unhealthy.reason}`);
+  if (view === null) return leaseInDoubt('binlogsvr does not answer');
   // Without a majority no node could do better, and with one another node takes over. The log will show which.
   if (o.unanswered) {
     const { reason, sinceMs } = o.unanswered;
-    return wait(`master; no renewal accepted for ${seconds(sinceMs)}: ${reason}`);
+    return leaseInDoubt(`no renewal accepted for ${seconds(sinceMs)}: ${reason}`);
   }
   return decideRefusal(o, mysqld, view) ?? wait('master');
 }

@@ -1,6 +1,7 @@
 // Collects from the agent's parts the facts that it reports to binlogsvr.
 
 import type { SettingsReport } from '../base/cluster-settings.ts';
+import { describeTrouble, encodeTrouble, otherTroubles, troubleText } from '../mysqld/troubles.ts';
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import type { AgentParts } from './parts.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
@@ -24,6 +25,15 @@ export class Reporter {
     if (copyBase !== '' || data.gaveUp !== '') this.#reported.forget();
     const settings = context.options.settings?.();
     const isOutdated = tasks.housekeeping.applier.isOutdated || follower.isOutdated;
+    const { id } = context.options.self;
+    const troubles = [
+      ...mastership.stalls.troubles,
+      ...(state.trouble === undefined ? [] : [state.trouble]),
+      ...otherTroubles(data.crashes.warnings),
+      ...follower.troubles,
+      ...tasks.housekeeping.troubles,
+      ...otherTroubles(settings?.warnings),
+    ];
     return composeReport(context, {
       reason: state.reason,
       gtidExecuted: this.#reported.report(watch.probe?.gtidExecuted, watch.unsynced, clock.now()),
@@ -43,12 +53,8 @@ export class Reporter {
       damage: copyBase === '' ? data.damageWatch.damage : [],
       unlogged: copyBase === '' ? tasks.housekeeping.unlogged.mark : null,
       damageKept: data.damagedData.refusal,
-      warnings: [
-        ...data.crashes.warnings,
-        ...follower.warnings,
-        ...tasks.housekeeping.warnings,
-        ...(settings?.warnings ?? []),
-      ],
+      warnings: troubles.filter((each) => describeTrouble(each).check === 'mysql').map((each) => troubleText(each, id)),
+      troubles: { list: troubles.map((each) => encodeTrouble(each, id)) },
       settings: settings === undefined ? null : inEffect(settings.report, isOutdated),
       following: follower.report,
       ...tasks.housekeeping.findings,

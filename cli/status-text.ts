@@ -106,10 +106,19 @@ function mastershipText({ cluster, master, mastership }: ClusterStatus): readonl
   return [`Node ${master} has been the master of cluster ${cluster} since ${since} (${mastership.why}).`];
 }
 
-function failoverText({ master, flow, pause, voters, nodes }: ClusterStatus): readonly string[] {
+function failoverText({ master, flow, pause, voters, nodes, backlog }: ClusterStatus): readonly string[] {
   if (pause !== undefined || master === null || flow === null || flow.candidate === null) return [];
+  if (backlog?.heldUp)
+    return [
+      `If the master fails, no node takes over before it has caught up. Node ${backlog.node} is closest, and ${backlog.what}.`,
+    ];
   const { candidate, candidateLagMs, predictedFailoverMs } = flow;
-  const when = predictedFailoverMs === null ? '' : ` in about ${durationText(predictedFailoverMs)}`;
+  const when =
+    predictedFailoverMs === null
+      ? candidateLagMs
+        ? ' when it has caught up'
+        : ''
+      : ` in about ${durationText(predictedFailoverMs)}`;
   const lag = candidateLagMs === null || candidateLagMs === 0 ? '' : ` (it lags ${durationText(candidateLagMs)})`;
   // Without the master's vote there may be no majority.
   const cutOff = nodes.filter((node) => node.cutOff && node.kind !== 'learner').length;

@@ -31,6 +31,8 @@ export type StallFacts = Readonly<{
   syncFault: string | null;
   /** The delay that flow control puts between two acks. */
   delayMs: number;
+  /** The setting with which somebody has made mysqld refuse clients' writes, if there is one. */
+  closedBy?: 'read_only' | 'offline_mode' | undefined;
   /** See Health. */
   diskMs: number;
   diskError: string;
@@ -39,8 +41,8 @@ export type StallFacts = Readonly<{
 
 /**
  * Decides, without I/O, whether the master's commits are stalled. A stall needs evidence that a client is held up: a
- * commit that waits for its ack, a statement that is stuck, or a mysqld that does not answer. A cluster on which nobody
- * writes is therefore not stalled. A stall ends when a transaction completes, or when nothing waits any more.
+ * commit that waits for its ack, a statement that is stuck, or a mysqld that is closed or does not answer. A cluster on
+ * which nobody writes is therefore not stalled. A stall ends when a transaction completes, or nothing waits any more.
  */
 export class StallDetector {
   #before: StallFacts | null = null;
@@ -51,6 +53,7 @@ export class StallDetector {
   /** When each statement was first seen, since the last transaction completed. */
   #firstSeen: ReadonlyMap<string, number> = new Map();
   #stall: Stall | null = null;
+  #closed: Stall | null = null;
 
   /** When a transaction was last seen to complete. */
   get progressAt(): number {
@@ -74,7 +77,14 @@ export class StallDetector {
     );
     if (facts.mysqldSilentMs <= HEALTH_AGE_MS_MAX && !waits && stuck.length === 0) this.#stall = null;
     this.#stall ??= this.#ofSilence(facts) ?? this.#ofAcks(facts, stuck) ?? this.#ofSessions(facts, stuck);
-    return this.#stall;
+    return this.#ofSetting(facts) ?? this.#stall;
+  }
+
+  /** The agent uses these settings too, so a single probe that shows one may only be out of date. */
+  #ofSetting({ closedBy, probe, now }: StallFacts): Stall | null {
+    if (closedBy !== this.#closed?.detail)
+      this.#closed = closedBy ? { kind: 'closed', since: now, detail: closedBy } : null;
+    return this.#closed !== null && probe.askedAt - this.#closed.since >= STALL_MS ? this.#closed : null;
   }
 
   #noteProgress(facts: StallFacts): void {

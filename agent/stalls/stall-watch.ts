@@ -4,6 +4,7 @@ import { atNextBeat } from '../../base/heartbeat.ts';
 import { AGENT_BEAT_MS, ALERT_BEAT_MS } from '../../base/timing.ts';
 import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import type { Stall, StallOptions } from '../../mysqld/stalls/stall-news.ts';
+import type { Trouble } from '../../mysqld/troubles.ts';
 import type { SyncStatus } from '../../proto/binlogsvr-types.ts';
 import type { DiskProbe } from '../health/disk-probe.ts';
 import { type Absence, PAUSE_MS_MIN, type Slowdown } from '../health/slowdown.ts';
@@ -15,6 +16,9 @@ import { STALL_MS, StallDetector, type StallFacts } from './stall-detector.ts';
 const QUIET_MS = 150;
 /** The intervals of that question, while some session writes and while none does. */
 const WRITERS_MS = { busy: 150, idle: 400 } as const;
+
+/** A busy host causes shorter stalls all the time. Only the journal records those. */
+const SHOWN_AFTER_MS = 1_000;
 
 /**
  * Counts what sync ships while the node is not steady. A steady node's view is up to half a second old, and the growth
@@ -78,6 +82,12 @@ export class StallWatch {
     const times = { startedAt: now, absence: this.#slowdown.lastAbsence, askedAt: now };
     this.#term = { epoch, detector: new StallDetector(), progress: new SyncProgress(), ...times, writers: null };
     this.#beat(this.#term);
+  }
+
+  get troubles(): readonly Trouble[] {
+    const stall = this.#term?.told;
+    if (!stall || this.#context.clock.now() - stall.since < SHOWN_AFTER_MS) return [];
+    return [{ kind: 'stall', facts: { kind: stall.kind, detail: stall.detail } }];
   }
 
   /** Called after each probe. */
@@ -147,10 +157,20 @@ export class StallWatch {
       shipped: progress.shipped,
       syncFault: sync?.state === 'attached' && sync.epoch === epoch ? null : (sync?.reason ?? ''),
       delayMs: sync?.delayMs ?? 0,
+      closedBy: this.#closedBy(),
       diskMs: this.#disk.okAgeMs,
       diskError: this.#disk.error,
       diskWritesMs: this.#disk.writesAgeMs,
     };
+  }
+
+  /** A standby, and a master whose disks are nearly full, have read_only for reasons that the status knows. */
+  #closedBy(): StallFacts['closedBy'] {
+    const { probe, standby } = this.#context.watch;
+    const { agent, fullDisks = [] } = this.#context.views.lastView ?? {};
+    if (!agent?.servingWrites || agent.finishesPromotion || agent.stopping) return undefined;
+    if (probe?.offlineMode) return 'offline_mode';
+    return probe?.readOnly && !standby && !agent.refusesWrites && fullDisks.length === 0 ? 'read_only' : undefined;
   }
 
   async #askForWriters(term: Term): Promise<void> {

@@ -19,6 +19,7 @@ import {
   sourceName,
   withoutResults,
 } from '../../mysqld/standby-source.ts';
+import type { Trouble } from '../../mysqld/troubles.ts';
 import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
 import { showsDeletion } from '../mysqld/binlog-numbers.ts';
 import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
@@ -122,10 +123,9 @@ export class SourceFollower {
     return this.#context.watch.standby && !this.#isOpen && this.#channel?.applier === true && this.#noticeSettings();
   }
 
-  get warnings(): readonly string[] {
+  get troubles(): readonly Trouble[] {
     const { error = '', source = '' } = this.report ?? {};
-    const remedy = this.#stoppedAt === '' ? '' : '; phxsql skip-transaction can leave that transaction out';
-    return error === '' ? [] : [`the standby does not follow ${source}: ${error}${remedy}`];
+    return error === '' ? [] : [{ kind: 'sourceLost', facts: { source, error, canSkip: this.#stoppedAt !== '' } }];
   }
 
   /** A step that fails is repeated. @throws MysqldUnsafeError if mysqld has to be killed */

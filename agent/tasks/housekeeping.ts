@@ -1,5 +1,6 @@
 // Lists the agent's background work apart from the safety checks (guards/safety-checks.ts).
 
+import { otherTroubles, type Trouble } from '../../mysqld/troubles.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import { isServing, type TaskContext } from '../shared/context.ts';
 import { AccountGuard } from './guards/account-guard.ts';
@@ -77,8 +78,8 @@ export class Housekeeping {
     return takesOver ? this.#duties.filter(({ task }) => task === this.applier || task === this.waits) : this.#duties;
   }
 
-  get warnings(): readonly string[] {
-    return this.#duties.flatMap(({ task }) => task.warnings ?? []).filter((warning) => warning !== '');
+  get troubles(): readonly Trouble[] {
+    return this.#duties.flatMap(({ task }) => [...otherTroubles(task.warnings), ...(task.troubles ?? [])]);
   }
 
   /** The fields of the agent's report that the tasks fill in. */

@@ -1,13 +1,16 @@
 // What a background task of the agent is, and the schedule that most of them have.
 
 import type { Clock } from '../../base/ports.ts';
+import type { Trouble } from '../../mysqld/troubles.ts';
 
 export type Work = () => Promise<void>;
 
 export type Task = Readonly<{
   /** Returns the work that is due now, or null. The caller starts the work that it gets. */
   due(): Work | null;
-  /** What the status should warn about. Empty texts are left out. */
+  /** What the status should show. */
+  troubles?: readonly Trouble[];
+  /** These become troubles of the kind 'other'. Empty texts are left out. */
   warnings?: readonly string[];
 }>;
 

@@ -10,6 +10,7 @@ export type StallKind =
   | 'log' // An append is not chosen. The monitor finds out why.
   | 'large' // Commits wait behind a large transaction that is being appended.
   | 'lock' // A session holds or awaits the global read lock.
+  | 'closed' // Somebody has switched on the setting that `detail` names.
   | 'commit'; // Commits wait inside mysqld, before they reach sync.
 
 /** `detail` is the error behind it, or ''. */

@@ -4,6 +4,7 @@ import { withDeadline } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { Stall } from '../../mysqld/stalls/stall-news.ts';
+import { stallText } from '../../mysqld/troubles.ts';
 import { hasMajority } from '../status/status.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import { readJournal } from './journal-file.ts';
@@ -28,42 +29,28 @@ type Surroundings = Readonly<{
 export async function causeOfStall(stall: Stall | 'pause', around: Surroundings): Promise<OutageCause> {
   const master = `the master, node ${around.self},`;
   if (stall === 'pause') return cause(`the machine of ${master} was frozen or overloaded`);
-  const detail = stall.detail === '' ? '' : ` (${stall.detail})`;
-  switch (stall.kind) {
-    case 'mysqld':
-      return cause(`mysqld on ${master} does not answer`);
-    case 'disk':
-      return cause(`the disk of the data directory on ${master} ${detail === '' ? 'is stalled' : `fails${detail}`}`);
-    case 'binlogsvr': {
-      // binlogsvr exits when it cannot write the log, as on a full disk.
-      const recent = await readJournal(around.dataDir, stall.since - FAILURE_BEFORE_MS, EVENTS_MAX);
-      const failure = recent.findLast(({ kind, what }) => kind === 'store' && what.startsWith('store failed'));
-      if (failure === undefined) return cause(`binlogsvr on ${master} does not answer, so no commit is acknowledged`);
-      return cause(`the disk of the replicated log on ${master} fails (${String(failure.facts['reason'])})`);
-    }
-    case 'sync':
-      return cause(`binlogsvr on ${master} is not reading the binlog, so no commit is acknowledged${detail}`);
-    case 'large':
-      return cause('commits wait behind a large transaction that is being copied to the other nodes');
-    case 'lock':
-      return cause(`a session on ${master} holds or awaits the global read lock (FLUSH TABLES WITH READ LOCK)`);
-    case 'commit':
-      return cause(`commits are waiting inside mysqld on ${master} which may be writing a large transaction`);
-    case 'log':
-      return await whyNothingIsChosen(master, around);
-  }
+  const found = stall.kind === 'log' ? await whyNothingIsChosen(master, around) : null;
+  if (found !== null) return found;
+  // binlogsvr exits when it cannot write the log, as on a full disk.
+  const recent =
+    stall.kind === 'binlogsvr' ? await readJournal(around.dataDir, stall.since - FAILURE_BEFORE_MS, EVENTS_MAX) : [];
+  const failure = recent.findLast(({ kind, what }) => kind === 'store' && what.startsWith('store failed'));
+  if (failure === undefined) return cause(stallText(stall, around.self));
+  return cause(`the disk of the replicated log on ${master} fails (${String(failure.facts['reason'])})`);
 }
 
 const cause = (text: string, majorityLost = false): OutageCause => ({ text, local: false, majorityLost });
 
-async function whyNothingIsChosen(master: string, { collector, dataDir, clock }: Surroundings): Promise<OutageCause> {
+async function whyNothingIsChosen(
+  master: string,
+  { collector, dataDir, clock }: Surroundings,
+): Promise<OutageCause | null> {
   const [status, storeHangs] = await Promise.all([collector.collect(ASK_MS), hangs(join(dataDir, 'store'), clock)]);
   // A node that cannot even ask itself in time knows nothing about the others.
   if (status.voters.reachable === 0)
     return cause(`the machine of ${master} is overloaded, or its binlogsvr does not answer`);
   if (!hasMajority(status)) return cause(lostMajorityText(status), true);
-  if (storeHangs) return cause(`the disk of the replicated log on ${master} is stalled`);
-  return cause('a majority of the voters is slow to store commits; check their disks and the network');
+  return storeHangs ? cause(`the disk of the replicated log on ${master} is stalled`) : null;
 }
 
 /** Syncing a directory needs its disk and changes nothing. */

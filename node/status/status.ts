@@ -3,6 +3,7 @@ import { checkStateOf } from '../../base/check/check-state.ts';
 import { ownSuspicion } from '../../base/check/trust.ts';
 import type { NodePids } from '../../base/messages/ipc.ts';
 import type { NodeAddress } from '../../base/topology.ts';
+import type { Trouble as NodeTrouble } from '../../mysqld/troubles.ts';
 import type {
   ActivityNote,
   CertificateStatus,
@@ -27,15 +28,18 @@ import { type HistoryStatus, historiesOf } from './data/history-status.ts';
 import { type SpaceStatus, spaceStatusOf } from './disk-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import { brokenLinkWarnings, leftBehindWarnings, shownLagOf } from './left-behind.ts';
+import { hasTrouble, troublesIn } from './node-troubles.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import { failureOf, type Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
 import { isLate, type Trouble, whyUnknown } from './unasked.ts';
 import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 import { type Warning, warningText } from './warning.ts';
+import { type Backlog, backlogOf, stallOf, type WritesStalled } from './write-status.ts';
 
 /** These keys hold the values behind a status's sentences. They are symbols, so that they stay out of its JSON. */
 export const WARNINGS: unique symbol = Symbol('warnings');
+export const TROUBLES: unique symbol = Symbol('troubles');
 export const FAILURE: unique symbol = Symbol('failure');
 
 /**
@@ -51,6 +55,10 @@ export type ClusterStatus = Readonly<{
   master: number | null;
   /** Why there is no master that accepts writes. Null if there is one. */
   writesStopped: string | null;
+  /** It is present while `master` holds its lease, but the clients' commits do not return. */
+  writesStalled?: WritesStalled;
+  /** It is present while a failover has to wait, because no replica that may be elected is close to the end of the log. */
+  backlog?: Backlog;
   /** Present if the nodes could not be asked, so that writes may work although `master` is null. */
   unknown?: Trouble;
   /** Absent while the nodes have one history. The other fields describe the first of these. */
@@ -84,6 +92,7 @@ export type ClusterStatus = Readonly<{
   check?: CheckStatus;
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
   warnings: readonly string[];
+  /** The warnings that are not among a node's troubles. */
   [WARNINGS]: readonly Warning[];
   nodes: readonly NodeState[];
 }> &
@@ -120,6 +129,7 @@ export type NodeState = Readonly<{
   reason: string;
   reachable: boolean;
   [FAILURE]?: CallFailure;
+  [TROUBLES]?: readonly NodeTrouble[];
   kind: MemberKind;
   /** It does the job of its role: a master accepts writes, a replica serves reads, a witness answers. */
   serving: boolean;
@@ -227,7 +237,7 @@ export function mergeStatus(
     const [merged, stranger] = [status.nodes[i] as NodeState, strangers.get(node.id)];
     if (stranger === undefined) return merged;
     const own = nodeState(node, merged.kind, { status: stranger }, merged.pids, null, null);
-    return { ...own, state: 'failed', reason: OTHER_HISTORY, serving: false, notes: [], lagMs: null };
+    return { ...own, state: 'failed', reason: OTHER_HISTORY, serving: false, notes: [], [TROUBLES]: [], lagMs: null };
   });
   const writesStopped =
     status.writesStopped === null || strangers.size === 0 ? status.writesStopped : NO_COMMON_HISTORY;
@@ -273,15 +283,19 @@ function mergeOneHistory(
     ...leftBehindWarnings([...views.values()]),
     ...(master !== null && 'id' in master ? brokenLinkWarnings(replies, master.id) : []),
     ...applierWarnings([...views.values()]).map(ofCluster),
-    ...[...views.values()].flatMap(warningsOf),
     ...[...replies].flatMap(certificateWarnings),
     ...(newest === null ? [] : xaWarnings(replies.get(newest.master as NodeId))).map(ofCluster),
   ];
+  const serving = master !== null && 'id' in master ? views.get(master.id as NodeId) : undefined;
+  const writesStalled = serving === undefined ? null : stallOf(serving);
+  const backlog = backlogOf([...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : [])));
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
     master: master !== null && 'id' in master ? master.id : null,
     writesStopped: unknown?.what ?? whyWritesStopped(voters, newest, views, master),
+    ...(writesStalled === null ? {} : { writesStalled }),
+    ...(backlog === null ? {} : { backlog }),
     ...(unknown === null ? {} : { unknown }),
     ...(pause === null ? {} : { pause }),
     activity,
@@ -291,13 +305,13 @@ function mergeOneHistory(
     lease: { holder: holder?.node ?? null, remainingMs: Math.floor(holder?.leaseRemainingMs ?? 0) },
     gtid: newest?.gtidSet ?? '',
     chosenIndex: Math.max(0, ...[...views.values()].map((view) => view.chosenIndex)),
-    flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId)),
+    flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId), backlog),
     ...(standby === null ? {} : { standby }),
     ...(backup === null ? {} : { backup }),
     ...(unreadable.length === 0 ? {} : { unreadable }),
     ...(damage.length === 0 ? {} : { damage }),
     ...(check === null ? {} : { check }),
-    warnings: warnings.map(warningText),
+    warnings: [...[...views.values()].flatMap(warningsOf), ...warnings].map(warningText),
     [WARNINGS]: warnings,
     nodes: cluster.nodes.map((node) => {
       const reply = replies.get(node.id) ?? { error: 'not asked' };
@@ -310,7 +324,7 @@ function mergeOneHistory(
   };
 }
 
-function flowOf(reply: Reply | undefined): FlowState | null {
+function flowOf(reply: Reply | undefined, backlog: Backlog | null): FlowState | null {
   if (reply === undefined || 'error' in reply || !reply.status.flow) return null;
   const { delayMs, candidate, candidateLagMs, predictedFailoverMs } = reply.status.flow;
   const known = (ms: number): number | null => (ms < 0 ? null : Math.round(ms));
@@ -318,7 +332,7 @@ function flowOf(reply: Reply | undefined): FlowState | null {
     delayMs: Math.round(delayMs),
     candidate: candidate === 0 ? null : candidate,
     candidateLagMs: known(candidateLagMs),
-    predictedFailoverMs: known(predictedFailoverMs),
+    predictedFailoverMs: backlog?.heldUp ? null : known(predictedFailoverMs),
   };
 }
 
@@ -420,6 +434,10 @@ function servingMaster(mayHaveMajority: boolean, newest: View, views: ReadonlyMa
   return { id: newest.master };
 }
 
+/** Tells whether clients can write now. On a standby cluster, it tells whether there is a master. */
+export const takesWrites = ({ master, writesRefused, writesStalled }: ClusterStatus): boolean =>
+  master !== null && writesRefused === undefined && writesStalled === undefined;
+
 export const hasMajority = ({ voters }: Pick<ClusterStatus, 'voters'>): boolean => voters.reachable * 2 > voters.total;
 
 export const tooFewVoters = ({ reachable, total }: ClusterStatus['voters']): string =>
@@ -495,6 +513,7 @@ function nodeState(
     state,
     reason: [reason, describeDdl(view.agent?.ddl), badValues].filter((each) => each !== '').join('; '),
     reachable: true,
+    [TROUBLES]: troublesIn(view.agent),
     kind,
     serving: state === 'master' || state === 'witness' || (state === 'slave' && view.agent?.servingReads === true),
     elected,
@@ -525,11 +544,11 @@ function notesOf(
 ): readonly NodeNote[] {
   if (state === 'removed') return [];
   const reason = view.agent?.reason ?? '';
+  const lease = troublesIn(view.agent).find((trouble) => trouble.kind === 'lease');
   const waitsToBeElected = state === 'slave' && view.quorum && (!view.open || view.takeoverDue);
   const maintenance = 'is in maintenance, so it cannot become master and takes no readers';
   const notes: readonly NodeNote[] = [
-    // The first clause of a master's reason only says that it is the master.
-    { about: 'master', text: state === 'master' ? reason.split('; ').slice(1).join('; ') : '' },
+    { about: 'master', text: state === 'master' ? (lease?.facts.why ?? '') : '' },
     { about: 'election', text: waitsToBeElected && view.agent?.servingReads ? reason : '' },
     { about: 'maintenance', text: view.membership?.maintenance ? maintenance : '' },
     { about: 'settings', text: view.agent?.pinned ?? '' },
@@ -542,8 +561,9 @@ function notesOf(
 }
 
 /** An agent whose applier has stopped may only say which master it follows. */
-function whyNoReads({ applierError, reason }: NonNullable<View['agent']>): string {
-  if (!applierError || !reason.startsWith('follows ')) return reason || 'not serving reads yet';
+function whyNoReads(agent: NonNullable<View['agent']>): string {
+  const { applierError, reason } = agent;
+  if (!applierError || !hasTrouble(troublesIn(agent), 'follows')) return reason || 'not serving reads yet';
   return `its replication has stopped with error ${applierError.errno}`;
 }
 

@@ -1,7 +1,7 @@
 import { isAlarm } from '../../base/check/check-state.ts';
-import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
+import { describeTrouble, type Trouble } from '../../mysqld/troubles.ts';
 import { ADDRESS_ADVICE } from './address-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { alarmOf, checkWarnings } from './data/check-status.ts';
@@ -9,10 +9,20 @@ import { damageAdvice } from './data/damage-status.ts';
 import { COPY_ADVICE, historyAdvice } from './data/history-status.ts';
 import { lowDiskAdvice, refusalAdvice } from './disk-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
+import { hasTrouble } from './node-troubles.ts';
 import { pauseText } from './pause-status.ts';
 import { plainWords } from './plain-words.ts';
 import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
-import { type ClusterStatus, hasMajority, type NodeNote, type NodeState, nodeFailureOf, WARNINGS } from './status.ts';
+import {
+  type ClusterStatus,
+  hasMajority,
+  type NodeNote,
+  type NodeState,
+  nodeFailureOf,
+  TROUBLES,
+  takesWrites,
+  WARNINGS,
+} from './status.ts';
 import { certificateAdvice, saysLate } from './unasked.ts';
 import { UNLOGGED_TEXT, unloggedAdvice } from './unlogged-status.ts';
 import { UNREADABLE_REMEDY, unreadableText } from './upgrade-status.ts';
@@ -65,11 +75,10 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
     const rest = replicas === 0 ? '' : `, with ${countOf(replicas, 'replica')}`;
     return { severity: 'ok', text: `The cluster is healthy: node ${status.master} is the master${rest}.`, next: '' };
   }
-  if (status.master === null || status.writesRefused)
-    return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
+  if (!takesWrites(status)) return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
   if (worst.check === 'history') return { severity: 'warning', text: sentence(worst.what), next: worst.next };
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
-  const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
+  const out = status.nodes.filter(isOut).map(({ id }) => id);
   const damage = problems.find(({ check }) => check === 'damage' || check === 'unlogged');
   if (out.length === 0 && damage !== undefined) {
     const text = `${status.standby ? 'Reads' : 'Writes'} work, but node ${damage.node} ${damage.what}.`;
@@ -122,6 +131,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...checkProblems(status, where),
     ...upgradeProblems(status, where),
     ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
+    ...status.nodes.flatMap((node) => troubleProblems(node, 'warning', where)),
     ...status[WARNINGS].map(warningProblem),
   ];
   return [...problems.filter(({ level }) => level === 'error'), ...problems.filter(({ level }) => level !== 'error')];
@@ -141,7 +151,7 @@ const hasHistoryProblem = (status: ClusterStatus): boolean => historyProblems(st
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
   const refusal = refusalAdvice(status, where);
   if (refusal !== null) return [{ level: 'error', check: 'disk', node: 0, ...refusal }];
-  if (status.writesStopped === null) return [];
+  if (status.writesStopped === null) return stallProblems(status, where);
   if (status.unknown !== undefined) {
     const what = `it is not known whether writes work, because ${status.unknown.what}`;
     return [{ level: 'error', check: 'master', node: 0, what, next: status.unknown.next }];
@@ -149,6 +159,28 @@ function writeProblems(status: ClusterStatus, where: string): readonly Problem[]
   const what = `writes are stopped: ${status.writesStopped}`;
   return [{ level: 'error', check: 'master', node: 0, what, next: howToResumeWrites(status, where) }];
 }
+
+function stallProblems({ writesStalled, nodes }: ClusterStatus, where: string): readonly Problem[] {
+  if (writesStalled === undefined) return [];
+  const [stall] = nodes.flatMap((node) => troubleProblems(node, 'error', where));
+  const next = stall?.next ?? 'They resume when those have ended, or at the time limit of the drain.';
+  return [{ level: 'error', check: 'master', node: 0, what: `writes are stopped: ${writesStalled.cause}`, next }];
+}
+
+const troublesOf = (node: NodeState): readonly Trouble[] => node[TROUBLES] ?? [];
+
+function troubleProblems(node: NodeState, level: Problem['level'], where: string): readonly Problem[] {
+  return troublesOf(node).flatMap((trouble) => {
+    const { check, what, remedy, ...row } = describeTrouble(trouble, node.id, where);
+    // A node that does not do its job has a problem of its own, which gives its reason.
+    if (row.level !== level || (check !== 'mysql' && isOut(node))) return [];
+    return [{ level, check, node: node.id, what, next: remedy === '' ? '' : sentence(remedy) }];
+  });
+}
+
+/** A former master admits no readers for a few seconds, which is no failure. */
+const isOut = (node: NodeState): boolean =>
+  !node.serving && !(node.state === 'slave' && hasTrouble(troublesOf(node), 'offline'));
 
 function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (hasHistoryProblem(status)) return '';
@@ -166,6 +198,10 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
     return `A new cluster elects its master when mysqld has started. ${LOST_LOG_ADVICE}`;
   }
   if (hasMajority(status)) {
+    const { backlog, nodes } = status;
+    // A node that has been elected has applied the whole log, whatever the others lack.
+    if (backlog !== undefined && !nodes.some(({ elected, reachable }) => elected && reachable))
+      return `A failover waits until a replica has applied the whole log. Node ${backlog.node} is closest, and ${backlog.what}.`;
     return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
   }
   const scaledDown = scaledDownAdvice(status);
@@ -202,7 +238,7 @@ const isStopped = (node: NodeState): boolean =>
   !node.reachable && nodeFailureOf(node).kind === 'refused' && node.pids.supervisor === null;
 
 function outOfService(node: NodeState, status: ClusterStatus, where: string): readonly Problem[] {
-  if (node.serving) return [];
+  if (!isOut(node)) return [];
   const problem = (check: string, what: string, next: string): readonly Problem[] => [
     { level: 'error', check, node: node.id, what, next },
   ];
@@ -261,9 +297,10 @@ function noteProblems(
   status: ClusterStatus,
   where: string,
 ): readonly Problem[] {
-  if (about === 'ddl' || ((about === 'address' || about === 'vote') && hasHistoryProblem(status))) return [];
+  // The master's note repeats one of its troubles.
+  if (about === 'ddl' || about === 'master') return [];
+  if ((about === 'address' || about === 'vote') && hasHistoryProblem(status)) return [];
   const next: Readonly<Record<typeof about, string>> = {
-    master: `If this lasts, read \`phxsql logs --node ${id}${where}\`.`,
     election: '',
     address: ADDRESS_ADVICE,
     maintenance: `When the work is done, run \`phxsql maintenance off ${id}${where}\`.`,
@@ -283,11 +320,17 @@ function lagProblems(node: NodeState, status: ClusterStatus): readonly Problem[]
   if (state !== 'slave' || !serving || lagMs <= LAG_MS_MAX) return [];
   // Such a node lags because it has started empty, and has a warning of its own.
   if (withoutVote(status).includes(id)) return [];
-  const next = status[WARNINGS].some((warning) => warning.node === id && warning.text === ONE_WORKER_TEXT)
+  const what = `lags ${node.lagMs === null ? 'at least ' : ''}${durationText(lagMs)} behind the master`;
+  return [{ level: 'warning', check: 'lag', node: id, what, next: lagAdvice(node) }];
+}
+
+function lagAdvice(node: NodeState): string {
+  if (hasTrouble(troublesOf(node), 'applierWait')) return 'Its applier is blocked, as the warning about it describes.';
+  const ddl = node.notes.find(({ about }) => about === 'ddl');
+  if (ddl !== undefined) return `It is ${ddl.text}, and catches up afterwards.`;
+  return hasTrouble(troublesOf(node), 'oneWorker')
     ? 'Its applier uses one worker after deadlocks. If the lag grows, avoid REPLACE and changes of primary keys.'
     : 'Look for a long transaction, a table without a primary key, or a session that holds locks there.';
-  const what = `lags ${node.lagMs === null ? 'at least ' : ''}${durationText(lagMs)} behind the master`;
-  return [{ level: 'warning', check: 'lag', node: id, what, next }];
 }
 
 const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(bytes < 1024 ** 3 ? 2 : 0)} GiB`;
@@ -380,6 +423,6 @@ function warningProblem({ node, text }: Warning): Problem {
 /** Returns the problem as a sentence that names its node. */
 export function problemText({ node, what }: Pick<Problem, 'node' | 'what'>): string {
   if (node === 0) return sentence(what);
-  const continuesSubject = /^(is|was|has|cannot|does|keeps|lags|answers|may) /.test(what);
+  const continuesSubject = /^(is|was|has|cannot|does|keeps|lags|answers|may|takes) /.test(what);
   return sentence(`node ${node}${continuesSubject ? '' : ':'} ${what}`);
 }

@@ -4,9 +4,9 @@ import { CDC_ROLE } from '../../../base/accounts.ts';
 import { reasonOf } from '../../../base/errors.ts';
 import { hasOtherCandidate } from '../../../base/other-candidate.ts';
 import { ruleHolds } from '../../../base/rules.ts';
-import { ONE_WORKER_TEXT } from '../../../base/text/applier-text.ts';
 import { cancelBlockedMaintenance } from '../../../mysqld/applier/blocked-by-xa.ts';
 import { SerialFallback } from '../../../mysqld/applier/serial-fallback.ts';
+import type { Trouble } from '../../../mysqld/troubles.ts';
 import type { RunningDdl } from '../../../proto/binlogsvr-types.ts';
 import { endSessions, type TaskContext } from '../../shared/context.ts';
 import { Interval, type Task, type Work } from '../task.ts';
@@ -48,9 +48,9 @@ export class ApplierWatch implements Task {
     return this.#isBehind ? this.#ddl : null;
   }
 
-  get warnings(): readonly string[] {
+  get troubles(): readonly Trouble[] {
     const lags = (this.#context.views.view?.lagMs ?? 0) >= WARN_LAG_MS;
-    return this.#fallback.isSerial && lags ? [ONE_WORKER_TEXT] : [];
+    return this.#fallback.isSerial && lags ? [{ kind: 'oneWorker', facts: {} }] : [];
   }
 
   /** The workers of this replica's applier still have settings that mysqld has changed since. */

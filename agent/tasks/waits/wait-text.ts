@@ -1,7 +1,8 @@
 // Describes an applier that stands still. The states are quoted from MySQL, so an unknown one is named like any other.
 
-import { countOf, durationText } from '../../../base/text/wording.ts';
+import { countOf } from '../../../base/text/wording.ts';
 import { WAITS_FOR_ITS_TURN } from '../../../mysqld/applier/worker-waits.ts';
+import type { Trouble } from '../../../mysqld/troubles.ts';
 import type { Blocker, ReplicationThread } from './wait-sql.ts';
 
 /**
@@ -24,9 +25,8 @@ export type Finding = Readonly<{
   blocker: Blocker | null;
 }>;
 
-export function describeWait(node: number, ms: number, { threads, blocker }: Finding): string {
-  const time = durationText(ms);
-  if (threads === null) return `the applier has committed nothing for ${time}, and mysqld does not show its threads`;
+export function describeWait(ms: number, { threads, blocker }: Finding): Trouble {
+  if (threads === null) return { kind: 'applierWait', facts: { ms, seen: null, session: null } };
   const waiter = waiterOf(threads);
   const others = threads.filter((each) => each !== waiter);
   const workers = Map.groupBy(
@@ -42,15 +42,10 @@ export function describeWait(node: number, ms: number, { threads, blocker }: Fin
     `the receiver is ${receiver === undefined ? 'not running' : inState(receiver.state)}`,
   ];
   // The state of the other threads says nothing more about a wait whose cause is known.
-  const said = blocker === null ? parts : [...parts.slice(0, 2), queuedBehind(others), remedyOf(node, blocker)];
-  return `the applier has made no progress for ${time}: ${said.filter((part) => part !== '').join('; ')}`;
+  const said = blocker === null ? parts : [...parts.slice(0, 2), queuedBehind(others)];
+  const seen = said.filter((part) => part !== '').join('; ');
+  return { kind: 'applierWait', facts: { ms, seen, session: blocker?.client ?? null } };
 }
-
-/** A proxy port could lead to another server, where the same id is another session. */
-const remedyOf = (node: number, { client }: Blocker): string =>
-  client === null
-    ? ''
-    : `let session ${client} finish, or end it with \`phxsql sql --node ${node} --direct -e "CALL mysql.phxsql_kill(${client})"\``;
 
 const inState = (state: string): string => (state === '' ? 'without a state' : `in state "${state}"`);
 

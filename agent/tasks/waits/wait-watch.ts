@@ -3,6 +3,7 @@
 import { durationText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import { type Trouble, troubleText } from '../../../mysqld/troubles.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import { isServing, type TaskContext } from '../../shared/context.ts';
 import { Interval, type Task, type Work } from '../task.ts';
@@ -35,7 +36,7 @@ type Pause = {
   busyPolls: number;
 };
 
-type Wait = { readonly since: number; readonly gtid: string; seenAt: number; text: string; isInJournal: boolean };
+type Wait = { readonly since: number; readonly gtid: string; seenAt: number; trouble: Trouble; isInJournal: boolean };
 
 /**
  * Progress is a commit, or any row or file I/O of the worker that has to commit next. No list of MySQL's wait states is
@@ -55,8 +56,8 @@ export class WaitWatch implements Task {
     this.#interval = new Interval(context.clock, EVERY_MS);
   }
 
-  get warnings(): readonly string[] {
-    return this.#wait !== null && isServing(this.#context) ? [this.#wait.text] : [];
+  get troubles(): readonly Trouble[] {
+    return this.#wait !== null && isServing(this.#context) ? [this.#wait.trouble] : [];
   }
 
   /** Is called after each probe, and uses only what the agent knows anyway. */
@@ -92,7 +93,7 @@ export class WaitWatch implements Task {
   }
 
   async #poll(pause: Pause): Promise<void> {
-    const { admin, clock, options } = this.#context;
+    const { admin, clock } = this.#context;
     const query: Query = async (sql) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
     const threads = await query(THREADS_SQL).then(threadsIn, () => null);
     if (threads !== null && hasMoved(pause, firstWorker(threads) ?? null)) return this.#moved(pause);
@@ -104,8 +105,7 @@ export class WaitWatch implements Task {
     const ddl = waiter?.gtid && blocker === null ? await query(RUNNING_DDL_SQL).then(runningDdlIn, () => null) : null;
     // The status describes a DDL statement with its stage. It is a wait only if somebody blocks it.
     if (ddl !== null && ddl.gtid === waiter?.gtid) return this.#moved(pause);
-    if (pause === this.#pause)
-      this.#report(pause, waiter?.gtid ?? '', describeWait(options.self.id, ms, { threads, blocker }));
+    if (pause === this.#pause) this.#report(pause, waiter?.gtid ?? '', describeWait(ms, { threads, blocker }));
   }
 
   #moved(pause: Pause): void {
@@ -113,12 +113,13 @@ export class WaitWatch implements Task {
     this.#end();
   }
 
-  #report({ movedAt }: Pause, gtid: string, text: string): void {
-    const { clock, log } = this.#context;
+  #report({ movedAt }: Pause, gtid: string, trouble: Trouble): void {
+    const { clock, log, options } = this.#context;
+    const text = troubleText(trouble, options.self.id);
     const now = clock.now();
     const isNew = this.#wait === null;
-    this.#wait ??= { since: movedAt, gtid, seenAt: now, text, isInJournal: false };
-    const wait = Object.assign(this.#wait, { seenAt: now, text });
+    this.#wait ??= { since: movedAt, gtid, seenAt: now, trouble, isInJournal: false };
+    const wait = Object.assign(this.#wait, { seenAt: now, trouble });
     if (!wait.isInJournal && now - this.#journalAt >= JOURNAL_GAP_MS) {
       wait.isInJournal = true;
       this.#journalAt = now;

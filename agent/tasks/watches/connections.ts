@@ -1,6 +1,7 @@
 // Warns when mysqld refuses clients because max_connections is used up.
 
 import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import { type Trouble, troubleText } from '../../../mysqld/troubles.ts';
 import type { TaskContext } from '../../shared/context.ts';
 import { Interval, type Task, type Work } from '../task.ts';
 
@@ -17,19 +18,19 @@ export const CONNECTIONS_SQL = `SELECT @@GLOBAL.max_connections AS most,
 export class Connections {
   #refused: number | null = null;
 
-  /** Returns the warning, or '' if no client was refused since the last check. */
-  update(rows: readonly Row[]): string {
+  /** Returns null if no client was refused since the last check. */
+  update(rows: readonly Row[]): Trouble | null {
     const refused = Number(rows[0]?.['refused'] ?? 0);
     const since = refused - (this.#refused ?? refused);
     this.#refused = refused;
-    if (since <= 0) return '';
+    if (since <= 0) return null;
     const { most, open } = rows[0] as Row;
-    return `mysqld refused ${since} connections: clients have ${open} of ${most} (max_connections); close what is idle, or raise it under [mysqld]`;
+    return { kind: 'connections', facts: { refused: since, open: Number(open), most: Number(most) } };
   }
 }
 
 export class ConnectionWatch implements Task {
-  warnings: readonly string[] = [];
+  troubles: readonly Trouble[] = [];
   readonly #context: TaskContext;
   readonly #interval: Interval;
   readonly #connections = new Connections();
@@ -44,8 +45,9 @@ export class ConnectionWatch implements Task {
       const { admin, log } = this.#context;
       const [rows = []] = await admin.runInBackground([CONNECTIONS_SQL], STATEMENT_MS_MAX);
       const refused = this.#connections.update(rows);
-      if (refused !== '' && this.warnings.length === 0) log.warn('clients are refused', { reason: refused });
-      this.warnings = refused === '' ? [] : [refused];
+      if (refused !== null && this.troubles.length === 0)
+        log.warn('clients are refused', { reason: troubleText(refused) });
+      this.troubles = refused === null ? [] : [refused];
     });
   }
 }

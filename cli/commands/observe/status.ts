@@ -1,6 +1,7 @@
 import { schedulingOf } from '../../../base/system/process-work.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
+import { takesWrites } from '../../../node/status/status.ts';
 import { type Collected, STATUS_TIMEOUT_MS } from '../../../node/status/status-collector.ts';
 import { isCallerTooBusy } from '../../../node/status/unasked.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
@@ -37,7 +38,7 @@ export async function showStatus(cluster: ClusterClient, flags: StatusOptions): 
   const where = whereFlag(flags);
   if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
   else await print(statusText(shown, paintFor(process.stdout), where));
-  return shown.master === null || shown.writesRefused ? 1 : 0;
+  return takesWrites(shown) ? 0 : 1;
 }
 
 /** Returns how long this command has run or waited for a core. */

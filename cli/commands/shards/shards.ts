@@ -8,7 +8,7 @@ import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { addressText, countOf } from '../../../base/text/wording.ts';
 import { fileErrorText, readPasswords } from '../../../node/config/secret-file.ts';
-import type { ClusterStatus } from '../../../node/status/status.ts';
+import { type ClusterStatus, takesWrites } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { print, printJson, report, say } from '../../output.ts';
@@ -38,7 +38,7 @@ export async function showShards(path: string, flags: ShardsStatusOptions): Prom
   if (flags.json) await printJson({ shards });
   else await print(shardsText(shards));
   // Connections to nodes that are down would keep the process alive for a while.
-  process.exit(shards.every(({ status }) => status.master !== null && !status.writesRefused) ? 0 : 1);
+  process.exit(shards.every(({ status }) => takesWrites(status)) ? 0 : 1);
 }
 
 export async function writeEngineConfig(path: string, flags: ShardsConfigOptions): Promise<void> {

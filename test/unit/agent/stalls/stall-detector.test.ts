@@ -28,8 +28,18 @@ function changes(scene: (now: number) => Scene): string[] {
 const inPhase = (phase: BusyWriter['phase'], ...statements: string[]): BusyWriter[] =>
   statements.map((statement) => ({ statement, phase }));
 
+const OLD_PROBE = { askedAt: 0, answeredAt: 0, acked: 0, waiting: 0 };
+
+test('a mysqld that somebody has closed is stalled for as long as that lasts, although no commit waits', () => {
+  expect(changes((now) => (now < 2000 ? { closedBy: 'offline_mode' } : {}))).toEqual([
+    '500 closed since 0',
+    '2000 over',
+  ]);
+});
+
 test.each<[string, (now: number) => Scene]>([
   ['an idle master', () => ({})],
+  ['a read_only that only one old probe shows', () => ({ closedBy: 'read_only', probe: OLD_PROBE })],
   ['a slow disk while nobody writes', (now) => ({ diskMs: now })],
   ['a stream of commits of which some always wait', (now) => ({ waiting: 1, acked: now })],
   ['reads that pass through the commit phase', (now) => ({ list: inPhase('commit', `a${now}`, `b${now}`) })],

@@ -74,5 +74,5 @@ test('a standby master that misses a probe is not killed, and connects to its so
   };
 
   expect([await starts(), await starts()]).toEqual([0, 1]);
-  expect(follower.warnings).toEqual([]);
+  expect(follower.troubles).toEqual([]);
 });

@@ -5,6 +5,7 @@ import { JOURNAL_GAP_MS, WaitWatch } from '../../../../agent/tasks/waits/wait-wa
 import { RUNNING_DDL_SQL } from '../../../../agent/tasks/watches/running-ddl.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import type { Row } from '../../../../mysqld/mysqld-admin.ts';
+import { troubleText } from '../../../../mysqld/troubles.ts';
 import type { Following } from '../../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
@@ -70,7 +71,7 @@ async function pass(seconds: number, each: (ms: number) => void = () => {}): Pro
     await waits.due()?.();
     clock.mono += 500;
   }
-  return waits.warnings[0];
+  return waits.troubles.map((trouble) => troubleText(trouble, 2))[0];
 }
 
 let committed = 7;
@@ -197,7 +198,7 @@ test('a wait outlasts a silent binlogsvr, and ends with its mysqld', async () =>
   views.view = null;
   expect(await pass(7)).toBeDefined();
   role = 'recovering';
-  expect(waits.warnings).toEqual([]);
+  expect(waits.troubles).toEqual([]);
   await pass(1);
   expect(journal).toHaveLength(2);
 });

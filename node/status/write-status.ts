@@ -1,0 +1,64 @@
+// Finds what keeps clients from writing although the master holds its lease, and what a failover has to wait for.
+
+import { durationText } from '../../base/text/wording.ts';
+import { stallText } from '../../mysqld/troubles.ts';
+import type { NodeStatus, View } from '../../proto/binlogsvr-types.ts';
+import { describeDdl } from './applier-status.ts';
+import { hasTrouble, troublesIn } from './node-troubles.ts';
+
+/** A replica usually works off a smaller lag while the old master's lease runs out. */
+const BACKLOG_MS_MIN = 2_000;
+
+export type WritesStalled = Readonly<{
+  /** For example `lock` for the global read lock, `disk`, or `drain` for a switchover. More kinds may be added. */
+  kind: string;
+  /** The same in words. */
+  cause: string;
+}>;
+
+export type Backlog = Readonly<{
+  /** The replica that is closest to taking over. */
+  node: number;
+  /** What it is doing, in words. */
+  what: string;
+  /** It is at one statement, so its lag does not say how long it needs. */
+  heldUp: boolean;
+}>;
+
+/** `view` is that of the master. Its agent's stall detector also feeds `phxsql events`. */
+export function stallOf({ node, agent, drain }: View): WritesStalled | null {
+  const stall = troublesIn(agent).find((trouble) => trouble.kind === 'stall');
+  if (stall !== undefined) return { kind: stall.facts.kind, cause: stallText(stall.facts, node) };
+  return drain ? { kind: 'drain', cause: `a switchover waits for the open transactions on node ${node}` } : null;
+}
+
+/** Returns what the best of the possible successors has yet to apply, or null if one of them is nearly ready. */
+export function backlogOf(nodes: readonly NodeStatus[]): Backlog | null {
+  const backlogs = nodes
+    .filter(mayBeElected)
+    .toSorted((a, b) => b.executedIndex - a.executedIndex)
+    .map((status) => {
+      const { node, agent } = status.view;
+      const why = whyHeldUp(agent);
+      const lag = status.lagMs < BACKLOG_MS_MIN ? '' : `lags ${durationText(status.lagMs)}`;
+      return { node, what: why || lag, heldUp: why !== '' };
+    });
+  return backlogs.some(({ what }) => what === '') ? null : (backlogs[0] ?? null);
+}
+
+const mayBeElected = ({ view: { agent, agentAlive, membership } }: NodeStatus): boolean =>
+  agentAlive &&
+  agent?.role === 'replica' &&
+  (membership?.kind ?? 'voter') === 'voter' &&
+  membership?.election !== 'never' &&
+  !membership?.maintenance;
+
+function whyHeldUp(agent: View['agent']): string {
+  if (agent?.applierError) return `has stopped with error ${agent.applierError.errno}`;
+  if (hasTrouble(troublesIn(agent), 'applierWait')) return 'has an applier that is blocked';
+  if (!agent?.ddl) return '';
+  const { ms, percent } = agent.ddl;
+  const left =
+    percent > 0 && percent < 100 ? `, with about ${durationText((ms * (100 - percent)) / percent)} to go` : '';
+  return `is ${describeDdl({ ...agent.ddl, stage: '' })}${left}`;
+}
