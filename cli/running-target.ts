@@ -3,7 +3,6 @@ import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { NodeId } from '../base/brands.ts';
-import { isAlarm } from '../base/check/check-state.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/messages/ipc.ts';
 import { systemClock } from '../base/system/system-clock.ts';
@@ -22,10 +21,10 @@ import {
 import { ENTRY } from '../node/entry.ts';
 import { allPids, NO_PIDS, readLivePids } from '../node/pids/pids-file.ts';
 import { identify, isAlive, type ProcessId } from '../node/pids/processes.ts';
-import { alarmOf } from '../node/status/data/check-status.ts';
 import { requestSwitchover } from '../node/status/request-switchover.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { StatusCollector, type StatusSource } from '../node/status/status-collector.ts';
+import { problemsOf, problemText, verdictOf } from '../node/status/verdict.ts';
 
 // This file lets `phxsql chaos` inject faults into a cluster that is already running.
 
@@ -38,6 +37,8 @@ const MEMBERS_MS = 240_000;
 const SWITCHOVER_REFUSED = /nothing was done|only idle connections were closed|called off during the drain/;
 /** A replica that lags more than this is not healthy. */
 const LAG_MS_MAX = 1000;
+/** An error under one of these names is an alarm about data. */
+const OF_DATA: ReadonlySet<string> = new Set(['check', 'damage', 'history', 'unlogged']);
 
 /**
  * A running cluster as a target for `phxsql chaos`. It signals the processes of nodes whose directories are on this
@@ -111,15 +112,14 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   async view(): Promise<ClusterView> {
     const status = await this.#collector.collect(STATUS_MS);
     this.#last = status;
-    const { master, epoch, nodes, check, damage = [] } = status;
-    const alarms = [
-      ...(check?.differences ?? []).filter(isAlarm).map((each) => alarmOf(each, each.master, [], '').what),
-      ...damage.map(({ node, table, why }) => `node ${node} cannot read ${table} (${why})`),
-    ];
+    const { master, epoch, nodes, check } = status;
+    const { severity, text } = verdictOf(status);
+    const alarms = problemsOf(status).filter((each) => each.level === 'error' && OF_DATA.has(each.check));
     return {
       master,
       epoch,
-      check: { alarms, passEndedAt: check?.lastPass?.endedAt ?? null },
+      said: { severity, text, alarms: alarms.map(problemText) },
+      passEndedAt: check?.lastPass?.endedAt ?? null,
       nodes: nodes.map(({ id, state, reason, lagMs, gtidExecuted }) => ({
         id,
         well: state === 'master' || (state === 'slave' && (lagMs ?? Number.POSITIVE_INFINITY) < LAG_MS_MAX),

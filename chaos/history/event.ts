@@ -106,6 +106,12 @@ export type Electorate = Readonly<{ paused: boolean; voters: readonly NodeFacts[
 /** `time` is when the nodes were asked. Healthy ones answer at once, but the event has to wait for the others. */
 export type VotersEvent = Readonly<{ type: 'voters'; time: number }> & Electorate;
 
+/** The verdict of `phxsql status`, and its alarms about lost, damaged or differing data. */
+export type SelfReport = Readonly<{ severity: 'ok' | 'warning' | 'critical'; text: string; alarms: readonly string[] }>;
+
+/** Records a poll of the status that was answered after `took` nanoseconds. */
+export type StatusEvent = Readonly<{ type: 'status'; time: number; took: number }> & SelfReport;
+
 export type MasterEvent = Readonly<{ type: 'master'; time: number; node: number | null; epoch: number }>;
 
 /** Records a fault that was not injected, and the reason. `id` is 0 if the schedule has no fault of this kind. */
@@ -131,6 +137,7 @@ export type HistoryEvent =
   | FaultEvent
   | HeartbeatEvent
   | VotersEvent
+  | StatusEvent
   | MissedEvent
   | MasterEvent
   | FoundEvent

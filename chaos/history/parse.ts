@@ -67,6 +67,13 @@ export function parseLine(line: string, number: number): HistoryEvent | null {
     need('voters', isListOf(event['voters'], isNodeFacts), 'a list of voters');
     return event as HistoryEvent;
   }
+  if (type === 'status') {
+    needTime(event, need);
+    need('took', isCount(event['took']), 'a number');
+    for (const name of ['severity', 'text']) need(name, typeof event[name] === 'string', 'a string');
+    need('alarms', isNames(event['alarms']), 'a list of strings');
+    return event as HistoryEvent;
+  }
   if (type === 'master') {
     needTime(event, need);
     need('node', event['node'] === null || isCount(event['node']), 'a node or null');

@@ -1,6 +1,7 @@
 import { Judge } from '../checkers/judge.ts';
 import { RecoveryChecker, type RecoveryVerdict } from '../checkers/recovery/checker.ts';
 import { recoveryLines, violationText } from '../checkers/recovery/text.ts';
+import { StatusChecker } from '../checkers/status.ts';
 import type { Verdict } from '../checkers/verdict.ts';
 import type { HistoryHeader } from '../history/event.ts';
 import { readHistory } from '../history/read.ts';
@@ -34,6 +35,7 @@ export type Summary = Readonly<{
 export async function summarize(file: string): Promise<Summary> {
   const judge = new Judge();
   const recoveryChecker = new RecoveryChecker();
+  const statusChecker = new StatusChecker();
   const timeline = new Timeline();
   const injected = new Map<string, number>();
   const missed = new Map<string, string>();
@@ -46,6 +48,7 @@ export async function summarize(file: string): Promise<Summary> {
     event: (event) => {
       judge.event(event);
       recoveryChecker.event(event);
+      statusChecker.event(event);
       timeline.event(event);
       if (event.type === 'history') header = event;
       if (event.type === 'end') interrupted = event.interrupted;
@@ -58,13 +61,14 @@ export async function summarize(file: string): Promise<Summary> {
     },
     operation: (operation) => {
       judge.add(operation);
+      statusChecker.operation(operation);
       timeline.operation(operation);
     },
   });
   const verdicts = judge.finish();
   if (verdicts.length === 0) found.push('no operation at all: nothing was checked');
   const recovery = recoveryChecker.finish();
-  found.push(...(recovery?.violations.map(violationText) ?? []));
+  found.push(...(recovery?.violations.map(violationText) ?? []), ...statusChecker.finish());
   const asked = new Set([...((header as HistoryHeader | null)?.kinds ?? []), ...missed.keys()]);
   const notMade = [...asked].filter((kind) => !injected.has(kind));
   return {

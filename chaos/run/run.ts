@@ -204,22 +204,20 @@ async function recordVoters({ target, writer, stopped }: Stage): Promise<void> {
   }
 }
 
-/** Records each change of master, and each alarm of the cluster's own check. Returns the number of its passes. */
+/** Records each change of master, and what the status says. Returns the number of passes of the cluster's own check. */
 async function watch(target: ChaosTarget, writer: HistoryWriter, stopped: () => boolean): Promise<number> {
   let known = '';
-  const alarms = new Set<string>();
   const passes = new Set<string | null>();
   while (!stopped()) {
+    const asked = writer.now();
     const view = await target.view().catch(() => null);
+    const time = writer.now();
     if (view !== null) {
       const { master: node, epoch } = view;
-      if (`${node} ${epoch}` !== known) writer.write({ type: 'master', time: writer.now(), node, epoch });
+      if (`${node} ${epoch}` !== known) writer.write({ type: 'master', time, node, epoch });
       known = `${node} ${epoch}`;
-      for (const alarm of view.check?.alarms.filter((each) => !alarms.has(each)) ?? []) {
-        alarms.add(alarm);
-        writer.write({ type: 'found', time: writer.now(), text: `the cluster's own check raised an alarm: ${alarm}` });
-      }
-      if (view.check?.passEndedAt || passes.size === 0) passes.add(view.check?.passEndedAt ?? null);
+      if (view.said !== undefined) writer.write({ type: 'status', time, took: time - asked, ...view.said });
+      if (view.passEndedAt || passes.size === 0) passes.add(view.passEndedAt ?? null);
     }
     await pause(WATCH_MS);
   }

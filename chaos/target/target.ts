@@ -1,4 +1,4 @@
-import type { Electorate } from '../history/event.ts';
+import type { Electorate, SelfReport } from '../history/event.ts';
 
 /**
  * The kinds of ports of a chaos target. 'third' is the statement-aware port, and 'node' is a node's own mysqld, which
@@ -16,8 +16,9 @@ export type ClusterView = Readonly<{
   epoch: number;
   /** `well` means that the node is up in its role and has little lag. */
   nodes: readonly Readonly<{ id: number; well: boolean; state: string; executed: string | null }>[];
-  /** The differences that the cluster's own check has found, and when its last pass ended. Other products have none. */
-  check?: Readonly<{ alarms: readonly string[]; passEndedAt: string | null }>;
+  /** Other products have neither a verdict, nor a check of their own whose passes end. */
+  said?: SelfReport;
+  passEndedAt?: string | null;
 }>;
 
 export type ProcessKind = 'mysqld' | 'binlogsvr' | 'agent' | 'proxy' | 'monitor' | 'supervisor' | 'node';
