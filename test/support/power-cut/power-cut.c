@@ -226,8 +226,14 @@ static void forget(int fd) {
 static int kind(int fd) {
   if (!active || fd < 0 || fd >= FDS) return NOT_OURS;
   int state = __atomic_load_n(&fds[fd].state, __ATOMIC_ACQUIRE);
-  if (state != UNKNOWN) return state;
+  if (state == NOT_OURS) return state;
   int saved = errno;
+  if (state != UNKNOWN) {
+    /* Node closes descriptors with a raw system call, so a socket may have taken this number unseen. */
+    struct stat64 now;
+    if (fstat64(fd, &now) == 0 && now.st_ino == fds[fd].ino && (S_ISREG(now.st_mode) || S_ISDIR(now.st_mode))) return state;
+    forget(fd);
+  }
   pthread_mutex_lock(&lock);
   state = fds[fd].state;
   if (state == UNKNOWN) {

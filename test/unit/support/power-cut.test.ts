@@ -151,6 +151,22 @@ describe.runIf(requireInCi(powerCutUnavailable))(`a disk that loses its power ${
     expect([report.lost, report.names]).toEqual([6, 1]);
   });
 
+  test('a synced file stays whole if a socket takes over its descriptor', async () => {
+    await run(`
+      const net = await import('node:net');
+      const server = net.createServer((peer) => peer.resume());
+      await new Promise((listens) => server.listen(0, '127.0.0.1', listens));
+      const fd = put('note', 'synced'); fs.fsyncSync(fd); fs.closeSync(fd);
+      const socket = net.connect(server.address().port, '127.0.0.1');
+      await new Promise((connected) => socket.once('connect', connected));
+      if (socket._handle.fd !== fd) throw new Error('The socket has another descriptor.');
+      for (let i = 0; i < 20; i += 1) await new Promise((written) => socket.write('a longer message', written));
+    `);
+    const report = disk.cut('node', { mercy: 'some', seed: 1 });
+    expect(text('note')).toBe('synced');
+    expect(report.lost).toBe(0);
+  });
+
   test('names: a rename counts once its folder or the file was synced, a removal once its folder was', async () => {
     for (const name of ['v', 'w', 'x', 'y', 'z']) writeFileSync(at(name), name);
     await run(`
