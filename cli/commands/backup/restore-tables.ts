@@ -75,7 +75,7 @@ export async function restoreTables(given: RestoreTablesFlags): Promise<void> {
     ...done.warnings.map((warning) => `warning: ${warning}`),
     ...proofLines(done.comparison, THE_BACKUP),
   ];
-  await report(flags.json, done, lines.join('\n'));
+  await report(flags.json, done, lines);
 }
 
 /** The accident may be newer than the archive. A target that is not this cluster's is used as it is. */

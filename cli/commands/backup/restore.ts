@@ -45,9 +45,5 @@ export async function restore(flags: RestoreFlags): Promise<void> {
     `These scheduled events are paused, so that they cannot repeat the accident: ${pausedEvents.join(', ')}.`,
     `When the cluster runs, \`${RESUME_COMMAND}${whereFlag({ dir: '', ...flags })}\` enables them.`,
   ];
-  await report(
-    flags.json,
-    result,
-    [done, ...(pausedEvents.length === 0 ? [] : paused), ...destination.next].join('\n'),
-  );
+  await report(flags.json, result, [done, ...(pausedEvents.length === 0 ? [] : paused), ...destination.next]);
 }

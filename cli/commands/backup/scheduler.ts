@@ -30,6 +30,6 @@ export async function resumeEvents(cluster: ClusterClient, flags: ResumeFlags): 
     names.length === 0 ? 'No event was resumed.' : `These events run again: ${names.join(', ')}.`,
     ...(except.length === 0 ? [] : [`These stay disabled: ${except.join(', ')}.`]),
   ];
-  await report(flags.json, { resumed: names, disabled: except }, lines.join('\n'));
+  await report(flags.json, { resumed: names, disabled: except }, lines);
   return 0;
 }

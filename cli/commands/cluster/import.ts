@@ -43,7 +43,7 @@ export async function runImport(file: string, flags: ImportFlags): Promise<void>
   for (const unused of report.unusedFlags) say(`warning: ${unused}`);
   if (flags.json) return printJson(report);
   const what = `${countOf(report.tables, 'table')} with ${countOf(report.statements, 'statement')}`;
-  await print([flags.dryRun ? `An import would load ${what}.` : `Imported ${what}.`, ...report.lines()].join('\n'));
+  await print([flags.dryRun ? `An import would load ${what}.` : `Imported ${what}.`, ...report.lines()]);
 }
 
 /** A wrong password would stop the import, so it fails the dry run too. */

@@ -49,5 +49,5 @@ export async function initFromCopy(flags: CopyOptions): Promise<void> {
     ...(pausedEvents.length === 0 ? [] : paused),
     ...destination.next,
   ];
-  await report(flags.json, { ...adopted, from, pausedEvents, rolledBackXa, warnings }, lines.join('\n'));
+  await report(flags.json, { ...adopted, from, pausedEvents, rolledBackXa, warnings }, lines);
 }

@@ -125,7 +125,7 @@ async function copyWithSql(source: GivenSource, node: FirstNode, datadir: string
       refusal: (faults) => cannotFollow(source.name, faults),
     }),
   );
-  for (const line of report.lines()) say(line);
+  for (const line of report.lines()) say([line]);
   return comparison;
 }
 
