@@ -32,8 +32,8 @@ export class PrivilegeGuard implements Task {
   /** What mysqld had executed when the grants were last found in order. */
   #inOrder: Readonly<{ executed: string | undefined; at: number }> | null = null;
   #failures: readonly string[] = [];
-  /** A privilege that allows sql_log_bin = 0 was revoked, and what its holder has done with it has yet to be looked at. */
-  #hasRevoked = false;
+  /** These users have lost a privilege that allows sql_log_bin = 0. What they did with it has yet to be looked at. */
+  readonly #revokedFrom = new Set<string>();
 
   constructor(context: TaskContext, unlogged: Pick<UnloggedWatch, 'pollAfterRevoke'>) {
     this.#context = context;
@@ -68,7 +68,7 @@ export class PrivilegeGuard implements Task {
       });
     }
     this.#failures = failures;
-    if (this.#hasRevoked) await this.#stopUnloggedWrites();
+    if (this.#revokedFrom.size > 0) await this.#stopUnloggedWrites();
     this.#inOrder = failures.length === 0 ? { executed, at: clock.now() } : null;
   }
 
@@ -83,7 +83,7 @@ export class PrivilegeGuard implements Task {
   async #revoke(account: string, grants: readonly BypassGrant[]): Promise<void> {
     const privileges = grants.map(({ privilege }) => privilege);
     await this.#write(`REVOKE ${privileges.join(', ')} ON *.* FROM ${account}`);
-    this.#hasRevoked ||= privileges.some((privilege) => TURN_LOGGING_OFF.includes(privilege));
+    for (const { user, privilege } of grants) if (TURN_LOGGING_OFF.includes(privilege)) this.#revokedFrom.add(user);
     const advice = [...new Set(privileges.map((privilege) => INSTEAD_OF[privilege]))].join('. ');
     this.#context.log.event(
       'recovery',
@@ -95,10 +95,10 @@ export class PrivilegeGuard implements Task {
 
   /** A session keeps sql_log_bin off after its account has lost the privilege, and a load would seem to succeed. */
   async #stopUnloggedWrites(): Promise<void> {
-    await this.#unlogged.pollAfterRevoke();
+    await this.#unlogged.pollAfterRevoke([...this.#revokedFrom]);
     const why = 'ending a session that has turned sql_log_bin off with a privilege that was revoked';
     await endSessions(this.#context, await this.#query(FORMERLY_PRIVILEGED_SQL), why);
-    this.#hasRevoked = false;
+    this.#revokedFrom.clear();
   }
 
   /** The statement must not stay behind on the server while somebody holds a global read lock. */

@@ -19,12 +19,14 @@ const DEFINITIONS =
   '^statement/sql/(create_|alter_(?!instance)|drop_|rename_|truncate|grant|revoke|set_password|import)';
 const REVOCATIONS = ['revoke', 'revoke_all', 'revoke_roles', 'drop_user', 'drop_role', 'rename_user'];
 
-/** The hint makes a query fail, and not hang, while a restore locks the grant tables. */
-const WITH_PRIVILEGED = `WITH RECURSIVE privileged (name) AS (
-    SELECT User FROM mysql.user WHERE Super_priv = 'Y'
-    UNION SELECT USER FROM mysql.global_grants WHERE PRIV IN (${TURN_LOGGING_OFF.map(sqlText).join(', ')})
+/** Lists as `privileged` these users, and those who have one of them as a role. */
+const withGrantees = (usersSql: string): string => `WITH RECURSIVE privileged (name) AS (${usersSql}
     UNION SELECT TO_USER FROM mysql.role_edges JOIN privileged ON FROM_USER = name)
   SELECT /*+ SET_VAR(lock_wait_timeout = 1) */`;
+
+/** The hint makes a query fail, and not hang, while a restore locks the grant tables. */
+const WITH_PRIVILEGED = withGrantees(`SELECT User FROM mysql.user WHERE Super_priv = 'Y'
+    UNION SELECT USER FROM mysql.global_grants WHERE PRIV IN (${TURN_LOGGING_OFF.map(sqlText).join(', ')})`);
 
 const RISK = `(SELECT JSON_ARRAYAGG(name) FROM privileged WHERE name NOT IN (${SERVICE_USERS.map(sqlText).join(', ')})) AS clients,
   (SELECT COALESCE(SUM(COUNT_STAR - SUM_ERRORS), 0) FROM performance_schema.events_statements_summary_global_by_event_name
@@ -42,7 +44,7 @@ export const FORMERLY_PRIVILEGED_SQL = `${WITH_PRIVILEGED} PROCESSLIST_ID AS id,
   WHERE IF(CONNECTION_TYPE IS NULL OR PROCESSLIST_USER IN (SELECT name FROM privileged), FALSE, ${HAS_IT_OFF})`;
 
 /** Each account is looked up by its name, because a scan of that table takes seconds with thousands of accounts. */
-function countersSql(users: readonly string[], allSessions: boolean): string {
+function writesSql(users: readonly string[]): string {
   const writes = users.map(
     (
       user,
@@ -50,8 +52,12 @@ function countersSql(users: readonly string[], allSessions: boolean): string {
       FROM performance_schema.events_statements_summary_by_user_by_event_name
       WHERE USER = ${sqlText(user)} AND COUNT_STAR > 0 AND EVENT_NAME <> 'statement/sql/select')`,
   );
+  return `SELECT ${writes.join(' + ')} AS writes`;
+}
+
+function countersSql(users: readonly string[], allSessions: boolean): string {
   const whose = allSessions ? '' : `AND PROCESSLIST_USER IN (${users.map(sqlText).join(', ')})`;
-  return `SELECT ${writes.join(' + ')} AS writes,
+  return `${writesSql(users)},
     (SELECT JSON_ARRAYAGG(PROCESSLIST_USER) FROM performance_schema.threads
       WHERE IF(CONNECTION_TYPE IS NOT NULL ${whose}, ${HAS_IT_OFF}, FALSE)) AS sessions,
     COALESCE(SUM(IF(DIGEST IS NULL, 0, COUNT_STAR - SUM_ERRORS)), 0) AS assignments, SUM(DIGEST IS NULL) AS overflow
@@ -77,10 +83,18 @@ const namesIn = (json: unknown): readonly string[] =>
   typeof json === 'string' ? JSON.parse(json) : ((json ?? []) as string[]);
 
 /**
- * 'ifClientsCould' leaves out the slower query unless a client can have written past the log. 'afterRevoke' follows a
- * grant that was not allowed.
+ * 'ifClientsCould' leaves out the slower query unless a client can have written past the log. `revokedFrom` are the
+ * users who have just lost a grant that was not allowed.
  */
-export type Occasion = 'regular' | 'ifClientsCould' | 'afterRevoke';
+export type Occasion = 'regular' | 'ifClientsCould' | Readonly<{ revokedFrom: readonly string[] }>;
+
+/** Tells whether these users, or those who have one of them as a role, have changed any data since mysqld started. */
+async function haveWritten(query: Query, users: readonly string[]): Promise<boolean> {
+  const named = `SELECT User FROM mysql.user WHERE User IN (${users.map(sqlText).join(', ')})`;
+  const [grantees] = await query(`${withGrantees(named)} JSON_ARRAYAGG(name) AS names FROM privileged`);
+  const [row] = await query(writesSql([...new Set([...users, ...namesIn(grantees?.['names'])])]));
+  return Number(row?.['writes']) > 0;
+}
 
 export class UnloggedWrites {
   #last = AT_START;
@@ -110,7 +124,8 @@ export class UnloggedWrites {
     this.#last = { pid, clients, revocations, writes, assignments, sessions };
     this.#agentSets = agentSets;
     // Once the table of digests is full, a short session leaves no trace of its assignment.
-    if (occasion === 'afterRevoke' && count('overflow') > 0) return true;
+    if (typeof occasion === 'object' && count('overflow') > 0 && (await haveWritten(query, occasion.revokedFrom)))
+      return true;
     const wasOff = assignments > before.assignments || sessions.length > 0 || before.sessions.length > 0;
     return wasOff && (writes !== before.writes || hasRevoked);
   }

@@ -55,8 +55,8 @@ export class UnloggedWatch implements Task {
     });
   }
 
-  pollAfterRevoke(): Promise<void> {
-    return this.#poll('runInBackground', 'afterRevoke');
+  pollAfterRevoke(revokedFrom: readonly string[]): Promise<void> {
+    return this.#poll('runInBackground', { revokedFrom });
   }
 
   /** Brings the mark up to date once a switchover has closed mysqld, so that binlogsvr can refuse the transfer. */

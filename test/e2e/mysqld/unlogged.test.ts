@@ -109,7 +109,15 @@ test("without privileged clients the digests are read only after the agent's acc
 });
 
 test('a revoked grant that was not used counts only if mysqld has no room for further digests', async () => {
-  expect(await warns('afterRevoke')).toBe(false);
+  expect(await warns({ revokedFrom: ['app'] })).toBe(false);
   await server.query(Array.from({ length: 200 }, (_, i) => `SELECT 1 AS c${i}`).join(';'));
-  expect([await warns(), await warns('afterRevoke')]).toEqual([false, true]);
+  expect([await warns(), await warns({ revokedFrom: ['app'] })]).toEqual([false, true]);
+});
+
+test('with no room for digests, a revoked grant counts only if its account or a holder of that role has written', async () => {
+  await server.query('CREATE USER locked ACCOUNT LOCK; CREATE USER reader; CREATE ROLE inner_role, outer_role');
+  await run('reader', 'SET NAMES utf8mb4; SELECT 1');
+  expect(await warns({ revokedFrom: ['locked', 'reader', 'inner_role', 'dropped'] })).toBe(false);
+  await server.query('GRANT inner_role TO outer_role; GRANT outer_role TO app');
+  expect(await warns({ revokedFrom: ['inner_role'] })).toBe(true);
 });
