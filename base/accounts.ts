@@ -55,13 +55,16 @@ export function otherPasswords(security: Pick<Security, 'otherSecrets'>, account
   return (security.otherSecrets ?? []).map((secret) => internalPassword(secret, account));
 }
 
-/** The agent's account, with the passwords to try if the first is refused. */
-export function agentLogin(
-  security: Pick<Security, 'clusterSecret' | 'otherSecrets'>,
-): Readonly<{ user: string; password: string; others: readonly string[] }> {
-  const password = internalPassword(security.clusterSecret, 'agent');
-  return { user: INTERNAL_ACCOUNTS.agent, password, others: otherPasswords(security, 'agent') };
+type Secrets = Pick<Security, 'clusterSecret' | 'otherSecrets'>;
+type InternalLogin = Readonly<{ user: string; password: string; others: readonly string[] }>;
+
+/** An account with the passwords to try if the first is refused. */
+export function internalLogin(security: Secrets, account: InternalAccount): InternalLogin {
+  const password = internalPassword(security.clusterSecret, account);
+  return { user: INTERNAL_ACCOUNTS[account], password, others: otherPasswords(security, account) };
 }
+
+export const agentLogin = (security: Secrets): InternalLogin => internalLogin(security, 'agent');
 
 /** The bearer token that peers and components present with every RPC. */
 export function rpcToken(clusterSecret: string): string {

@@ -1,6 +1,6 @@
 /** Reads one node's data for a comparison, and keeps out of the way of DDL while it does. */
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
-import { INTERNAL_ACCOUNTS, internalPassword } from '../base/accounts.ts';
+import { INTERNAL_ACCOUNTS, internalLogin } from '../base/accounts.ts';
 import { delay, unlessAborted } from '../base/async.ts';
 import { type Subject, subjectKey } from '../base/check/check-state.ts';
 import { marked } from '../base/check/damage.ts';
@@ -530,18 +530,9 @@ export async function logIn(
   options: Pick<ReaderOptions, 'security' | 'triesAdminPort'>,
 ): Promise<Connection> {
   const { tls } = options.security;
-  const login = loginOf(options.security);
+  const login = { connectTimeout: CONNECT_MS_MAX, ...internalLogin(options.security, 'verify'), ...READER_CONNECTION };
   const atAdminPort = options.triesAdminPort ? await logInAtAdminPort({ host, port }, tls, login) : null;
   return atAdminPort ?? logInAsClient({ host, port }, tls, login);
-}
-
-function loginOf({ clusterSecret }: Security): ConnectionOptions {
-  return {
-    connectTimeout: CONNECT_MS_MAX,
-    user: INTERNAL_ACCOUNTS.verify,
-    password: internalPassword(clusterSecret, 'verify'),
-    ...READER_CONNECTION,
-  };
 }
 
 const gtidsIn = (results: Results): string => String(results.at(-1)?.[0]?.['gtids'] ?? '').replaceAll('\n', '');

@@ -64,7 +64,7 @@ export class SourceSession implements Disposable {
         user,
         password,
         connectTimeout: CONNECT_MS_MAX,
-        ...(sslMode === 'DISABLED' ? {} : { ssl }),
+        ...(sslMode === 'DISABLED' ? { neverTls: true as const } : { ssl }),
       };
       return new SourceSession(address, sslMode, options, await connectToMysql(options));
     } catch (error) {

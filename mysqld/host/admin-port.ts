@@ -5,8 +5,8 @@
 
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import type { Connection, ConnectionOptions, RowDataPacket } from 'mysql2/promise';
-import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import type { Connection, RowDataPacket } from 'mysql2/promise';
+import { connectToMysql, type Login } from '../../base/system/mysql-connection.ts';
 import type { TlsFiles } from '../../base/topology.ts';
 import { mysqlTls } from './mysql-tls.ts';
 
@@ -34,7 +34,7 @@ export async function freeAdminAddress({ host, port }: Address, listen: string):
   return { host: (trial.address() as AddressInfo).address, port: admin.port };
 }
 
-async function logInAt(at: Address, tls: TlsFiles | null, login: ConnectionOptions): Promise<Connection> {
+async function logInAt(at: Address, tls: TlsFiles | null, login: Login): Promise<Connection> {
   const secure = tls?.mysql == null ? {} : mysqlTls(tls, at.host, at.port);
   return await connectToMysql({ ...login, host: at.host, port: at.port, ...secure });
 }
@@ -43,11 +43,7 @@ async function logInAt(at: Address, tls: TlsFiles | null, login: ConnectionOptio
  * Logs in at the usual port, and throws if clients have used up max_connections. The privilege for the administrative port
  * also opens the one place beyond that limit, which the agent and sync need when they restart.
  */
-export async function logInAsClient(
-  usual: Address,
-  tls: TlsFiles | null,
-  login: ConnectionOptions,
-): Promise<Connection> {
+export async function logInAsClient(usual: Address, tls: TlsFiles | null, login: Login): Promise<Connection> {
   const connection = await logInAt(usual, tls, login);
   try {
     const [[open]] = await connection.query<RowDataPacket[]>({ sql: OPEN_SQL, timeout: QUESTION_MS_MAX });
@@ -61,11 +57,7 @@ export async function logInAsClient(
 }
 
 /** Logs in at the administrative port of the mysqld whose usual port is `usual`. Returns null if that is not possible. */
-export async function logInAtAdminPort(
-  usual: Address,
-  tls: TlsFiles | null,
-  login: ConnectionOptions,
-): Promise<Connection | null> {
+export async function logInAtAdminPort(usual: Address, tls: TlsFiles | null, login: Login): Promise<Connection | null> {
   let connection: Connection | undefined;
   try {
     const admin = { host: usual.host, port: adminPortOf(usual.port) };
@@ -79,11 +71,4 @@ export async function logInAtAdminPort(
   }
   connection?.destroy();
   return null;
-}
-
-/** Returns the address at which CLONE should ask a donor. */
-export async function donorAddress(usual: Address, tls: TlsFiles | null, login: ConnectionOptions): Promise<Address> {
-  const connection = await logInAtAdminPort(usual, tls, login);
-  await connection?.end().catch(() => {});
-  return { host: usual.host, port: connection === null ? usual.port : adminPortOf(usual.port) };
 }

@@ -1,24 +1,27 @@
 // Runs CLONE INSTANCE, for a re-clone, a backup and the first copy of a standby.
 
-import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { internalLogin } from '../../base/accounts.ts';
 import type { Security } from '../../base/topology.ts';
 import { sqlText } from '../sql-text.ts';
-import { donorAddress } from './admin-port.ts';
+import { adminPortOf, logInAtAdminPort } from './admin-port.ts';
 import { cloneAddress } from './clone-address.ts';
 
 type Address = Readonly<{ host: string; port: number }>;
 /** Given `sslCa`, MySQL refuses a donor whose certificate that CA did not issue. It does not check the host name. */
 type CloneLogin = Address & Readonly<{ user: string; password: string; usesTls: boolean; sslCa: string }>;
 
-/** Returns the login at another node of the cluster. */
-export async function loginAtDonor(usual: Address, { clusterSecret, tls }: Security): Promise<CloneLogin> {
-  const account = { user: INTERNAL_ACCOUNTS.clone, password: internalPassword(clusterSecret, 'clone') };
-  const { host, port } = await donorAddress(usual, tls, account);
+/** Returns the login at another node of the cluster. CLONE gets only one try, so a trial shows what the donor takes. */
+export async function loginAtDonor(usual: Address, security: Security): Promise<CloneLogin> {
+  const { tls } = security;
+  const account = internalLogin(security, 'clone');
+  const trial = await logInAtAdminPort(usual, tls, account);
+  await trial?.end().catch(() => {});
   return {
-    host,
-    port,
-    ...account,
-    usesTls: tls !== null,
+    host: usual.host,
+    port: trial === null ? usual.port : adminPortOf(usual.port),
+    user: account.user,
+    password: trial?.config.password ?? account.password,
+    usesTls: tls !== null || Boolean(trial?.config.ssl),
     sslCa: tls === null || tls.mysql === null ? '' : tls.mysqlCa,
   };
 }

@@ -1,7 +1,9 @@
 // Warms the buffer pool of a real mysqld, and waits for it to be reloaded.
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { internalLogin } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { planWarming } from '../../../cli/warm/hot-indexes.ts';
 import { untilPoolIsLoaded } from '../../../cli/warm/pool-reload.ts';
 import { openPoolSession } from '../../../cli/warm/pool-session.ts';
@@ -103,4 +105,18 @@ test('a restart waits while the pool is loading, but only up to its limit', asyn
   expect(lines).toEqual(['its buffer pool is still loading after 0 ms, and the restart goes on']);
   await untilPoolIsLoaded(query, 60_000, () => {});
   expect(await status('buffer_pool_load_status')).toContain('completed');
+});
+
+test('a session opens on a server that requires TLS and still has the passwords of the old secret', async () => {
+  const address = { id: nodeId(1), host: '127.0.0.1', rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: server.port };
+  await server.admin.query('SET GLOBAL require_secure_transport = ON');
+  onTestFinished(async () => void (await server.admin.query('SET GLOBAL require_secure_transport = OFF')));
+  const rotating = { ...SECURITY, clusterSecret: 'n'.repeat(64), otherSecrets: [SECURITY.clusterSecret] };
+  using session = await openPoolSession(address, rotating, 60_000);
+  expect(await session.query("SHOW SESSION STATUS LIKE 'Ssl_version'")).toMatchObject([
+    { Value: expect.stringMatching(/^TLS/) },
+  ]);
+  // A user who has ruled TLS out gets MySQL's refusal.
+  const login = { host: address.host, port: server.port, ...internalLogin(SECURITY, 'verify') };
+  await expect(connectToMysql({ ...login, neverTls: true })).rejects.toMatchObject({ errno: 3159 });
 });
