@@ -11,7 +11,11 @@ import type { Security } from '../../base/topology.ts';
 export const SECRET_LENGTH_MIN = 32;
 
 /** 144 bits, in letters, digits, - and _. */
-export const newPassword = (): string => randomBytes(18).toString('base64url');
+export function newPassword(): string {
+  const password = randomBytes(18).toString('base64url');
+  // The usual policy of validate_password asks for one character of each kind.
+  return [/[a-z]/, /[A-Z]/, /\d/, /[-_]/].every((kind) => kind.test(password)) ? password : newPassword();
+}
 
 type Secrets = Pick<Security, 'clusterSecret' | 'otherSecrets'>;
 

@@ -11,7 +11,7 @@ import { configChecksum } from '../../../../node/config/config-checksum.ts';
 import { defaultWorkers } from '../../../../node/config/config-derived.ts';
 import { renderNodeConfig } from '../../../../node/config/config-render.ts';
 import { nearest } from '../../../../node/config/nearest.ts';
-import { parseSecret } from '../../../../node/config/secret-file.ts';
+import { newPassword, parseSecret } from '../../../../node/config/secret-file.ts';
 
 const SECRET = 'a'.repeat(64);
 const files = { secret: () => `${SECRET}\n`, readFile: (name: string) => `text of ${name}` };
@@ -319,4 +319,8 @@ it('the first line of the file is the secret, and a second line is accepted as w
   for (const text of ['', '\n', 'short\n', `${one}\nshort\n`]) {
     expect(() => parseSecret(text, 'f')).toThrow(/at least 32 needed/);
   }
+});
+
+it('every new password has each kind of character that validate_password asks for', () => {
+  for (let i = 0; i < 200; i += 1) expect(newPassword()).toMatch(/^(?=.*[a-z])(?=.*[A-Z])(?=.*\d)(?=.*[-_])[\w-]{24}$/);
 });
