@@ -62,3 +62,20 @@ test.each(CASES)('%s is killed, but not %j, if the master runs %s', async (kille
   expect((await cluster.node(replica!.id)).pids.mysqld).toBe(replica!.pids.mysqld);
   for (const id of others) await cluster.adminQuery(replica!.id, `KILL ${id}`);
 });
+
+test.each([
+  ['FLUSH TABLES WITH READ LOCK', 'UNLOCK TABLES', /^Writes are stopped: a session on the master.*global read lock/],
+  ['SET GLOBAL read_only = ON', 'SET GLOBAL read_only = OFF', /^Writes are stopped: read_only was switched on/],
+])('On the master, %s is left alone, and the first line of status names it.', async (begin, end, firstLine) => {
+  const { id, rw } = await cluster.master();
+  const session = await cluster.admin(id);
+  onTestFinished(() => session.destroy());
+  await session.query(begin);
+  const written = cluster.sql(rw, `USE d; ${WRITE}`).catch(() => {});
+  await eventually('the stall is shown', async () => (await cluster.status()).writesStalled !== undefined);
+  expect(await cluster.refused('status', '--timeout', '10')).toMatch(firstLine);
+  await session.query(end);
+  await written;
+  await eventually('its end is shown', async () => (await cluster.status()).writesStalled === undefined);
+  expect((await cluster.master()).id).toBe(id);
+});
