@@ -3,7 +3,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import { encodePacket, PACKET_PAYLOAD_MAX } from '../../../mysql/protocol/packet.ts';
-import { encodeEof, parseResultStart } from '../../../mysql/protocol/result.ts';
+import { encodeEof, encodeErr, parseResultStart } from '../../../mysql/protocol/result.ts';
 import {
   encodeTrackedOk,
   parseEofAsOk,
@@ -11,6 +11,7 @@ import {
   type TrackedOk,
 } from '../../../mysql/protocol/session-track.ts';
 import { parsePrepared } from '../../../mysql/protocol/statement.ts';
+import { REMEDY_MARK } from '../../../mysql/restrictions/privileges.ts';
 
 /** The form of an answer. 'rows' is for COM_STMT_FETCH and COM_FIELD_LIST, and 'text' is any single packet. */
 export type ReplyShape = 'results' | 'prepared' | 'rows' | 'ok' | 'text';
@@ -252,8 +253,11 @@ export class Reply {
   #whole(payload: Buffer, sequence: number): Forwarded {
     const marker = payload[0];
     this.#lastSequence = sequence;
-    if (marker === 0xff) {
-      this.#error = Buffer.from(payload);
+    // If MySQL refuses to prepare a SET GLOBAL, it sends an ordinary OK packet, which no client can read.
+    const isRefusedSet =
+      this.#options.shape === 'prepared' && marker === 0x00 && !PREPARED_BYTES.includes(payload.length);
+    if (marker === 0xff || isRefusedSet) {
+      this.#error = marker === 0xff ? Buffer.from(payload) : REFUSED_SET;
       this.#answerEnded();
       return null;
     }
@@ -380,5 +384,14 @@ const EDITED_ROW_BYTES_MAX = 4096;
 const EOF_BYTES = 5;
 /** Where the answer to a prepare says whether the definitions of its columns follow. */
 const PREPARED_METADATA_AT = 12;
+/** The length of that answer's first packet, without and with that byte. */
+const PREPARED_BYTES = [PREPARED_METADATA_AT, PREPARED_METADATA_AT + 1];
+const REFUSED_SET = encodeErr({
+  errno: 1227,
+  sqlState: '42000',
+  message:
+    'Access denied; you need (at least one of) the SUPER or SYSTEM_VARIABLES_ADMIN privilege(s) for this operation' +
+    `${REMEDY_MARK}To change a setting on all nodes, run phxsql config set.`,
+});
 /** Session changes can make an OK packet long, but not this long. */
 const WHOLE_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,8 +1,9 @@
 // The equivalent of a SET that needs a privilege which root lacks.
 
 import { shellWord } from '../../../base/text/wording.ts';
-import { refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
+import { normaliseSettingName, refusalOf } from '../../../mysql/restrictions/mysql-settings.ts';
 import { SESSION_VARIABLES } from '../../../mysql/restrictions/privileges.ts';
+import { SAFE_VALUES } from '../../../mysql/restrictions/safe-values.ts';
 import { type Assignment, assignmentsOf } from '../../../mysql/sql/assignments.ts';
 import { literal, select } from '../connections/own-sql.ts';
 import { READ_FUNCTIONS } from '../sql/sql-functions.ts';
@@ -14,6 +15,15 @@ const LOG_BIN_REMEDY =
   'Every change has to reach the other nodes. Remove this statement, or load the file with phxsql import.';
 const EXPRESSION_REMEDY =
   'Compute the value with SELECT, and give it to phxsql config set, which changes it on all nodes.';
+/** These global variables are no options of mysqld, so `phxsql config set` cannot store them. */
+const WITHOUT_OPTION = new RegExp(
+  `^(${[
+    'character_set_(client|connection|database|results)|collation_(connection|database)|default_collation_for_utf8mb4',
+    '(foreign_key|unique)_checks|keyring_operations|max_insert_delayed_threads|profiling',
+    'sql_(auto_is_null|big_selects|buffer_result|log_off|notes|quote_show_create|safe_updates|select_limit|warnings)',
+  ].join('|')})$`,
+);
+const NO_OPTION_REMEDY = 'cannot be changed for the whole cluster. Set it in each session that needs it.';
 const LIST_REMEDY = 'Give the restricted variable a SET statement of its own.';
 const SYSTEM_TABLES_REMEDY =
   "This dump would replace MySQL's system tables, with all accounts. Load it with phxsql import.";
@@ -41,6 +51,10 @@ export async function set(refused: Refused): Promise<Verdict> {
     if (isGlobal) {
       const reason = refusalOf(name, wanted ?? '');
       if (reason !== null) return { remedy: `${name} cannot be changed (${reason}). Remove this statement.` };
+      if (WITHOUT_OPTION.test(name)) return { remedy: `${name} ${NO_OPTION_REMEDY}` };
+      const [safe, danger] = SAFE_VALUES.get(normaliseSettingName(name)) ?? [];
+      if (wanted !== null && safe?.test(wanted) === false)
+        return { remedy: `${name} may not have this value (${danger}). Remove this statement.` };
       if (wanted === null && keysOf(assignment.value) !== 'DEFAULT') return { remedy: EXPRESSION_REMEDY };
       commands.push(configCommand(name, wanted));
       continue;

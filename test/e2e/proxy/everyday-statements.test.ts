@@ -54,9 +54,25 @@ describe('a refusal', () => {
     ],
     ['split', 'SET GLOBAL wait_timeout = (SELECT 5)', 1227, /Compute the value/],
     ['split', 'SET GLOBAL wait_timeout = DEFAULT', 1227, /config unset mysqld.wait_timeout$/],
+    ['split', 'SET GLOBAL foreign_key_checks = 0', 1227, /whole cluster. Set it in each session that needs it.$/],
+    ['split', 'SET GLOBAL wait_timeout = 5, sql_safe_updates = ON', 1227, /sql_safe_updates cannot be changed/],
+    ['split', 'SET GLOBAL innodb_flush_log_at_timeout = 60', 1227, /may not have this value/],
+    ['split', 'SET GLOBAL innodb_flush_log_at_timeout = 5', 1227, /config set mysqld.innodb_flush_log_at_timeout=5$/],
     ['split', 'CREATE TABLE x (a INT) ROW_FORMAT=FIXED', 1031, /option$/],
   ] as const)('on port %s of %s has the right text', async (port, sql, errno, text) => {
     await expect((await open(master[port]!)).query(sql)).rejects.toMatchObject(refusal(errno, text));
+  });
+
+  test.each([
+    'SET GLOBAL max_connections = 9',
+    'SET PERSIST wait_timeout = ?',
+    'SET @a = (SELECT COUNT(*) FROM mysql.user), GLOBAL wait_timeout = 9',
+  ])('to prepare %s has a remedy, and the transaction goes on', async (sql) => {
+    const root = await open();
+    await root.query('SET @kept = 1; BEGIN');
+    await expect(root.prepare(sql)).rejects.toMatchObject(refusal(1227, /run phxsql config set.$/));
+    expect((await root.execute('SELECT @kept AS kept'))[0]).toEqual([{ kept: 1 }]);
+    await root.query('COMMIT');
   });
 
   test.each([

@@ -164,6 +164,11 @@ describe('an answer on its way to the client', () => {
     expect(columns.reply.done).toBe(true);
   });
 
+  it('to COM_STMT_PREPARE is error 1227 where MySQL refuses a SET GLOBAL with an ordinary OK packet', () => {
+    const { reply, out } = relay(framed(Buffer.from('00000002000000', 'hex')), { shape: 'prepared' });
+    expect([reply.done, reply.error?.readUInt16LE(1), out.length]).toEqual([true, 1227, 0]);
+  });
+
   it('goes on after a request for a local file', () => {
     const { reply, out } = relay(framed(Buffer.from('\xfbfile', 'latin1')));
     expect(out).toEqual(framed(Buffer.from('\xfbfile', 'latin1')));
