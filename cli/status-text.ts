@@ -4,6 +4,7 @@ import { backupText } from '../node/status/backup-status.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
 import { checkText } from '../node/status/data/check-status.ts';
 import { diskTable, tablesText } from '../node/status/disk-status.ts';
+import { operationText } from '../node/status/operation-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';
 import { type ClusterStatus, type NodeState, nodeFailureOf } from '../node/status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
@@ -42,6 +43,7 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
   const problems = problemsOf(status, where).slice(isCritical ? 1 : 0);
   const summary = [
     ...(isCritical ? [verdict.next] : []),
+    ...(status.operation === undefined ? [] : [`Under way: the ${operationText(status.operation)}.`]),
     ...(status.largestTables === undefined ? [] : [tablesText(status.largestTables)]),
     ...standbyText(status.standby),
     ...mastershipText(status),

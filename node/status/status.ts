@@ -29,6 +29,7 @@ import { type SpaceStatus, spaceStatusOf } from './disk-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import { brokenLinkWarnings, leftBehindWarnings, shownLagOf } from './left-behind.ts';
 import { hasTrouble, troublesIn } from './node-troubles.ts';
+import { type OperationStatus, operationIn } from './operation-status.ts';
 import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import { failureOf, type Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
@@ -65,6 +66,8 @@ export type ClusterStatus = Readonly<{
   histories?: readonly HistoryStatus[];
   /** Absent unless an operator has paused automatic failover. */
   pause?: PauseStatus;
+  /** The planned operation that has the turn. Absent if there is none. */
+  operation?: OperationStatus;
   /** What the master's mysqld is doing, as of a few seconds ago. Empty if it does not say. */
   activity?: readonly ActivityNote[];
   /** Voters include witnesses. Writes need more than half of them. */
@@ -298,6 +301,7 @@ function mergeOneHistory(
     ...(backlog === null ? {} : { backlog }),
     ...(unknown === null ? {} : { unknown }),
     ...(pause === null ? {} : { pause }),
+    ...operationIn(replies),
     activity,
     voters,
     ...(wantedVoters === 0 ? {} : { wantedVoters }),

@@ -92,7 +92,7 @@ function drawProblems({ problems, verdict }) {
 function drawFacts() {
   if (latest === null) return;
   const { status, masterReason, check, backup, receivedAt } = latest;
-  const { voters, mastership, flow, lease, pause } = status;
+  const { voters, mastership, flow, lease, pause, operation } = status;
   const leaseMs = lease.remainingMs - (performance.now() - receivedAt);
   // The master has probably renewed it since the last answer, so the end of the countdown does not mean that it is over.
   const leaseText = leaseMs < 100 ? 'waiting for news' : `${(leaseMs / 1000).toFixed(1)} s left`;
@@ -101,6 +101,7 @@ function drawFacts() {
     ['Master since', mastership && `${dateAndClock(Date.parse(mastership.since))} (${masterReason})`],
     ['A failover would take', !pause && flow?.predictedFailoverMs && duration(flow.predictedFailoverMs)],
     ["Master's lease", lease.holder && leaseText],
+    ['Under way', operation && `${operation.what}, begun by ${operation.by}`],
   ];
   update($('facts'), ...definitions(facts));
   update($('check'), ...withCode(check));
