@@ -6,6 +6,7 @@ import type { Clock } from '../base/ports.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { type NodeAddress, rpcAddress } from '../base/topology.ts';
 import { NodeClients } from '../node/status/node-clients.ts';
+import { OperationTurn } from '../node/status/operation-turn.ts';
 import {
   requestSwitchover,
   type SwitchoverResult,
@@ -17,12 +18,17 @@ import { type Collected, StatusCollector, type StatusSource } from '../node/stat
 import { createBinlogsvrClient } from '../proto/binlogsvr-client.ts';
 import type { MemberOutcome, View } from '../proto/binlogsvr-types.ts';
 import { isUnimplemented } from '../proto/rpc-errors.ts';
+import { operator } from './operator.ts';
 import { say } from './output.ts';
 import { sourceOf, type Where } from './status-source.ts';
 
 const POLL_MS = 200;
 /** How long a command waits for a failover. That of a standby includes a restart of mysqld. */
 export const FAILOVER_MS_MAX = 60_000;
+/** A command waits this long for another operation, or for its --timeout if that is longer. */
+const TURN_WAIT_MS = 60_000;
+/** Nodes that hang may hold up the request for a turn this long. They must not keep a rescue waiting. */
+const TURN_PATIENCE_MS = 4_000;
 
 export type NodeClient = ReturnType<typeof createBinlogsvrClient>;
 
@@ -60,6 +66,7 @@ export class ClusterClient implements AsyncDisposable {
   readonly #network: Network;
   #source: StatusSource | undefined;
   #collector: StatusCollector | undefined;
+  #turn: OperationTurn | undefined;
 
   constructor(read: () => StatusSource, clock: Clock, network: Network = RPC, signal = new AbortController().signal) {
     this.signal = signal;
@@ -79,8 +86,8 @@ export class ClusterClient implements AsyncDisposable {
   }
 
   /** Returns another client, which still works after an interruption, for releasing what the command holds. */
-  uninterrupted(): ClusterClient {
-    return new ClusterClient(() => this.source, this.clock, this.#network);
+  uninterrupted(changes: Partial<StatusSource> = {}): ClusterClient {
+    return new ClusterClient(() => ({ ...this.source, ...changes }), this.clock, this.#network);
   }
 
   /** Neither begins nor awaits `work` after an interruption. It is for work that may be abandoned at any point. */
@@ -176,10 +183,29 @@ export class ClusterClient implements AsyncDisposable {
     return { accepted, code, reason, isRefused: !accepted && isFinal(code), mayBeStored };
   }
 
+  /** Waits for the turn of a planned operation, which all its steps share. @throws PhxError BUSY */
+  async takeTurn(what: string): Promise<OperationTurn> {
+    const { source, signal } = this;
+    const { user, host } = operator();
+    const own = this.uninterrupted({ patienceMs: TURN_PATIENCE_MS });
+    this.#turn = new OperationTurn(own, { what, by: `${user}@${host}`, say, signal });
+    await this.#turn.take(Math.max(TURN_WAIT_MS, source.patienceMs ?? 0));
+    return this.#turn;
+  }
+
+  /** It comes before each step that disturbs the cluster. @throws PhxError if the command has lost its turn */
+  async confirmTurn(): Promise<void> {
+    await this.#turn?.confirm();
+  }
+
   /** Switches over to node `to`, or to the replica with the least lag if that is 0. @throws PhxError NO_MASTER */
   async switchover(to: number, timeoutMs: number, terms: SwitchoverTerms): Promise<SwitchoverResult> {
     const { source, collector, clock, signal } = this;
     const caller = { clock, signal, connect: this.#network.connect };
+    await this.confirmTurn().catch((error: unknown) => {
+      say('No switchover was begun.');
+      throw error;
+    });
     const result = await requestSwitchover(source, collector, to, timeoutMs, say, terms, caller);
     if (signal.aborted) say(switchoverText(result));
     signal.throwIfAborted();

@@ -25,6 +25,7 @@ export function restartRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>
     const reply = replies.get(voter as NodeId);
     if (reply === undefined || 'error' in reply) missing.push(`node ${voter} does not answer`);
     else if (!reply.status.view.voting) missing.push(`node ${voter} does not vote: ${reply.status.view.votingReason}`);
+    else if (reply.status.view.agent?.stopping) missing.push(`node ${voter} is stopping`);
     else if (isLeftBehind(reply.status.view, views))
       missing.push(`node ${voter} does not follow the log, so it may be cut off or its disk may hang`);
     else up += 1;

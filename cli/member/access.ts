@@ -23,6 +23,7 @@ export class RemoteMembers implements MemberAccess {
   async change(node: NodeId, change: MemberChange, timeoutMs: number): Promise<MemberOutcome> {
     const address = this.#seen?.nodes.find(({ id }) => id === node);
     if (address === undefined) throw new PhxError('UNAVAILABLE', `The address of node ${node} is not known yet.`);
+    await this.#cluster.confirmTurn();
     await using client = this.#cluster.node(address);
     return await client.changeMember(change, timeoutMs);
   }

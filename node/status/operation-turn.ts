@@ -12,7 +12,7 @@ import { isUnimplemented } from '../../proto/rpc-errors.ts';
 import { operationStatusOf, operationText } from './operation-status.ts';
 import type { Collected } from './status-collector.ts';
 
-const RENEW_MS = OPERATION_MS / 5;
+export const RENEW_MS = OPERATION_MS / 5;
 const CALL_MS = OPERATION_MS / 2;
 const AGAIN_MS = 250;
 /** An election ends sooner. A cluster that has no master for longer needs help, which must not wait. */
@@ -92,19 +92,23 @@ export class OperationTurn implements AsyncDisposable {
     }
   }
 
-  /** Returns only if no other operation has had a turn since this one got its own. @throws PhxError BUSY */
+  /** Returns only if no other operation has had a turn since this one got its own. @throws PhxError CANCELLED, BUSY */
   async confirm(): Promise<void> {
     // Waiting here would make stale what the command has checked.
-    if (this.#renewals === null) return await this.take(0, 0);
+    if (this.#renewals === null) return await this.take(0, 0).then(() => this.#terms.signal?.throwIfAborted());
     const { clock } = this.#port;
     for (const deadline = clock.now() + CONFIRM_MS; ; await delay(clock, AGAIN_MS)) {
-      this.#terms.signal?.throwIfAborted();
       const { result } = await this.#request('renew');
+      this.#terms.signal?.throwIfAborted();
       if (result === 'done') return;
       if (result === 'taken') {
-        throw new PhxError('BUSY', `The ${this.#terms.what} has stopped, because it has lost its turn to another.`, {
-          hint: 'Look at `phxsql status`, and run the command again.',
-        });
+        throw new PhxError(
+          'CANCELLED',
+          `The ${this.#terms.what} has stopped, because it has lost its turn to another.`,
+          {
+            hint: 'Look at `phxsql status`, and run the command again.',
+          },
+        );
       }
       if (clock.now() >= deadline) throw this.#unconfirmed();
     }
@@ -116,7 +120,6 @@ export class OperationTurn implements AsyncDisposable {
    */
   async stopping<T>(step: () => Promise<T>): Promise<T> {
     await this.confirm();
-    this.#terms.signal?.throwIfAborted();
     this.#goesOn = true;
     const result = await step();
     this.#goesOn = false;
@@ -163,7 +166,7 @@ export class OperationTurn implements AsyncDisposable {
   }
 
   #unconfirmed(): PhxError {
-    return new PhxError('BUSY', `The ${this.#terms.what} has stopped, because no master confirms its turn.`, {
+    return new PhxError('CANCELLED', `The ${this.#terms.what} has stopped, because no master confirms its turn.`, {
       hint: 'Look at `phxsql status`, and run the command again.',
     });
   }

@@ -64,6 +64,7 @@ export async function memberListed(cluster: ClusterClient, flags: MemberOptions)
 
 /** `phxsql member add` */
 export async function memberAdd(cluster: ClusterClient, node: number | undefined, flags: AddOptions): Promise<number> {
+  await using _turn = await cluster.takeTurn(`addition of ${node === undefined ? 'a node' : `node ${node}`}`);
   const seen =
     flags.config === undefined
       ? await addHere(cluster, node, flags)
@@ -73,6 +74,7 @@ export async function memberAdd(cluster: ClusterClient, node: number | undefined
 
 /** `phxsql member replace` */
 export async function memberReplace(cluster: ClusterClient, old: number, flags: ReplaceOptions): Promise<number> {
+  await using _turn = await cluster.takeTurn(`replacement of node ${old}`);
   await confirmLongStatements(cluster, flags, old);
   const seen =
     flags.config === undefined
@@ -83,6 +85,7 @@ export async function memberReplace(cluster: ClusterClient, old: number, flags: 
 
 /** `phxsql member remove` */
 export async function memberRemove(cluster: ClusterClient, node: number, flags: RemoveOptions): Promise<number> {
+  await using _turn = await cluster.takeTurn(`removal of node ${node}`);
   await confirmLongStatements(cluster, flags, node);
   const seen =
     flags.config === undefined
@@ -105,6 +108,7 @@ export async function setMaintenance(
   flags: MemberOptions,
   on: boolean,
 ): Promise<number> {
+  await using _turn = on ? await cluster.takeTurn(`start of maintenance on node ${node}`) : null;
   if (on) await confirmLongStatements(cluster, flags, node);
   const { options } = begin(cluster, flags);
   const hint = `Continue with \`phxsql maintenance ${on ? 'on' : 'off'} ${node}${whereFlag(flags)}\`.`;

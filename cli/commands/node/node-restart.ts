@@ -23,6 +23,7 @@ import {
   requestFullRestart,
 } from '../../../node/process/apply-request.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
+import type { OperationTurn } from '../../../node/status/operation-turn.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';
@@ -93,7 +94,10 @@ export async function restartNodes(
   flags: RestartOptions,
 ): Promise<number> {
   const { source } = cluster;
-  const wanted = await check(cluster, named === undefined ? [] : [named], flags);
+  const one = chosenNode(source, named, flags);
+  const what = one === undefined ? 'rolling restart' : `restart of node ${one}`;
+  await using turn = await cluster.takeTurn(flags.appliesConfig ? `${what} for config apply` : what);
+  const wanted = await check(cluster, one, flags);
   const done: number[] = [];
   const killed: number[] = [];
   const left = new Set(wanted);
@@ -102,7 +106,7 @@ export async function restartNodes(
     const { master } = await cluster.status(ASK_MS_MAX);
     const node = nextToRestart([...left], master);
     const since = cluster.clock.wall();
-    await restart(cluster, node, flags).finally(async () => {
+    await restart(cluster, turn, node, flags).finally(async () => {
       if (await warnIfKilled(node, source.nodeDirs.get(node as NodeId) ?? '', since)) killed.push(node);
     });
     left.delete(node);
@@ -118,16 +122,12 @@ export async function restartNodes(
 const list = (nodes: readonly number[]): string =>
   nodes.length === 0 ? 'none' : `node${nodes.length > 1 ? 's' : ''} ${nodes.join(', ')}`;
 
-async function check(
-  cluster: ClusterClient,
-  named: readonly number[],
-  flags: RestartOptions,
-): Promise<readonly number[]> {
-  const { source } = cluster;
+/** Returns undefined for all nodes. @throws PhxError CONFIG_INVALID */
+function chosenNode(source: StatusSource, named: number | undefined, flags: RestartOptions): number | undefined {
   const all = flags.all === true;
   // With --config the default is that configuration's node.
-  const nodes = named.length === 0 && !all && source.self !== undefined ? [source.self] : named;
-  if (all === nodes.length > 0) {
+  const node = all ? named : (named ?? source.self);
+  if (all === (node !== undefined)) {
     throw new PhxError('CONFIG_INVALID', all ? 'A node cannot be named together with --all.' : 'No node was named.', {
       hint: 'Name one node, or use --all.',
     });
@@ -137,10 +137,19 @@ async function check(
       hint: 'Name the node whose data is wrong.',
     });
   }
+  return node;
+}
+
+async function check(
+  cluster: ClusterClient,
+  one: number | undefined,
+  flags: RestartOptions,
+): Promise<readonly number[]> {
+  const { source } = cluster;
   const looked = await cluster.poll(ASK_MS_MAX);
   const { status, replies } = looked;
   const known = status.nodes.map(({ id }) => id);
-  const wanted = all ? known : nodes;
+  const wanted = one === undefined ? known : [one];
   for (const node of wanted) {
     if (!known.includes(node))
       throw new PhxError('CONFIG_INVALID', `There is no node ${node}: the cluster has nodes ${known.join(', ')}.`);
@@ -201,7 +210,12 @@ function supervisorOf(source: StatusSource, node: number): ProcessId {
   return id;
 }
 
-async function restart(cluster: ClusterClient, node: number, flags: RestartOptions): Promise<void> {
+async function restart(
+  cluster: ClusterClient,
+  turn: OperationTurn,
+  node: number,
+  flags: RestartOptions,
+): Promise<void> {
   const { source } = cluster;
   const looked = await cluster.poll(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
@@ -213,14 +227,15 @@ async function restart(cluster: ClusterClient, node: number, flags: RestartOptio
     });
   }
   await makeWay(cluster, looked, node, 'restart', flags);
-  cluster.signal.throwIfAborted();
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
   const lastGood = flags.appliesConfig && wasGood ? readStartedFile(dataDir) : null;
   const unit = unitOf(supervisorOf(source, node).pid);
-  if (flags.newData) await markForReclone(source, node);
   const stopAndStart = (): Promise<Failure | null> => bounce(cluster, node, { dataDir, unit }, flags);
-  const failure = await stopAndStart();
+  const failure = await turn.stopping(async () => {
+    if (flags.newData) await markForReclone(source, node);
+    return await stopAndStart();
+  });
   if (failure === null) {
     const broken = (await cluster.status(ASK_MS_MAX)).unreadable?.find((each) => each.node === node);
     if (broken === undefined || flags.force || broken.mysqlVersion === mysqlVersionOf(node, looked.replies)) return;

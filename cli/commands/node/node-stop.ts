@@ -53,6 +53,7 @@ export async function stopNode(
       },
     );
   }
+  await using turn = await cluster.takeTurn(`stop of node ${node}`);
   const looked = await cluster.poll(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null && !flags.force) {
@@ -62,14 +63,15 @@ export async function stopNode(
   }
   const since = cluster.clock.wall();
   if (refusal === null) await makeWay(cluster, looked, node, 'stop', flags);
-  cluster.signal.throwIfAborted();
-  if (flags.config === undefined) await mark(flags, node, true);
-  else askNodeToStop(dir);
   if (flags.timeout * 1000 < STOP_MS_MIN)
     warnIfGiven(['--timeout'], `below ${STOP_MS_MIN / 1000} s, which a clean stop may take`);
-  await untilStopped(cluster, node, dir, Math.max(STOP_MS_MIN, flags.timeout * 1000), () =>
-    readLivePids(dir).supervisor === null ? null : `Cannot stop node ${node}: it still runs`,
-  );
+  await turn.stopping(async () => {
+    if (flags.config === undefined) await mark(flags, node, true);
+    else askNodeToStop(dir);
+    await untilStopped(cluster, node, dir, Math.max(STOP_MS_MIN, flags.timeout * 1000), () =>
+      readLivePids(dir).supervisor === null ? null : `Cannot stop node ${node}: it still runs`,
+    );
+  });
   const killed = (await warnIfKilled(node, dir, since)) ? [node] : [];
   await report(flags.json, { node, stopped: true, ...killedField(killed) }, `node ${node} is stopped`);
   return 0;

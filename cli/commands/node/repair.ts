@@ -54,6 +54,7 @@ export function nextStep(
 
 export async function repair(cluster: ClusterClient, named: readonly number[], flags: RepairOptions): Promise<number> {
   const { from } = flags;
+  await using _turn = await cluster.takeTurn(`repair from node ${from}`);
   // A former master serves no reads for a few seconds.
   const first = await cluster.until(
     () => cluster.status(ASK_MS),
@@ -233,6 +234,7 @@ async function cloneOn(cluster: ClusterClient, node: number, from: number): Prom
     }
     const hasBegun = hasCloned || isCloning || (isTaken && !isRefused);
     if (agent === null || hasBegun || clock.now() - orderedAt < (isRefused ? 2_000 : REFUSED_MS_MAX)) continue;
+    await cluster.confirmTurn();
     await using client = cluster.node(requireNode(nodes, node));
     orderedAt = clock.now();
     orderId = await client.repair(from, ASK_MS).catch((error: unknown) => {

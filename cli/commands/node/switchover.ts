@@ -1,6 +1,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { SUCCESSOR_LAG_MS_MAX } from '../../../base/timing.ts';
 import { lastFailoverText } from '../../../node/status/last-failover.ts';
+import { switchoverName } from '../../../node/status/operation-turn.ts';
 import { type SwitchoverResult, switchoverText } from '../../../node/status/request-switchover.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { UNLOGGED_TEXT } from '../../../node/status/unlogged-status.ts';
@@ -32,7 +33,9 @@ export async function switchover(
 ): Promise<number> {
   const histograms = new LostHistograms(cluster.source, cluster.collector);
   let successor = to ?? 0;
+  await using held = new AsyncDisposableStack();
   const prepare = async (): Promise<void> => {
+    held.use(await cluster.takeTurn(switchoverName(successor)));
     if (flags.warm) successor = await cluster.unlessInterrupted(() => warmSuccessor(cluster, successor));
     await Promise.all([confirmLongStatements(cluster, flags), histograms.learnFrom('master')]);
   };
@@ -53,7 +56,7 @@ async function earlyRefusal(cluster: ClusterClient, prepare: () => Promise<void>
     return null;
   } catch (error) {
     if (cluster.signal.aborted) say('No switchover was begun.');
-    if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
+    if (!(error instanceof PhxError) || !['MEMBER_REFUSED', 'BUSY'].includes(error.code)) throw error;
     const { master, epoch } = await cluster.status(MAKE_WAY_MS);
     const reason = `${error.message} ${error.hint}`;
     return {

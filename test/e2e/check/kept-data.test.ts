@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { eventually } from '../../support/wait.ts';
+import { stopNodes } from '../history/disks.ts';
 
 describe('right data is never replaced with wrong data', () => {
   let cluster: TestCluster;
@@ -84,7 +85,8 @@ describe('right data is never replaced with wrong data', () => {
     const failed = cluster.refused('repair', String(wrong), '--from', String(donor));
     await eventually('the data is set aside', () => setAside(wrong).length === 2);
     const kept = setAside(wrong);
-    await cluster.cli(['node', 'stop', String(donor)]);
+    // `phxsql node stop` would wait for the repair.
+    await stopNodes(cluster, [donor]);
     expect(await failed).toContain('The node waits for its donor');
     await cluster.cli(['config', 'set', 'recovery.clone_max_mib_per_s=0']);
     await cluster.cli(['repair', String(wrong), '--from', String(master)], 300_000);

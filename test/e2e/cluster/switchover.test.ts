@@ -181,6 +181,27 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(await cluster.adminQuery(to, scans)).not.toEqual([]);
   });
 
+  test('restarts of both replicas at once take turns, so that writes go on', async () => {
+    const { nodes, master, epoch } = await cluster.healthy();
+    const replicas = nodes.filter(({ id }) => id !== master).map(({ id }) => id);
+    const restarts = Promise.all(replicas.map((id) => cluster.cli(['node', 'restart', String(id)])));
+    const shown = new Set<string>();
+    let downMax = 0;
+    let isOver = false;
+    void Promise.allSettled([restarts]).then(() => (isOver = true));
+    await eventually('both restarts end', async () => {
+      const { operation, nodes: now } = await cluster.status();
+      if (operation !== undefined) shown.add(operation.what);
+      downMax = Math.max(downMax, now.filter(({ pids }) => pids.mysqld === null).length);
+      return isOver;
+    });
+    await restarts;
+    expect([...shown].sort()).toEqual(replicas.map((id) => `restart of node ${id}`));
+    const after = await cluster.healthy();
+    expect([downMax, after.master, after.epoch, after.operation]).toEqual([1, master, epoch, undefined]);
+    await writers.firstAckAfter(Date.now(), 10_000);
+  });
+
   test('no acknowledged commit is lost and all three nodes are equal', async () => {
     await writers.stop();
     await cluster.converged();

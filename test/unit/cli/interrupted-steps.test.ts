@@ -22,6 +22,7 @@ import { LostHistograms } from '../../../cli/lost-histograms.ts';
 import { lockMembers } from '../../../cli/member/one-machine.ts';
 import { identify } from '../../../node/pids/processes.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
+import { RENEW_MS } from '../../../node/status/operation-turn.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import type { MemberChange, MemberStatus, Pause } from '../../../proto/binlogsvr-types.ts';
 import { fakeCluster } from '../../support/fakes/fake-cluster.ts';
@@ -30,6 +31,7 @@ import { freeOffset } from '../../support/free-offset.ts';
 
 /** A command checks that the ports of a new node are free. */
 const offset = await freeOffset(5);
+const OTHER = { what: 'restart of node 3', by: 'ann@db3', since: 0 };
 const ACCEPTED = { accepted: true, code: '', reason: '', ask: 0 };
 const memberOf = (node: number, kind: MemberStatus['kind'] = 'voter'): MemberStatus =>
   ({ ...planCluster(5, 0).nodes[node - 1], node, kind, storeId: `s${node}`, election: 'neutral' }) as MemberStatus;
@@ -50,6 +52,10 @@ class World {
   readonly changes: string[] = [];
   changesAtInterruption = 0;
   openClients = 0;
+  /** The last request about the turn, or 'end' while there has been none. */
+  turn = 'end';
+  /** At this kind of request, another operation has the turn. */
+  takenAt = '';
   readonly #joined = new Set([1, 2, 3]);
 
   /** This process stands in for the manager of the directory. */
@@ -82,6 +88,9 @@ class World {
     };
     const nodeDirs = new Map(planCluster(3, 0).nodes.map(({ id }) => [id, join(this.dir, `node-${id}`)]));
     const cluster = fakeCluster(replies, (node) => this.#calls(node, step, cluster), abort.signal, { nodeDirs });
+    // With this clock the turn would be renewed without a pause, and the steps would differ from run to run.
+    const { after } = cluster.clock;
+    cluster.clock.after = (ms, work) => (ms === RENEW_MS ? () => {} : after(ms, work));
     return cluster;
   }
 
@@ -125,6 +134,11 @@ class World {
     return {
       [Symbol.asyncDispose]: async () => {
         this.openClients -= 1;
+      },
+      setOperation: async (request) => {
+        step();
+        this.turn = request.step;
+        return request.step === this.takenAt ? { result: 'taken', holder: OTHER } : { result: 'done', holder: null };
       },
       busySessions: async () => ({ sessions: [], drainMs: 0 }),
       barrier: async () => ({ pause: this.pause }) as never,
@@ -228,6 +242,7 @@ it.each(Object.entries(COMMANDS))('%s can be interrupted at each step, and repea
     expect(world.changes.slice(world.changesAtInterruption), `changes after step ${at}`).toEqual([]);
     if (isLeft) expect(world.summary.stopped ?? [], `stopped at step ${at}`).toEqual([]);
     expect(world.openClients, `open clients at step ${at}`).toBe(0);
+    expect(world.turn, `the turn at step ${at}`).toBe('end');
     await (await lockMembers(world.dir)).release();
     if (isLeft) await isCutShort(run, world, world.client());
     expect(world.summary, `repeated after step ${at}`).toEqual(undisturbed.summary);
@@ -270,4 +285,30 @@ it('member add adds another node once the first is finished', async () => {
   const world = await World.create();
   for (const at of [2, Infinity, Infinity]) await isCutShort(COMMANDS['member add'] as Run, world, world.client(at));
   expect(world.members.map(({ node, kind }) => `${node} ${kind}`).slice(3)).toEqual(['4 voter', '5 voter']);
+});
+
+describe('a command whose turn is taken', () => {
+  const names = [
+    'switchover',
+    'node stop --force',
+    'repair',
+    'member add',
+    'member replace',
+    'member remove',
+    'maintenance on',
+  ];
+
+  it.each(names)('%s names the other operation, and changes nothing', async (name) => {
+    const world = Object.assign(await World.create(), { takenAt: 'take' });
+    const before = world.summary;
+    await isCutShort(COMMANDS[name] as Run, world, world.client()).catch((error: unknown) => (said += error));
+    expect(said).toMatch(/Waiting up to .*under way: the restart of node 3, begun by ann@db3/s);
+    expect([world.changes, world.summary]).toEqual([[], before]);
+  });
+
+  it.each(names)('%s begins no step after it has lost the turn', async (name) => {
+    const world = Object.assign(await World.create(), { takenAt: 'renew' });
+    await expect(isCutShort(COMMANDS[name] as Run, world, world.client())).rejects.toThrow('has lost its turn');
+    expect([world.changes, world.summary.stopped ?? []]).toEqual([[], []]);
+  });
 });

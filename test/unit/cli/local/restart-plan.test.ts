@@ -34,6 +34,12 @@ describe('a restart', () => {
     expect(restartRefusal(2, replies([], [1]))).toMatch(/node 1 does not vote: its store forgot/);
     expect(restartRefusal(2, new Map())).toMatch(/no node answers/);
   });
+  test('does not count on a node that still votes while it stops', () => {
+    const view = { voting: true, agent: replicaReport({ stopping: true }) };
+    const stopping = replies([]).set(nodeId(3), { status: { members: MEMBERS, view } as unknown as NodeStatus });
+    expect(restartRefusal(2, stopping)).toMatch(/only 1 of 3 voters .*node 3 is stopping/);
+    expect(restartRefusal(3, stopping)).toBeNull();
+  });
   test('of a learner needs no majority', () => {
     expect(restartRefusal(4, replies([3]))).toBeNull();
     expect(restartRefusal(2, replies([4]))).toBeNull();
