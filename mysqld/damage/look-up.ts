@@ -3,6 +3,7 @@ import type { Subject } from '../../base/check/check-state.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { Query } from '../accounts/accounts.ts';
 import { sqlErrno } from '../mysqld-admin.ts';
+import { tableIn } from '../objects/tablespace-name.ts';
 import { sqlText } from '../sql-text.ts';
 import type { DamageNote } from './damage-notes.ts';
 
@@ -19,7 +20,9 @@ export async function lookUp(note: DamageNote, query: Query): Promise<DamageNote
   if (note.space === null) return note.schema === '' ? note : await withSpace(note, query);
   const [row] = await query(`SELECT NAME AS name FROM ${TABLESPACES} WHERE SPACE = ${note.space}`);
   if (row === undefined) return null;
-  const named = { ...note, ...tableIn(String(row['name']), note) };
+  const tablespace = String(row['name']);
+  const table = tablespace === `${note.schema}/${note.name}` ? note : await tableIn(tablespace, query);
+  const named = { ...note, ...(table ?? { schema: '', name: `tablespace ${tablespace}` }) };
   return note.kind !== 'file' || (named.schema !== '' && (await lacksFile(named, query))) ? named : null;
 }
 
@@ -31,13 +34,6 @@ async function withSpace(note: DamageNote, query: Query): Promise<DamageNote | n
        FROM information_schema.TABLES WHERE TABLE_SCHEMA = ${sqlText(schema)} AND TABLE_NAME = ${sqlText(name)}`,
   );
   return row === undefined ? null : { ...note, space: row['space'] === null ? null : Number(row['space']) };
-}
-
-/** A name with a slash can be split in several ways, so `known` is kept if it fits. */
-function tableIn(tablespace: string, known: Subject): Subject {
-  if (tablespace === `${known.schema}/${known.name}`) return known;
-  const [, schema, name] = /^(.+?)\/(?!fts_[0-9a-f]{16}_)(.+?)(?:#p#.*)?$/s.exec(tablespace) ?? [];
-  return schema && name ? { schema, name } : { schema: '', name: `tablespace ${tablespace}` };
 }
 
 async function lacksFile({ schema, name }: Subject, query: Query): Promise<boolean> {

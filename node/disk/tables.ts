@@ -4,6 +4,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import { tableIn } from '../../mysqld/objects/tablespace-name.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { DropTablesRequest, TableSize, View } from '../../proto/binlogsvr-types.ts';
 
@@ -15,17 +16,19 @@ const LOCK_WAIT_S = 5;
 const ER_LOCK_WAIT_TIMEOUT = 1205;
 
 /** The sizes in information_schema.TABLES can be a day old. Partitions count for their table. */
-const LARGEST_SQL = `SELECT SUBSTRING_INDEX(NAME, '#p#', 1) AS path, SUM(FILE_SIZE) AS bytes
+const LARGEST_SQL = `SELECT MIN(NAME) AS tablespace, SUM(FILE_SIZE) AS bytes
   FROM information_schema.INNODB_TABLESPACES
   WHERE SPACE_TYPE = 'Single' AND NAME NOT RLIKE '^(mysql|sys)/|/fts_0{4}|/#sql'
-  GROUP BY path ORDER BY bytes DESC LIMIT 5`;
+  GROUP BY SUBSTRING_INDEX(NAME, '#p#', 1) ORDER BY bytes DESC LIMIT 5`;
 
 export async function largestTables(query: Query): Promise<readonly TableSize[]> {
   const shown = (name: string): string => (/^[\p{L}\d_$-]+$/u.test(name) ? name : quotedName(name));
-  return (await query(LARGEST_SQL)).map(({ path, bytes }) => {
-    const [schema = '', ...table] = String(path).split('/');
-    return { name: `${shown(schema)}.${shown(table.join('/'))}`, bytes: Number(bytes) };
-  });
+  const tables: TableSize[] = [];
+  for (const { tablespace, bytes } of await query(LARGEST_SQL)) {
+    const table = await tableIn(String(tablespace), query);
+    if (table !== null) tables.push({ name: `${shown(table.schema)}.${shown(table.name)}`, bytes: Number(bytes) });
+  }
+  return tables;
 }
 
 const refusal = (why: string): PhxError => new PhxError('MEMBER_REFUSED', why);
