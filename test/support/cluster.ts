@@ -146,20 +146,21 @@ export class TestCluster implements AsyncDisposable {
 
   /** Runs `phxsql ARGS --dir DIR` and returns its output. It throws if the command succeeds. */
   async refused(...args: string[]): Promise<string> {
-    const { code, text } = await this.#exit(args);
+    const { code, text } = await this.exit([...args, '--dir', this.dir]);
     if (code === 0) throw new Error(`phxsql ${args.join(' ')} should have failed, but exited with 0:\n${text}`);
     return text;
   }
 
   /** Runs `phxsql ARGS --dir DIR` and returns its output, whatever its exit status is. */
   async output(...args: string[]): Promise<string> {
-    return (await this.#exit(args)).text;
+    return (await this.exit([...args, '--dir', this.dir])).text;
   }
 
-  /** A command that hangs until it is killed has no exit status, so this throws. */
-  async #exit(args: readonly string[]): Promise<Readonly<{ code: number; text: string }>> {
+  /** Runs `phxsql ARGS` and returns its output, which includes stderr if it fails. It throws if the command hangs. */
+  async exit(args: readonly string[], withStderr = false): Promise<Readonly<{ code: number; text: string }>> {
     try {
-      return { code: 0, text: await this.cli(args) };
+      const { stdout, stderr } = await this.#run(args);
+      return { code: 0, text: `${stdout}${withStderr ? stderr : ''}` };
     } catch (error) {
       const { code, killed, stdout = '', stderr = '' } = error as ExecFileException;
       if (typeof code !== 'number' || killed) throw error;
@@ -168,11 +169,15 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Works like cli(), but does not add `--dir`. */
-  async cliAt(args: readonly string[], timeoutMs = 180_000): Promise<string> {
+  async cliAt(args: readonly string[], timeoutMs?: number): Promise<string> {
+    return (await this.#run(args, timeoutMs)).stdout;
+  }
+
+  async #run(args: readonly string[], timeoutMs = 180_000): Promise<Readonly<{ stdout: string; stderr: string }>> {
     const began = Date.now();
     try {
       const options = { env: this.#env, timeout: timeoutMs, maxBuffer: 1 << 24 };
-      return (await run(process.execPath, [...snapshotFlags(), this.#program, ...args], options)).stdout;
+      return await run(process.execPath, [...snapshotFlags(), this.#program, ...args], options);
     } catch (error) {
       // The error's message includes only stderr, so add stdout.
       const { message, code, signal, stdout } = error as ExecFileException & { stdout: string };
