@@ -18,5 +18,5 @@ export async function logsOf(
   if (dir !== undefined) return readLogs(dir, request);
   const client = clients.get(node);
   if (client === undefined) throw new PhxError('CONFIG_INVALID', `node ${node} is not a member of the cluster`);
-  return JSON.parse(await client.logs(request, ASK_MS)) as LogPage;
+  return JSON.parse((await client.logs(request, ASK_MS)).pageJson) as LogPage;
 }

@@ -7,7 +7,7 @@ import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import { batchHoles } from '../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
-import type { HoldReply, NodeToolClient } from '../proto/binlogsvr-types.ts';
+import type { AdminClient, HoldReply } from '../proto/binlogsvr-types.ts';
 import type { NodeReader } from './node-reader.ts';
 
 const CALL_MS = 3_000;
@@ -18,7 +18,7 @@ const POLL_MS = { master: 1, replica: 20 } as const;
 /** The part of a node that a snapshot needs. */
 export type Holds = Readonly<{
   reader: Pick<NodeReader, 'node' | 'executed' | 'snapshot'>;
-  client: Pick<NodeToolClient, 'hold' | 'endHold'>;
+  client: Pick<AdminClient, 'hold' | 'endHold'>;
   /** Its build cannot move a hold, so commits wait while its hold is placed. */
   isOlder?: boolean;
 }>;
@@ -83,7 +83,7 @@ export async function takeSnapshots(
     isThere(await reader.snapshot(pinned));
     const id = ids.get(node) ?? 0;
     ids.delete(node);
-    if (!(await client.endHold(id, CALL_MS))) throw busy('the hold ended before the snapshot was taken');
+    if (!(await client.endHold({ id }, CALL_MS)).held) throw busy('the hold ended before the snapshot was taken');
   };
   const [older, newer] = [replicas.filter(({ isOlder }) => isOlder), replicas.filter(({ isOlder }) => !isOlder)];
   try {
@@ -103,7 +103,7 @@ export async function takeSnapshots(
     });
     return { gtids, masterHeldMs, missed };
   } finally {
-    await Promise.allSettled([...ids].map(([{ client }, id]) => client.endHold(id, CALL_MS)));
+    await Promise.allSettled([...ids].map(([{ client }, id]) => client.endHold({ id }, CALL_MS)));
   }
 }
 

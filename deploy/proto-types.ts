@@ -4,6 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import protobuf from 'protobufjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const GENERATOR = join(ROOT, 'node_modules', '.bin', 'proto-loader-gen-types');
@@ -31,13 +32,24 @@ export function generateProtoTypes(name: Name): string {
         (file) => /^export interface \w+__Output \{$.*?^\}\n/ms.exec(readFileSync(join(messages, file), 'utf8')) ?? [],
       );
     const header = `// \`npm run proto\` generates this file from ${name}.proto. Do not edit it.\n`;
-    return [header, ...interfaces]
+    return [header, ...interfaces, ...(name === 'binlogsvr' ? [adminCalls()] : [])]
       .join('\n')
       .replaceAll(/_phxsql_[a-z]+_|__Output/g, '')
       .replaceAll('(Buffer)', '(Uint8Array)');
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+/** Names the request and the reply of each call of the service Admin. */
+function adminCalls(): string {
+  const calls = protobuf
+    .loadSync(join(ROOT, 'proto', 'binlogsvr.proto'))
+    .lookupService('Admin')
+    .methodsArray.map(({ name, requestType, responseType }) => {
+      return `  ${name.replace(/^./, (first) => first.toLowerCase())}: [${requestType}, ${responseType}];\n`;
+    });
+  return `export interface AdminCalls {\n${calls.join('')}}\n`;
 }
 
 if (import.meta.main) {

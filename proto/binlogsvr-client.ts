@@ -1,41 +1,23 @@
 // The gRPC client of binlogsvr's API.
 
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
-import type { SettingsChange } from '../base/cluster-settings.ts';
 import { PhxError } from '../base/errors.ts';
 import type { TransactionState } from '../base/messages/drain.ts';
-import type { ProxySessions } from '../base/messages/proxy-session.ts';
 import { Newest } from '../base/newest.ts';
 import { FINISH_MS_MAX, NOTICE_MS_MAX } from '../base/timing.ts';
 import type { Security } from '../base/topology.ts';
 import type {
+  AdminClient,
   AgentReport,
   BinlogsvrClient,
-  BusySessionsReply,
-  CommandNote,
-  DiskReport,
   Drained,
-  DropTablesRequest,
-  HoldLogRequest,
-  HoldReply,
-  HoldRequest,
   LastCommitsReply,
   LastCommitsRequest,
   LeaseReply,
-  LogsRequest,
-  MemberChange,
-  MemberOutcome,
-  MembershipClient,
-  MysqlSession,
   NodeStatus,
   NodeToolClient,
-  OperationReply,
-  OperationRequest,
   Outcome,
-  PauseRequest,
   RecentDdlReply,
-  SetAsideRequest,
-  SnapshotHoldRequest,
   SwitchoverOutcome,
   TailReply,
   TailTransaction,
@@ -78,11 +60,11 @@ export function createBinlogsvrClient(
   security: Security,
   node: number | null = null,
   pings: Pings = 'always',
-): BinlogsvrClient & MembershipClient & NodeToolClient & ConnectionProgress {
-  return new GrpcBinlogsvrClient(address, security, node, pings);
+): BinlogsvrClient & AdminClient & NodeToolClient & ConnectionProgress {
+  return new GrpcBinlogsvrClient(address, security, node, pings).withAdminCalls();
 }
 
-class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeToolClient {
+class GrpcBinlogsvrClient implements BinlogsvrClient, NodeToolClient {
   readonly address: string;
   readonly #binlogsvr: Raw;
   readonly #admin: Raw;
@@ -109,12 +91,17 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     this.#requests = new RequestStream(address, () => ask.call(binlogsvr, this.#metadata));
   }
 
-  baseline(gtidSet: string, timeoutMs: number, source = ''): Promise<Outcome> {
-    return this.#call(this.#binlogsvr, 'baseline', { gtidSet, source }, timeoutMs);
+  /** Adds a method for each call of the service Admin that has none of its own here. */
+  withAdminCalls(): this & AdminClient {
+    const names = Object.values(serviceClass('Admin').service).map(({ originalName = '' }) => originalName);
+    const calls = names
+      .filter((name) => !(name in this))
+      .map((name) => [name, (request: object, ms: number) => this.#call(this.#admin, name, request, ms)]);
+    return Object.assign(this, Object.fromEntries(calls) as AdminClient);
   }
 
-  changeSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
-    return this.#call(this.#admin, 'changeSource', { from, to }, timeoutMs);
+  baseline(gtidSet: string, timeoutMs: number, source = ''): Promise<Outcome> {
+    return this.#call(this.#binlogsvr, 'baseline', { gtidSet, source }, timeoutMs);
   }
 
   keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
@@ -166,117 +153,12 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return this.#call(this.#admin, 'status', {}, timeoutMs);
   }
 
-  changeMember(change: MemberChange, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#call(this.#admin, 'changeMember', change, timeoutMs);
-  }
-
-  skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome> {
-    return this.#call(this.#admin, 'skipTransactions', { gtids, epoch }, timeoutMs);
-  }
-
-  changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#call(this.#admin, 'changeSettings', change, timeoutMs);
-  }
-
-  holdLog(request: HoldLogRequest, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#call(this.#admin, 'holdLog', request, timeoutMs);
-  }
-
-  setPause(request: PauseRequest, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#call(this.#admin, 'setPause', request, timeoutMs);
-  }
-
-  setOperation(request: OperationRequest, timeoutMs: number): Promise<OperationReply> {
-    return this.#call(this.#admin, 'setOperation', request, timeoutMs);
-  }
-
-  async noteCommand(note: CommandNote, timeoutMs: number): Promise<void> {
-    await this.#call(this.#admin, 'noteCommand', note, timeoutMs);
-  }
-
-  async disconnectConsumer(user: string, timeoutMs: number): Promise<number> {
-    return (await this.#call<{ dumps: number }>(this.#admin, 'disconnectConsumer', { user }, timeoutMs)).dumps;
-  }
-
-  finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome> {
-    return this.#call(this.#admin, 'finalizeUpgrade', {}, timeoutMs);
-  }
-
-  async setAside(request: SetAsideRequest, timeoutMs: number): Promise<void> {
-    await this.#call(this.#admin, 'setAside', request, timeoutMs);
-  }
-
-  async forceQuorum(
-    lost: readonly Readonly<{ node: number; storeId: string }>[],
-    configVersion: number,
-    timeoutMs: number,
-  ): Promise<string> {
-    const request = { lost, configVersion };
-    return (await this.#call<{ refusal: string }>(this.#admin, 'forceQuorum', request, timeoutMs)).refusal;
-  }
-
-  async events(since: number, max: number, timeoutMs: number): Promise<readonly string[]> {
-    return (await this.#call<{ lines: readonly string[] }>(this.#admin, 'events', { since, max }, timeoutMs)).lines;
-  }
-
-  async logs(request: LogsRequest, timeoutMs: number): Promise<string> {
-    return (await this.#call<{ pageJson: string }>(this.#admin, 'logs', request, timeoutMs)).pageJson;
-  }
-
-  async logLevel(level: string, process: string, timeoutMs: number): Promise<void> {
-    await this.#call(this.#admin, 'logLevel', { level, process }, timeoutMs);
-  }
-
-  disks(free: boolean, timeoutMs: number): Promise<DiskReport> {
-    return this.#call(this.#admin, 'disks', { free }, timeoutMs);
-  }
-
-  async dropTables(request: DropTablesRequest, timeoutMs: number): Promise<void> {
-    await this.#call(this.#admin, 'dropTables', request, timeoutMs);
-  }
-
-  async processList(timeoutMs: number): Promise<readonly MysqlSession[]> {
-    return (await this.#call<{ sessions: MysqlSession[] }>(this.#admin, 'processList', {}, timeoutMs)).sessions;
-  }
-
-  proxySessions(timeoutMs: number): Promise<ProxySessions> {
-    return this.#call(this.#admin, 'proxySessions', {}, timeoutMs);
-  }
-
-  hold(request: HoldRequest, timeoutMs: number): Promise<HoldReply> {
-    return this.#call(this.#admin, 'hold', request, timeoutMs);
-  }
-
-  async endHold(id: number, timeoutMs: number): Promise<boolean> {
-    return (await this.#call<{ held: boolean }>(this.#admin, 'endHold', { id }, timeoutMs)).held;
-  }
-
   async keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void> {
     await this.#call(this.#binlogsvr, 'keepCheck', { epoch, json }, timeoutMs);
   }
 
   recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply> {
     return this.#call(this.#binlogsvr, 'recentDdl', { after }, timeoutMs);
-  }
-
-  async endUnloggedMark(at: number, timeoutMs: number): Promise<void> {
-    await this.#call(this.#admin, 'repair', { spreadMark: at }, timeoutMs);
-  }
-
-  async repair(from: number, timeoutMs: number): Promise<number> {
-    return (await this.#call<{ id: number }>(this.#admin, 'repair', { from }, timeoutMs)).id;
-  }
-
-  async holdForSnapshot(request: SnapshotHoldRequest, timeoutMs: number): Promise<number> {
-    return (await this.#call<{ instance: number }>(this.#admin, 'holdForSnapshot', request, timeoutMs)).instance;
-  }
-
-  async noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void> {
-    await this.#call(this.#admin, 'noteVerify', { text, factsJson: JSON.stringify(facts) }, timeoutMs);
-  }
-
-  busySessions(timeoutMs: number): Promise<BusySessionsReply> {
-    return this.#call(this.#admin, 'busySessions', {}, timeoutMs);
   }
 
   async drained(report: Drained, timeoutMs: number): Promise<void> {

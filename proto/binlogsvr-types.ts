@@ -333,64 +333,39 @@ export type HoldRequest = Readonly<
 
 export type SnapshotHoldRequest = Message<Wire.SnapshotHoldRequest>;
 
-/** The operator tools that every node offers, whatever its role. */
+/** The calls whose request and reply have more exact types than the generated ones. */
+type NarrowedCalls = {
+  changeMember: [MemberChange, MemberOutcome];
+  changeSettings: [SettingsChange, MemberOutcome];
+  disks: [Message<Wire.DisksRequest>, DiskReport];
+  finalizeUpgrade: [Wire.FinalizeRequest, MemberOutcome];
+  hold: [HoldRequest, HoldReply];
+  holdLog: [HoldLogRequest, MemberOutcome];
+  proxySessions: [Wire.ProxySessionsRequest, ProxySessions];
+  setOperation: [OperationRequest, OperationReply];
+  setPause: [PauseRequest, MemberOutcome];
+};
+export type AdminCalls = Omit<Wire.AdminCalls, keyof NarrowedCalls> & NarrowedCalls;
+
+/**
+ * The calls of the service Admin, which binlogsvr.proto describes. A refusal is in the reply if that has room for one.
+ * After a PhxError TIMEOUT or UNAVAILABLE the outcome is unknown. isUnimplemented holds for that of an older release.
+ */
+export type AdminClient = {
+  readonly [Name in Exclude<keyof AdminCalls, 'status' | 'switchover'>]: (
+    request: Frozen<AdminCalls[Name][0]>,
+    timeoutMs: number,
+  ) => Promise<Frozen<AdminCalls[Name][1]>>;
+};
+
+/** The calls that are not derived from the service Admin, and that the simulator does not implement. */
 export interface NodeToolClient {
-  /** Holds the node for at most `ms`. @throws PhxError BUSY, WRONG_EPOCH, TIMEOUT, UNAVAILABLE */
-  hold(request: HoldRequest, timeoutMs: number): Promise<HoldReply>;
-  /** Ends a hold. Returns true if it had lasted until now. */
-  endHold(id: number, timeoutMs: number): Promise<boolean>;
   /** Stores the state of the background check, as the master of `epoch`. @throws PhxError */
   keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void>;
   /** Names the tables that were created or altered behind the instance `after`. */
   recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply>;
-  /** Tells a node that all others have cloned it since its mark of unlogged writes had the time `at`. */
-  endUnloggedMark(at: number, timeoutMs: number): Promise<void>;
-  /** Orders a replica to clone the node `from`, and returns the id of the order. @throws PhxError */
-  repair(from: number, timeoutMs: number): Promise<number>;
-  /** Ends the dumps of an account at the node's dump port, and returns their number. */
-  disconnectConsumer(user: string, timeoutMs: number): Promise<number>;
-  /** Returns the instance at which the node's MySQL is held. @throws PhxError BUSY, CANCELLED, UNAVAILABLE */
-  holdForSnapshot(request: SnapshotHoldRequest, timeoutMs: number): Promise<number>;
-  /** Returns the sessions of the node's MySQL that a switchover would have to wait for. */
-  busySessions(timeoutMs: number): Promise<BusySessionsReply>;
-  noteCommand(note: CommandNote, timeoutMs: number): Promise<void>;
-  /** Writes a result of phxsql verify to the node's journal. */
-  noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void>;
-  /** Returns when the node has taken the order. Its status shows the rest. @throws PhxError MEMBER_REFUSED */
-  setAside(request: SetAsideRequest, timeoutMs: number): Promise<void>;
-  /** Makes this node stop counting the permanently lost stores. Returns the reason for a refusal, or '' on success. */
-  forceQuorum(
-    lost: readonly Readonly<{ node: number; storeId: string }>[],
-    configVersion: number,
-    timeoutMs: number,
-  ): Promise<string>;
-  /**
-   * Returns the newest `max` lines of the node's journal since a wall-clock time in milliseconds, oldest first.
-   * @throws PhxError TIMEOUT, UNAVAILABLE
-   */
-  events(since: number, max: number, timeoutMs: number): Promise<readonly string[]>;
-  /**
-   * Sets the log level of one of the node's processes, or of all if `process` is '', until they are restarted.
-   * @throws PhxError CONFIG_INVALID
-   */
-  logLevel(level: string, process: string, timeoutMs: number): Promise<void>;
-  /** Lists the clients of the node's ports. @throws PhxError, for which isUnimplemented holds with release 0.2.0 */
-  proxySessions(timeoutMs: number): Promise<ProxySessions>;
-  /** Lists the clients' sessions on the node's mysqld. It throws as `proxySessions` does. */
-  processList(timeoutMs: number): Promise<readonly MysqlSession[]>;
-  disks(free: boolean, timeoutMs: number): Promise<DiskReport>;
-  dropTables(request: DropTablesRequest, timeoutMs: number): Promise<void>;
-  /** Returns a page of the node's log files as JSON (node/log-reader.ts). */
-  logs(request: LogsRequest, timeoutMs: number): Promise<string>;
-}
-
-/** Administers the cluster's membership and its master. */
-export interface MembershipClient {
-  /** Both replace the source of a standby cluster. The first is for administrators, and the second for the agent. */
-  changeSource(from: string, to: string, timeoutMs: number): Promise<Outcome>;
+  /** Replaces the source of a standby cluster, for the agent. */
   keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome>;
-  /** Skips transactions that no replica can apply, after the master of `epoch` was lost. */
-  skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome>;
   /**
    * Switches over to the node `to`, or to the most up-to-date replica if `to` is 0. If that is refused, the master
    * continues. `signal` cancels the call, and the master then calls the switchover off if it has not ordered it yet.
@@ -403,24 +378,6 @@ export interface MembershipClient {
     force?: boolean,
     signal?: AbortSignal,
   ): Promise<SwitchoverOutcome>;
-  /**
-   * If the request is accepted, `reason` names what was finalized.
-   * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated.
-   */
-  finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome>;
-  /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened. */
-  changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome>;
-  /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated. */
-  holdLog(request: HoldLogRequest, timeoutMs: number): Promise<MemberOutcome>;
-  /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated. */
-  setPause(request: PauseRequest, timeoutMs: number): Promise<MemberOutcome>;
-  /** @throws PhxError if the outcome is unknown. The call can be repeated. */
-  setOperation(request: OperationRequest, timeoutMs: number): Promise<OperationReply>;
-  /**
-   * If the request is not accepted, nothing was changed.
-   * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened.
-   */
-  changeMember(change: MemberChange, timeoutMs: number): Promise<MemberOutcome>;
 }
 
 /** The typed client of one node's binlogsvr. A call that gets no answer within `timeoutMs` rejects with PhxError. */

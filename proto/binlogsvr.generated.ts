@@ -1568,3 +1568,33 @@ export interface Xa {
    */
   'complete': (boolean);
 }
+
+export interface AdminCalls {
+  status: [StatusRequest, NodeStatus];
+  changeMember: [MemberRequest, MemberOutcome];
+  changeSettings: [SettingsChange, MemberOutcome];
+  setPause: [PauseRequest, MemberOutcome];
+  setOperation: [OperationRequest, OperationReply];
+  noteCommand: [CommandNote, NoteVerifyReply];
+  holdLog: [HoldLogRequest, MemberOutcome];
+  disconnectConsumer: [DisconnectRequest, DisconnectReply];
+  switchover: [SwitchoverRequest, SwitchoverOutcome];
+  busySessions: [BusySessionsRequest, BusySessionsReply];
+  finalizeUpgrade: [FinalizeRequest, MemberOutcome];
+  forceQuorum: [ForceQuorumRequest, ForceQuorumReply];
+  setAside: [SetAsideRequest, SetAsideReply];
+  skipTransactions: [SkipRequest, Outcome];
+  changeSource: [SourceChange, Outcome];
+  events: [EventsRequest, EventsReply];
+  logs: [LogsRequest, LogsReply];
+  logLevel: [LogLevelRequest, LogLevelReply];
+  proxySessions: [ProxySessionsRequest, ProxySessionsReply];
+  processList: [ProcessListRequest, ProcessListReply];
+  disks: [DisksRequest, DiskReport];
+  dropTables: [DropTablesRequest, DropTablesReply];
+  repair: [RepairRequest, RepairOrder];
+  hold: [HoldRequest, HoldReply];
+  endHold: [EndHoldRequest, EndHoldReply];
+  holdForSnapshot: [SnapshotHoldRequest, SnapshotHoldReply];
+  noteVerify: [NoteVerifyRequest, NoteVerifyReply];
+}

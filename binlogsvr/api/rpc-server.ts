@@ -11,27 +11,22 @@ import type {
   ServiceError,
   sendUnaryData,
 } from '@grpc/grpc-js';
-import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { ProxySessions } from '../../base/messages/proxy-session.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
+  AdminCalls,
   AgentReport,
   CommandNote,
   DiskReport,
   DropTablesRequest,
-  HoldLogRequest,
   HoldReply,
   HoldRequest,
   LastCommitsRequest,
   LeaseReply,
   LogsRequest,
-  MemberChange,
   MysqlSession,
-  OperationRequest,
-  PauseRequest,
-  SetAsideRequest,
   SnapshotHoldRequest,
   TailTransaction,
 } from '../../proto/binlogsvr-types.ts';
@@ -113,6 +108,9 @@ const COMPARE_BATCHES_MAX = 8;
 
 type ViewStream = ServerWritableStream<Readonly<{ proxiesOf: number; takesProgress: boolean }>, ViewUpdate>;
 type Unary<Request> = ServerUnaryCall<Request, unknown>;
+type AdminHandlers = {
+  [Name in keyof AdminCalls]: (call: Unary<AdminCalls[Name][0]>, done: sendUnaryData<unknown>) => void;
+};
 
 export type DiskTools = Readonly<{
   last: () => DiskReport;
@@ -123,7 +121,6 @@ export type DiskTools = Readonly<{
 
 /** The operator tools that the enclosing process provides. */
 export type NodeTools = Readonly<{
-  /** The methods correspond to those of NodeToolClient. */
   events: (since: number, max: number) => Promise<readonly string[]>;
   logs: (request: LogsRequest) => Promise<string>;
   logLevel: (level: string, process: string) => void;
@@ -250,90 +247,79 @@ export function registerRpc(
     },
     subscribe: streaming('members', (call: ViewStream) => serveViews(call, services)),
   });
-  server.addService(serverDefinition('Admin'), {
+  const admin: AdminHandlers = {
     status: unary('members', () => ({ ...services.status(), space: tools?.disk?.()?.last() ?? null })),
-    disks: unary('administrators', async ({ free }: { free: boolean }) => {
+    disks: unary('administrators', async ({ free }) => {
       if (free) await diskToolsOf(tools).free();
       return diskToolsOf(tools).measure();
     }),
-    dropTables: unary('administrators', async (request: DropTablesRequest) => {
+    dropTables: unary('administrators', async (request) => {
       await diskToolsOf(tools).dropTables(request);
       return {};
     }),
-    events: unary('members', async ({ since, max }: { since: number; max: number }) => ({
+    events: unary('members', async ({ since, max }) => ({
       lines: await toolsOf(tools).events(since, max),
     })),
-    forceQuorum: unary(
-      'administrators',
-      ({ lost, configVersion }: { lost: readonly StoreName[]; configVersion: number }) => {
-        const refusal = services.forceRefusal(lost, configVersion);
-        if (refusal === '') toolsOf(tools).forceQuorum(lost);
-        return { refusal };
-      },
-    ),
-    setAside: unary('administrators', async (request: SetAsideRequest) => {
+    forceQuorum: unary('administrators', ({ lost, configVersion }) => {
+      const refusal = services.forceRefusal(lost, configVersion);
+      if (refusal === '') toolsOf(tools).forceQuorum(lost);
+      return { refusal };
+    }),
+    setAside: unary('administrators', async (request) => {
       await services.setAside(request, () => tools?.dropStore?.());
       return {};
     }),
-    logs: unary('administrators', async (request: LogsRequest) => ({ pageJson: await toolsOf(tools).logs(request) })),
-    logLevel: unary('administrators', ({ level, process }: { level: string; process: string }) => {
+    logs: unary('administrators', async (request) => ({ pageJson: await toolsOf(tools).logs(request) })),
+    logLevel: unary('administrators', ({ level, process }) => {
       toolsOf(tools).logLevel(level, process);
       return {};
     }),
     processList: unary('administrators', async () => ({ sessions: (await toolsOf(tools).processList?.()) ?? [] })),
-    proxySessions: unary('members', (_: object, ms) => {
+    proxySessions: unary('members', (_, ms) => {
       const { proxySessions } = toolsOf(tools);
       if (proxySessions === undefined) throw new PhxError('UNAVAILABLE', 'this binlogsvr runs without a proxy');
       return proxySessions(ms);
     }),
-    repair: unary('administrators', ({ from, spreadMark }: { from: number; spreadMark: number }) => {
+    repair: unary('administrators', ({ from, spreadMark }) => {
       if (spreadMark === 0) return { id: services.check.orderRepair(from, false) };
       services.check.endUnloggedMark(spreadMark);
       return { id: 0 };
     }),
-    hold: unary('members', (request: HoldRequest) => toolsOf(tools).hold(request)),
-    endHold: unary('members', ({ id }: { id: number }) => ({ held: toolsOf(tools).endHold(id) })),
-    holdForSnapshot: unary('nodes', async (request: SnapshotHoldRequest) => {
+    hold: unary('members', (request) => toolsOf(tools).hold(request)),
+    endHold: unary('members', ({ id }) => ({ held: toolsOf(tools).endHold(id) })),
+    holdForSnapshot: unary('nodes', async (request) => {
       const { holdForSnapshot } = toolsOf(tools);
       if (holdForSnapshot === undefined) throw new PhxError('UNAVAILABLE', 'this node has no dump port');
       return { instance: await holdForSnapshot(request) };
     }),
-    noteVerify: unary('administrators', ({ text, factsJson }: { text: string; factsJson: string }) => {
+    noteVerify: unary('administrators', ({ text, factsJson }) => {
       toolsOf(tools).noteVerify(text, JSON.parse(factsJson) as Record<string, unknown>);
       return {};
     }),
-    skipTransactions: unary('administrators', ({ gtids, epoch }: { gtids: string; epoch: number }, ms) =>
-      services.lease.skip(gtids, epoch, ms),
-    ),
-    changeSource: unary('administrators', ({ from, to }: { from: string; to: string }, ms) =>
-      lease.changeSource(from, to, ms),
-    ),
-    changeSettings: unary('administrators', (change: SettingsChange, ms) =>
-      replicatedLog.membership.changeSettings(change, ms),
-    ),
-    setPause: unary('administrators', (request: PauseRequest, ms) => replicatedLog.membership.setPause(request, ms)),
+    skipTransactions: unary('administrators', ({ gtids, epoch }, ms) => services.lease.skip(gtids, epoch, ms)),
+    changeSource: unary('administrators', ({ from, to }, ms) => lease.changeSource(from, to, ms)),
+    changeSettings: unary('administrators', (change, ms) => replicatedLog.membership.changeSettings(change, ms)),
+    setPause: unary('administrators', (request, ms) => replicatedLog.membership.setPause(request, ms)),
     // Restarting a replica needs no administrator's certificate, so neither does its turn.
-    setOperation: unary('members', (request: OperationRequest, ms) => services.operations.request(request, ms)),
-    noteCommand: (call: Unary<CommandNote>, done: sendUnaryData<unknown>): void =>
+    setOperation: unary('members', (request, ms) => services.operations.request(request, ms)),
+    noteCommand: (call, done) =>
       unary('administrators', (note: CommandNote) => {
         toolsOf(tools).noteCommand?.(note, call.getPeer().replace(/:\d+$/, ''));
         return {};
       })(call, done),
-    holdLog: unary('members', (request: HoldLogRequest, ms) => replicatedLog.retention.holds.change(request, ms)),
-    disconnectConsumer: unary('administrators', ({ user }: { user: string }) => ({
+    holdLog: unary('members', (request, ms) => replicatedLog.retention.holds.change(request, ms)),
+    disconnectConsumer: unary('administrators', ({ user }) => ({
       dumps: replicatedLog.retention.consumers.disconnect(user),
     })),
-    finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
+    finalizeUpgrade: unary('administrators', (_, ms) => services.finalizeUpgrade(ms)),
     busySessions: unary('administrators', () => services.drainer.busySessions()),
-    switchover: (
-      call: Unary<{ to: number; timeoutMs: number; drainMs?: number; force: boolean }>,
-      done: sendUnaryData<unknown>,
-    ) =>
+    switchover: (call, done) =>
       unary('administrators', ({ to, timeoutMs, drainMs, force }: typeof call.request) =>
         services.switchover(to, timeoutMs, drainMs, force, () => call.cancelled),
       )(call, done),
-    changeMember: unary('administrators', (change: MemberChange, ms) => services.changeMember(change, ms)),
-  });
+    changeMember: unary('administrators', (change, ms) => services.changeMember(change, ms)),
+  };
+  server.addService(serverDefinition('Admin'), admin);
 }
 
 function toolsOf(tools: NodeTools | null): NodeTools {

@@ -10,7 +10,7 @@ export type Journal = Readonly<{ node: number; entries: readonly JournalEntry[] 
 /** Returns the newest entries. A node that does not answer is left out, because it has been reported as down. */
 export async function askForJournals(clients: NodeClients, up: readonly number[]): Promise<readonly Journal[]> {
   const answers = await clients.each(async (client, { id }) =>
-    up.includes(id) ? await client.events(0, ENTRIES_MAX, clients.timeoutMs) : null,
+    up.includes(id) ? (await client.events({ since: 0, max: ENTRIES_MAX }, clients.timeoutMs)).lines : null,
   );
   return answers.flatMap((answer) =>
     'error' in answer || answer.value === null

@@ -4,7 +4,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { ProxySession } from '../../base/messages/proxy-session.ts';
 import { countOf } from '../../base/text/wording.ts';
 import type { Answered } from '../../node/status/node-clients.ts';
-import type { MysqlSession, NodeToolClient } from '../../proto/binlogsvr-types.ts';
+import type { AdminClient, MysqlSession } from '../../proto/binlogsvr-types.ts';
 import { isUnimplemented } from '../../proto/rpc-errors.ts';
 
 /** One session on one mysqld, as `phxsql sessions --json` prints it. What is unknown or absent is null. */
@@ -40,7 +40,7 @@ export type SessionList = Readonly<{ sessions: readonly ClusterSession[]; missin
 export interface SessionSources {
   readonly timeoutMs: number;
   each<T>(
-    ask: (client: Pick<NodeToolClient, 'proxySessions' | 'processList'>, node: Readonly<{ id: number }>) => Promise<T>,
+    ask: (client: Pick<AdminClient, 'proxySessions' | 'processList'>, node: Readonly<{ id: number }>) => Promise<T>,
   ): Promise<readonly Answered<T>[]>;
 }
 
@@ -92,7 +92,7 @@ export async function listClusterSessions(nodes: SessionSources): Promise<Sessio
 
 /** Lists the sessions that the proxies know, without what only the mysqlds know. */
 export async function askProxies(nodes: SessionSources): Promise<SessionList> {
-  const answers = await nodes.each((client) => client.proxySessions(nodes.timeoutMs).catch(explainOldRelease));
+  const answers = await nodes.each((client) => client.proxySessions({}, nodes.timeoutMs).catch(explainOldRelease));
   const sessions: ClusterSession[] = [];
   const missing = failuresIn(answers, 'proxy');
   for (const { node, value } of answers.filter((answer) => 'value' in answer)) {
@@ -109,7 +109,9 @@ export async function askProxies(nodes: SessionSources): Promise<SessionList> {
 
 async function askMysqlds(nodes: SessionSources, isWanted: (node: number) => boolean): Promise<SessionList> {
   const answers = await nodes.each(async (client, { id }) => {
-    const listed = isWanted(id) ? await client.processList(nodes.timeoutMs).catch(explainOldRelease) : [];
+    const listed = isWanted(id)
+      ? (await client.processList({}, nodes.timeoutMs).catch(explainOldRelease)).sessions
+      : [];
     return listed.map((session) => fromProcessList(id, session));
   });
   return {

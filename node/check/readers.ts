@@ -136,7 +136,7 @@ export class Readers implements AsyncDisposable {
     await Promise.allSettled(
       (await this.poll()).nodes
         .filter(({ id }) => nodes.includes(id))
-        .map((node) => this.#clientOf(node).noteVerify(text, facts, LOOK_MS)),
+        .map((node) => this.#clientOf(node).noteVerify({ text, factsJson: JSON.stringify(facts) }, LOOK_MS)),
     );
   }
 

@@ -234,7 +234,9 @@ export class OutageRecorder {
     if (stall !== undefined) return causeOfStall(stall, this.#o);
     const [status, journals, own] = await Promise.all([
       collector.collect(ASK_MS),
-      collector.each((client) => client.events(since - CAUSE_BEFORE_MS, EVENTS_MAX, ASK_MS)),
+      collector.each(
+        async (client) => (await client.events({ since: since - CAUSE_BEFORE_MS, max: EVENTS_MAX }, ASK_MS)).lines,
+      ),
       // This node does not answer calls while it stops.
       readJournal(dataDir, since - CAUSE_BEFORE_MS, EVENTS_MAX),
     ]);

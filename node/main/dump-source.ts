@@ -123,7 +123,7 @@ export class DumpSource {
     const address = rpcAddress(at);
     const client = this.#clients.get(address) ?? createBinlogsvrClient(address, security, node);
     this.#clients.set(address, client);
-    return client.holdForSnapshot(request, HOLD_CALL_MS);
+    return client.holdForSnapshot(request, HOLD_CALL_MS).then(({ instance }) => instance);
   }
 }
 

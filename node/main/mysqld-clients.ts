@@ -24,7 +24,7 @@ export function mysqldClients(
   const sessions = new MysqldSessions(askOwnMysqldOften(connect, nodePaths(dataDir).socket));
   const addressesAt = async ({ id, host, rpc }: NodeAddress): Promise<(readonly [number, string])[]> => {
     await using client = createBinlogsvrClient(rpcAddress({ host: id === self ? local : host, rpc }), security, id);
-    const reply = await client.proxySessions(ADDRESSES_MS_MAX);
+    const reply = await client.proxySessions({}, ADDRESSES_MS_MAX);
     return reply.sessions.filter(({ server }) => server === self).map((each) => [each.connectionId, each.client]);
   };
   return {

@@ -225,7 +225,7 @@ export class Monitor {
     const { config, clock, collector } = this.#o;
     const since = clock.wall() - EVENTS_SINCE_MS;
     const others = await collector.each(async (client) => {
-      const lines = await client.events(since, EVENTS_MAX, CLUSTER_TIMEOUT_MS);
+      const { lines } = await client.events({ since, max: EVENTS_MAX }, CLUSTER_TIMEOUT_MS);
       return lines.map(decodeEntry).filter((entry) => entry !== null);
     });
     const own = await readJournal(config.dataDir, since, EVENTS_MAX);

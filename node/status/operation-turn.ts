@@ -7,7 +7,7 @@ import type { Clock } from '../../base/ports.ts';
 import { durationText } from '../../base/text/wording.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import { OPERATION_MS } from '../../binlogsvr/operation-keeper.ts';
-import type { MembershipClient, OperationReply, OperationRequest } from '../../proto/binlogsvr-types.ts';
+import type { AdminClient, OperationReply, OperationRequest } from '../../proto/binlogsvr-types.ts';
 import { isUnimplemented } from '../../proto/rpc-errors.ts';
 import { operationStatusOf, operationText } from './operation-status.ts';
 import type { Collected } from './status-collector.ts';
@@ -32,7 +32,7 @@ type Answer = Readonly<{ result: OperationReply['result'] | keyof typeof NO_TURN
 export type TurnPort = Readonly<{
   clock: Clock;
   ask: () => Promise<Collected>;
-  node: (node: NodeAddress) => Pick<MembershipClient, 'setOperation'> & AsyncDisposable;
+  node: (node: NodeAddress) => Pick<AdminClient, 'setOperation'> & AsyncDisposable;
 }>;
 
 export type TurnTerms = Readonly<{

@@ -29,8 +29,8 @@ export async function showDisks(cluster: ClusterClient, flags: DiskOptions, free
   const answers = await clients.each(async (client) => {
     // A node that is down must not get the long time limit.
     if (!(await client.status(clients.timeoutMs)).space) throw new Error('it is starting, or runs an older release');
-    const before = await client.disks(false, WORK_MS_MAX);
-    const after = free ? await client.disks(true, WORK_MS_MAX) : before;
+    const before = await client.disks({ free: false }, WORK_MS_MAX);
+    const after = free ? await client.disks({ free }, WORK_MS_MAX) : before;
     return { ...after, ...(free ? { freedBytes: Math.max(0, ownBytes(before) - ownBytes(after)) } : {}) };
   });
   const nodes = answers.flatMap((each) => ('value' in each ? [{ id: each.node, ...each.value }] : []));

@@ -119,7 +119,7 @@ async function order(
   await using clients = await cluster.members(ASK_MS);
   const stores = lost.map(({ node, storeId }) => ({ node, storeId }));
   for (const node of survivors) {
-    const refusal = await clients.get(node)?.forceQuorum(stores, configVersion, ASK_MS);
+    const refusal = (await clients.get(node)?.forceQuorum({ lost: stores, configVersion }, ASK_MS))?.refusal;
     if (refusal !== '') {
       throw new PhxError(
         'MEMBER_REFUSED',

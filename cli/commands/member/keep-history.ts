@@ -118,7 +118,7 @@ async function carryOut(
   }
   const { configVersion = 0 } = after.views.find(({ node }) => node === keep) ?? {};
   for (const node of lost.length === 0 ? [] : survivors) {
-    const refusal = await clientOf(node).forceQuorum(lost, configVersion, ASK_MS);
+    const { refusal } = await clientOf(node).forceQuorum({ lost, configVersion }, ASK_MS);
     if (refusal === '') continue;
     throw new PhxError('MEMBER_REFUSED', `Node ${node} cannot go on without a majority: ${refusal}.`, {
       hint: 'If `phxsql status` shows no master, repeat this command.',

@@ -53,7 +53,7 @@ async function store(clients: NodeClients, voters: readonly View[], gtids: GtidS
   let unanswered: PhxError | null = null;
   for (const { node, epoch } of voters) {
     try {
-      const outcome = await clients.get(node)?.skipTransactions(gtids.toString(), epoch, SKIP_MS);
+      const outcome = await clients.get(node)?.skipTransactions({ gtids: gtids.toString(), epoch }, SKIP_MS);
       if (outcome?.accepted) return;
       refusal = outcome?.reason ?? refusal;
       break;

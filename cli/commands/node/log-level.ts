@@ -17,7 +17,7 @@ export async function setLogLevel(cluster: ClusterClient, level: LogLevel, flags
   }
   const answers = await clients.each(async (client, node) => {
     if (flags.node !== undefined && node.id !== flags.node) return false;
-    await client.logLevel(level, flags.process ?? '', clients.timeoutMs);
+    await client.logLevel({ level, process: flags.process ?? '' }, clients.timeoutMs);
     return true;
   });
   const whose = flags.process ?? 'all processes';

@@ -60,7 +60,7 @@ export async function confirmLongStatements(
   await using client = cluster.node(node);
   const list = (): Promise<BusySessionsReply> =>
     cluster.unlessInterrupted(() =>
-      client.busySessions(ASK_MS_MAX).catch((error: unknown) => {
+      client.busySessions({}, ASK_MS_MAX).catch((error: unknown) => {
         say(
           `warning: Node ${master} did not list its long statements. It may run an older release (${reasonOf(error)}).`,
         );

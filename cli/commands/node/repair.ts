@@ -131,7 +131,7 @@ const othersWithData = ({ nodes }: ClusterStatus, node: number): readonly number
 async function endUnloggedMark(cluster: ClusterClient, node: NodeState, foundAt: string): Promise<void> {
   const { id } = node;
   await using client = cluster.node(node);
-  await client.endUnloggedMark(Date.parse(foundAt), ASK_MS);
+  await client.repair({ from: 0, spreadMark: Date.parse(foundAt) }, ASK_MS);
   for (
     const until = cluster.clock.now() + WAIT_MS_MAX;
     cluster.clock.now() < until;
@@ -237,9 +237,12 @@ async function cloneOn(cluster: ClusterClient, node: number, from: number): Prom
     await cluster.confirmTurn();
     await using client = cluster.node(requireNode(nodes, node));
     orderedAt = clock.now();
-    orderId = await client.repair(from, ASK_MS).catch((error: unknown) => {
-      if (error instanceof PhxError && error.retryable) return orderId;
-      throw fail(reasonOf(error));
-    });
+    orderId = await client.repair({ from, spreadMark: 0 }, ASK_MS).then(
+      ({ id }) => id,
+      (error: unknown) => {
+        if (error instanceof PhxError && error.retryable) return orderId;
+        throw fail(reasonOf(error));
+      },
+    );
   }
 }

@@ -23,7 +23,7 @@ export async function finalizeUpgrade(cluster: ClusterClient, flags: FinalizeOpt
     );
     const objection = flags.force ? null : upgradeObjection(replies);
     if (objection !== null) return refused(`${objection}; --force finalizes it all the same`);
-    return { node, call: (client) => client.finalizeUpgrade(FINALIZE_MS_MAX) };
+    return { node, call: (client) => client.finalizeUpgrade({}, FINALIZE_MS_MAX) };
   }, FAILOVER_MS_MAX);
   // The next master refuses a second call, also if the first one was stored.
   if (!accepted && mayBeStored) throw unknown(reason);

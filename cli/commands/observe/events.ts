@@ -80,7 +80,9 @@ async function collect(
   clients: NodeClients,
   since: number,
 ): Promise<Readonly<{ entries: readonly MergedEntry[]; silent: readonly { node: number; reason: string }[] }>> {
-  const answers = await clients.each((client) => client.events(since, MAX, clients.timeoutMs));
+  const answers = await clients.each(
+    async (client) => (await client.events({ since, max: MAX }, clients.timeoutMs)).lines,
+  );
   const silent: { node: number; reason: string }[] = [];
   const journals = answers.map(async (answer): Promise<readonly JournalEntry[]> => {
     if ('value' in answer) return answer.value.map(decodeEntry).filter((entry) => entry !== null);

@@ -52,7 +52,7 @@ export class LogReaders {
     for (const node of nodes.filter(({ reachable }) => reachable)) {
       await using client = this.#cluster.node(node);
       try {
-        disconnected += await client.disconnectConsumer(user, CALL_MS);
+        disconnected += (await client.disconnectConsumer({ user }, CALL_MS)).dumps;
       } catch (error) {
         if (!(error instanceof PhxError)) throw error;
         // A node of an older release does not know the call, but it admits no CDC account either.

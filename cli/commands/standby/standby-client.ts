@@ -61,7 +61,7 @@ export class StandbyClient implements AsyncDisposable {
   /** Returns false if the change was refused or its outcome is unknown. The next look shows what the log holds. */
   async change({ view }: StandbyState, to: string): Promise<boolean> {
     try {
-      const outcome = await this.#clients.get(view.node)?.changeSource(view.source ?? '', to, CHANGE_MS);
+      const outcome = await this.#clients.get(view.node)?.changeSource({ from: view.source ?? '', to }, CHANGE_MS);
       if (outcome?.accepted === true) return true;
     } catch (error) {
       if (!(error instanceof PhxError) || !error.retryable) throw error;

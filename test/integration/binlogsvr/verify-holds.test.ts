@@ -214,6 +214,6 @@ test("the end of an epoch releases a replica's hold at once, so that the replica
   await expect.poll(() => (nodes[1] as Node).log.state.open).toBe(false);
   const behind = await (nodes[1] as Node).log.readLog(instanceId(appliedIndex + 1), 1000);
   expect(behind.map(({ value }) => value.kind)).toContain('fence');
-  expect(await replica.client.endHold(id, 10_000)).toBe(false);
+  expect(await replica.client.endHold({ id }, 10_000)).toEqual({ held: false });
   await replica.client[Symbol.asyncDispose]();
 });

@@ -148,11 +148,11 @@ class World {
       repair: async () => {
         step('repair');
         this.clones.set(node, this.changes.length);
-        return this.changes.length;
+        return { id: this.changes.length, from: 2, automatic: false };
       },
       finalizeUpgrade: changing('finalizeUpgrade'),
       dropTables: changing('dropTables'),
-      logLevel: async () => step(),
+      logLevel: async () => step() ?? {},
       switchover: async (to, _timeoutMs, _drainMs, _force, signal) => {
         if (to === this.master) return { ...ACCEPTED, accepted: false, master: to, epoch: this.epoch };
         this.isDraining = true;

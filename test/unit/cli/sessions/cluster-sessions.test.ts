@@ -4,9 +4,9 @@ import { reasonOf } from '../../../../base/errors.ts';
 import type { ProxySession } from '../../../../base/messages/proxy-session.ts';
 import { listClusterSessions, type SessionSources } from '../../../../cli/sessions/cluster-sessions.ts';
 import { sessionsText } from '../../../../cli/sessions/sessions-text.ts';
-import type { MysqlSession, NodeToolClient } from '../../../../proto/binlogsvr-types.ts';
+import type { AdminClient, MysqlSession } from '../../../../proto/binlogsvr-types.ts';
 
-type Node = Pick<NodeToolClient, 'proxySessions' | 'processList'>;
+type Node = Pick<AdminClient, 'proxySessions' | 'processList'>;
 
 const clusterOf = (...nodes: readonly Node[]): SessionSources => ({
   timeoutMs: 1000,
@@ -25,7 +25,7 @@ const clusterOf = (...nodes: readonly Node[]): SessionSources => ({
 /** Its mysqld answers with one of `lists` after the other. */
 const nodeWith = (sessions: readonly ProxySession[], ...lists: (readonly MysqlSession[])[]): Node => ({
   proxySessions: async () => ({ sessions, silentWorkers: 0 }),
-  processList: async () => lists.shift() ?? [],
+  processList: async () => ({ sessions: lists.shift() ?? [] }),
 });
 
 const IDLE = { user: 'app', host: '10.0.0.1', database: '', command: 'Sleep', state: '', seconds: 3, statement: '' };

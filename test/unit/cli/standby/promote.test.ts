@@ -56,7 +56,7 @@ class Site {
       step();
       return [master({ source: this.source, gtidSet: GTIDS }), up(2), up(3)];
     };
-    const changeSource = async (_from: string, to: string) => {
+    const changeSource = async ({ to }: { to: string }) => {
       step();
       // The master finishes a promotion by itself.
       this.source = sourceIn({ source: to })?.promoting ? '' : to;
