@@ -73,7 +73,10 @@ export class ApplierInput {
     const [head] = out;
     const clock = head === undefined ? null : clockOf(head);
     if (head === undefined || clock === null || parseGtidEvent(head).transactionLength !== before) return out;
-    return out.with(0, editGtidEvent(head, { clock, bodyBytes: after - head.length }));
+    // A length of 251 or more takes more bytes than a smaller one.
+    const edited = editGtidEvent(head, { clock, bodyBytes: after - head.length });
+    this.#addedBytes += Math.max(0, edited.length - head.length);
+    return out.with(0, edited);
   }
 
   #edited(events: readonly Buffer[]): Buffer[] {

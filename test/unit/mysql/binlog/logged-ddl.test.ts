@@ -4,12 +4,14 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { RecentDdl } from '../../../../binlogsvr/recent-ddl.ts';
 import type { Applied } from '../../../../binlogsvr/state/state-types.ts';
+import { ApplierInput } from '../../../../mysql/binlog/applier/applier-input.ts';
 import { asComposed } from '../../../../mysql/binlog/applier/composed-statement.ts';
 import { withSessionDefaults } from '../../../../mysql/binlog/applier/session-defaults.ts';
 import { EVENT_TYPE, sealEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { sqlIn } from '../../../../mysql/binlog/ddl-event.ts';
 import { definitionIn } from '../../../../mysql/binlog/defined-tables.ts';
 import { readQueryWithStatus } from '../../../../mysql/binlog/query-status.ts';
+import { editGtidEvent } from '../../../../mysql/binlog/row-transaction.ts';
 
 const [LATIN1, UTF8MB4, NO_BACKSLASH_ESCAPES] = [8, 45, 0x10_0000];
 
@@ -129,4 +131,19 @@ describe('the session settings that MySQL has left out', () => {
     for (const event of [logged('DROP TABLE t'), logged('CREATE VIEW v AS SELECT 1')])
       expect(given(event, true)).toBe(event);
   });
+});
+
+test('all bytes that a correction adds are counted for the heartbeat, also those of a longer length field', () => {
+  // The byte at 44 says that the event has a logical clock.
+  const blank = sealEvent(Object.assign(Buffer.alloc(77), { 4: EVENT_TYPE.GTID, 36: 1, 44: 2 }));
+  const added = new Set<number>();
+  for (let length = 0; length < 200; length += 1) {
+    const ddl = logged(`ALTER TABLE t COMMENT '${'x'.repeat(length)}'`);
+    const events = [editGtidEvent(blank, { clock: { lastCommitted: 0, sequence: 1 }, bodyBytes: ddl.length }), ddl];
+    const input = new ApplierInput([]);
+    const grown = Buffer.concat(input.push(events)).length - Buffer.concat(events).length;
+    expect(input.addedBytes).toBe(grown);
+    added.add(grown);
+  }
+  expect([...added]).toEqual([4, 6]);
 });
