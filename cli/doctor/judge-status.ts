@@ -4,7 +4,7 @@ import { timeZoneRemedy } from '../../mysqld/objects/session-dependence.ts';
 import { backupText } from '../../node/status/backup-status.ts';
 import { checkText } from '../../node/status/data/check-status.ts';
 import type { Reply } from '../../node/status/reply.ts';
-import type { ClusterStatus } from '../../node/status/status.ts';
+import { type ClusterStatus, takesWrites } from '../../node/status/status.ts';
 import { problemsOf } from '../../node/status/verdict.ts';
 import { type Finding, ok, warning } from './finding.ts';
 
@@ -27,7 +27,7 @@ export function judgeStatus(
   }));
   return [
     ...problems,
-    ...(status.master === null || status.writesRefused
+    ...(status.master === null || !takesWrites(status)
       ? []
       : [ok('master', status.master, 'is the master and accepts writes')]),
     ...status.nodes.filter(({ serving }) => serving).map(({ id }) => ok('service', id, 'is in service')),
