@@ -130,7 +130,12 @@ beforeAll(() => {
     },
   });
   for (const stream of [process.stdout, process.stderr]) vi.spyOn(stream, 'write').mockReturnValue(true);
-  return () => hooks.deregister();
+  // A command that changes something would take over Ctrl-C.
+  vi.spyOn(process, 'on').mockReturnValue(process);
+  return () => {
+    hooks.deregister();
+    vi.restoreAllMocks();
+  };
 });
 
 it('every command that the source names is accepted', async () => {
