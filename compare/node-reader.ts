@@ -8,7 +8,7 @@ import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import type { NodeAddress, Security } from '../base/topology.ts';
 import { DESCRIBE_PROCEDURE } from '../mysqld/accounts/describe-procedure.ts';
-import { logInAsClient, logInAtAdminPort } from '../mysqld/host/admin-port.ts';
+import { logInAsClient, logInAtAdminPort } from '../mysqld/host/connections/admin-port.ts';
 import type { RowHash } from './compare.ts';
 import {
   type Definition,

@@ -54,7 +54,7 @@ export interface BinlogDeletions {
   pruneIndex(): Promise<number>;
   /**
    * Returns the state of the file that a running mysqld writes, which also counts as deleted if the index or the guard
-   * (mysqld/host/binlog-guard.ts) is gone. An empty file is put in the place of a deleted one, to keep its number.
+   * (mysqld/host/files/binlog-guard.ts) is gone. An empty file is put in the place of a deleted one, to keep its number.
    */
   guardCurrentFile(pid: number | null): Promise<BinlogFileState>;
   /**

@@ -5,7 +5,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { RULES } from '../base/rules.ts';
-import { nodePaths } from '../mysqld/host/node-paths.ts';
+import { nodePaths } from '../mysqld/host/files/node-paths.ts';
 import { DOCUMENTS, FOLDER_PAGES } from './support/documents.ts';
 import { projectFiles } from './support/project-files.ts';
 

@@ -7,7 +7,11 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import { BLOCKED_BY_XA_SQL } from '../../mysqld/applier/blocked-by-xa.ts';
-import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from '../../mysqld/host/admin-connection.ts';
+import {
+  AdminConnection,
+  isAtConnectionLimit,
+  type MysqlLogin,
+} from '../../mysqld/host/connections/admin-connection.ts';
 import {
   type Channel,
   type MysqldAdmin,

@@ -48,7 +48,7 @@ async function uuidsInLog({ options }: AgentContext): Promise<readonly string[]>
  * to a deleted file.
  *
  * This must come before any other rotation, which would end a mysqld that has lost its guard
- * (mysqld/host/binlog-guard.ts). The guard keeps only the numbers that sync has acknowledged, so a replica can still use
+ * (mysqld/host/files/binlog-guard.ts). The guard keeps only the numbers that sync has acknowledged, so a replica can still use
  * one twice. mysqld is then condemned, and this throws MysqldUnsafeError. `known` is the result of guardCurrentFile, if
  * the caller has just asked for it.
  */

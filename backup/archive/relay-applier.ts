@@ -13,7 +13,7 @@ import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { parseApplierError } from '../../mysqld/applier/applier-errors.ts';
 import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
 import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
-import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
 import {

@@ -16,7 +16,7 @@ import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { RepairSearch } from '../../mysqld/applier/repair-search.ts';
-import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import { EXPLICIT_DEFAULTS, isOff, type SettingsAt } from '../../mysqld/settings/statement-settings.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { pauseEvents, restoreDisabledEvents, rollBackPreparedXa } from '../pending-work.ts';

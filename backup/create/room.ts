@@ -6,7 +6,7 @@
  */
 import { delay } from '../../base/async.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import { type AdminConnection, isAtConnectionLimit } from '../../mysqld/host/admin-connection.ts';
+import { type AdminConnection, isAtConnectionLimit } from '../../mysqld/host/connections/admin-connection.ts';
 
 const WAIT_MS_MAX = 30_000;
 const RETRY_MS = 20;

@@ -7,9 +7,9 @@ import { exists, syncDirectory, writeDurably } from '../../base/system/durable-f
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { passwordStatements } from '../../mysqld/accounts/accounts.ts';
 import { hashUnder } from '../../mysqld/accounts/service-accounts.ts';
-import { type Adopted, type AdoptedFile, adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
-import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { type Adopted, type AdoptedFile, adoptedFileOf } from '../../mysqld/host/files/adopted-file.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
+import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { gtidExecutedOf } from '../scratch-server.ts';
 

@@ -5,7 +5,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { countOf, sentence, sizeText } from '../../base/text/wording.ts';
-import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { quotedTable, type TableName } from '../archive/table-names.ts';
 import { bytesIn, downloadFiles } from '../download.ts';

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
-import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import type { Replayed } from '../archive/replay.ts';
 import type { TableName } from '../archive/table-names.ts';
 import type { Watched } from '../progress.ts';

@@ -13,7 +13,7 @@ import {
 import { READER_CONNECTION } from '../../compare/node-reader.ts';
 import { sessionSql } from '../../compare/session.ts';
 import { checksumSql, fullName, type Table } from '../../compare/table.ts';
-import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 
 const IDLE_MS_MAX = 3_600_000;

@@ -4,7 +4,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { countOf } from '../../base/text/wording.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { findEncrypted } from '../../mysqld/objects/encrypted-tables.ts';
 import type { Replayed } from '../archive/replay.ts';

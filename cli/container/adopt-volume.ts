@@ -18,6 +18,9 @@ import {
   serverFaults,
   versionFault,
 } from '../../mysqld/datadir/adoption.ts';
+import { type AdoptedFile, adoptedFileOf } from '../../mysqld/host/files/adopted-file.ts';
+import { readBinlogIndex } from '../../mysqld/host/files/binlog-files.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import {
   changeAccounts,
   dataVersion,
@@ -26,12 +29,9 @@ import {
   removeOwnBinlog,
   setBinlogsAside,
   startArgs,
-} from '../../mysqld/host/adopt-datadir.ts';
-import { type AdoptedFile, adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
-import { readBinlogIndex } from '../../mysqld/host/binlog-files.ts';
-import { initialiseArgs } from '../../mysqld/host/datadir.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
-import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+} from '../../mysqld/host/offline/adopt-datadir.ts';
+import { initialiseArgs } from '../../mysqld/host/offline/datadir.ts';
+import { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
 import { requireNoFaults } from '../../node/config/mysqld/validate.ts';
 import { checkMysqldSettings } from '../../node/install/config-check.ts';

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { refusal } from './volumes.ts';
 
 /** Call it before files of these names are moved into `folder`. @throws PhxError DIR_FOREIGN */

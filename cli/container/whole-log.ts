@@ -12,9 +12,9 @@ import { decodeValue } from '../../binlogsvr/state/value-codec.ts';
 import { acceptorPath, amnesiaError } from '../../binlogsvr/store/directory.ts';
 import { SegmentLogStore } from '../../binlogsvr/store/log-store.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { initialiseArgs } from '../../mysqld/host/datadir.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
-import { OfflineServer, type OfflineServerOptions } from '../../mysqld/host/offline-server.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
+import { initialiseArgs } from '../../mysqld/host/offline/datadir.ts';
+import { OfflineServer, type OfflineServerOptions } from '../../mysqld/host/offline/offline-server.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { refusal } from './volumes.ts';
 

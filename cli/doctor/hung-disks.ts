@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { type Finding, fault } from './finding.ts';
 
 const ANSWER_MS_MAX = 5_000;

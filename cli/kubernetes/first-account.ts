@@ -5,7 +5,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import type { NodeAddress, TlsFiles } from '../../base/topology.ts';
 import { type FirstAccount, firstAccountStatements } from '../../mysqld/accounts/first-account.ts';
-import { mysqlTls } from '../../mysqld/host/mysql-tls.ts';
+import { mysqlTls } from '../../mysqld/host/connections/mysql-tls.ts';
 import { AGENT_SQL_MODE } from '../../mysqld/sql-text.ts';
 
 /** It is safe to repeat. A user that exists, for example in restored data, gets the password. */

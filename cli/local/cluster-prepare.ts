@@ -6,7 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { ignoredInput } from '../../node/config/ignored-input.ts';
 import { type Settings, withLine } from '../../node/config/input/lenient-toml.ts';

@@ -1,7 +1,7 @@
 /** Notices a cluster whose mysqlds all abort at startup, which some settings cause although they pass validation. */
 import { existsSync, readFileSync } from 'node:fs';
-import { complaintIn } from '../../mysqld/host/mysqld-complaint.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
+import { complaintIn } from '../../mysqld/host/offline/mysqld-complaint.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 

@@ -9,9 +9,9 @@ import { recoverWithBinlog } from '../../backup/scratch-server.ts';
 import { PhxError } from '../../base/errors.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { exists } from '../../base/system/durable-file.ts';
-import { readBinlogIndex } from '../../mysqld/host/binlog-files.ts';
-import { syncTree } from '../../mysqld/host/datadir.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { readBinlogIndex } from '../../mysqld/host/files/binlog-files.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
+import { syncTree } from '../../mysqld/host/offline/datadir.ts';
 import type { FoundData } from './find-data.ts';
 
 const FILE_MODE = 0o640;

@@ -1,7 +1,7 @@
 /** Reads what a node has noted against its data. The new cluster does not get those notes, so the operator is told. */
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { type NodePaths, nodePaths } from '../../mysqld/host/node-paths.ts';
+import { type NodePaths, nodePaths } from '../../mysqld/host/files/node-paths.ts';
 
 const NOTES: readonly (readonly [keyof NodePaths, string])[] = [
   ['damage', 'has damaged tables'],

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { versionFault } from '../../mysqld/datadir/adoption.ts';
-import { dataVersion } from '../../mysqld/host/adopt-datadir.ts';
-import { seriesOfFile } from '../../mysqld/host/file-header.ts';
+import { seriesOfFile } from '../../mysqld/host/files/file-header.ts';
+import { dataVersion } from '../../mysqld/host/offline/adopt-datadir.ts';
 import { fixedSettingsIn } from '../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { variableName } from '../../node/config/mysqld/option-names.ts';

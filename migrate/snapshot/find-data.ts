@@ -2,8 +2,8 @@
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, sep } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { lockHolders } from '../../mysqld/host/mysqld-process.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
 import { readLivePids } from '../../node/pids/pids-file.ts';
 
 /** `nodeDir` is the data_dir around the data. A folder that was set aside, or copied by itself, has none. */

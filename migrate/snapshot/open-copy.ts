@@ -3,7 +3,7 @@ import type { Watched } from '../../backup/progress.ts';
 import { type DataCopy, gtidExecutedOf, startScratchServer } from '../../backup/scratch-server.ts';
 import { PhxError } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
 import { copyFiles } from './copy-files.ts';
 import type { FoundData } from './find-data.ts';
 

@@ -3,7 +3,7 @@
 import { PhxError } from '../../base/errors.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { unsealPassword } from '../../mysqld/host/sealed-password.ts';
+import { unsealPassword } from '../../mysqld/host/connections/sealed-password.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { Source } from '../../mysqld/standby-source.ts';
 import { ProviderWrites } from './provider-writes.ts';

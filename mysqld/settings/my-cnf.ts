@@ -20,7 +20,7 @@ export type MyCnfOptions = Readonly<{
   /** The version of mysqld, which decides which options it knows. */
   version: string;
   datadir: string;
-  /** The path has at most SOCKET_PATH_BYTES_MAX bytes (mysqld/host/socket-path.ts). */
+  /** The path has at most SOCKET_PATH_BYTES_MAX bytes (mysqld/host/files/socket-path.ts). */
   socket: string;
   pidFile: string;
   errorLog: string;
@@ -28,7 +28,7 @@ export type MyCnfOptions = Readonly<{
   tmpDir?: string;
   port: number;
   bindAddress: string;
-  /** The address of the administrative port (mysqld/host/admin-port.ts), unless the [mysqld] section names one. */
+  /** The address of the administrative port (mysqld/host/connections/admin-port.ts), unless the [mysqld] section names one. */
   admin?: Readonly<{ host: string; port: number }> | null;
   /** It differs from that of every other node, and from the one that the local binlogsvr uses as a source. */
   serverId: number;

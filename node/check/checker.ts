@@ -22,7 +22,7 @@ import { ReadAhead, TABLES_AT_ONCE } from '../../compare/read-ahead.ts';
 import type { Readability } from '../../compare/readability.ts';
 import type { Opened, Snapshot } from '../../compare/snapshot.ts';
 import type { KeyValue } from '../../compare/table.ts';
-import { sealPassword, unsealPassword } from '../../mysqld/host/sealed-password.ts';
+import { sealPassword, unsealPassword } from '../../mysqld/host/connections/sealed-password.ts';
 import type { RecentDdlReply } from '../../proto/binlogsvr-types.ts';
 import type { CheckConfig } from '../config/check-schema.ts';
 import type { Collected, StatusCollector } from '../status/status-collector.ts';

@@ -8,8 +8,8 @@ import { freeDiskBytes, isOnSameDisk } from '../../base/system/disk-space.ts';
 import { exists } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { releaseBallast } from '../../binlogsvr/store/ballast.ts';
-import { deleteMysqldFilesIfFull, deleteSpareFiles } from '../../mysqld/host/dispensable-files.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { deleteMysqldFilesIfFull, deleteSpareFiles } from '../../mysqld/host/files/dispensable-files.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { readLivePids } from '../pids/pids-file.ts';
 import { DirLock } from '../process/dir-lock.ts';
 

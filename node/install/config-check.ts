@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { withLine } from '../config/input/lenient-toml.ts';

@@ -8,8 +8,8 @@ import type { Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { countOf } from '../../base/text/wording.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
-import { seriesOfFile } from '../../mysqld/host/file-header.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { seriesOfFile } from '../../mysqld/host/files/file-header.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { bannerOf, judgeVersion } from './mysqld-probe.ts';
 
@@ -58,7 +58,7 @@ export async function requireSafeUpgrade(
   if (hasPassed || config.checksUpgrade === false || existsSync(unwanted)) return;
 
   log.event('mysqld', 'trying the upgrade of MySQL on a copy of the definitions', { from: old, to: version });
-  const { unreadableAfterUpgrade } = await import('../../mysqld/host/upgrade-trial.ts');
+  const { unreadableAfterUpgrade } = await import('../../mysqld/host/offline/upgrade-trial.ts');
   const refusal = (why: string, next: string): PhxError =>
     new PhxError('MYSQL_UNSUITABLE', `The data was not upgraded to MySQL ${version}, because ${why}`, {
       hint: `Start the node with MySQL ${old} again, and ${next}. ${OVERRIDE}`,

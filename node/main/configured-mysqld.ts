@@ -7,7 +7,7 @@ import { nextBeat } from '../../base/heartbeat.ts';
 import { CALM_BEAT_MS } from '../../base/timing.ts';
 import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { countExecuted } from '../../mysqld/applier/executed-count.ts';
-import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
+import { AdminConnection } from '../../mysqld/host/connections/admin-connection.ts';
 import { IS_DECIDED_SQL } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import {

@@ -18,7 +18,7 @@ import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
 import { electionOf, isElectable, kindOf } from '../../binlogsvr/state/membership.ts';
 import type { Member } from '../../binlogsvr/state/values.ts';
 import type { SnapshotHoldRequest } from '../../mysql/source/relay-interface.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { ToProxy } from '../../proxy/routing/view.ts';

@@ -4,7 +4,7 @@ import { DEFAULT_DRAIN_MS } from '../../base/timing.ts';
 import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import type { Clients } from '../../binlogsvr/drain/drainer.ts';
 import { MysqldSessions } from '../../mysql/mysqld-sessions.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { MemberStatus } from '../../proto/binlogsvr-types.ts';
 import { nodesOf } from '../../proto/member-nodes.ts';

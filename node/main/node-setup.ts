@@ -7,7 +7,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { dropCacheWithoutLog } from '../config/cluster-wide.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { ignoredInput } from '../config/ignored-input.ts';

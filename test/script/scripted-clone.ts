@@ -7,7 +7,7 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { PolledNode } from '../../mysqld/clone/clone-donor.ts';
 import type { CloneHost, CloneSource } from '../../mysqld/clone/clone-host.ts';
 import type { CloneProgress, DataFacts, RecloneJournal } from '../../mysqld/clone/reclone-plan.ts';
-import { parseJournal } from '../../mysqld/host/reclone-journal.ts';
+import { parseJournal } from '../../mysqld/host/files/reclone-journal.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import type { ScriptedMysqld, Transaction } from './scripted-mysqld.ts';
 

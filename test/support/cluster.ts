@@ -11,7 +11,7 @@ import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import type { Aspect } from '../../base/check/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { existingCluster, statusSourceOf } from '../../cli/local/cluster-dir.ts';
-import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { snapshotFlags } from '../../node/entry.ts';
 import { readJournal } from '../../node/journal/journal-file.ts';
 import { allPids } from '../../node/pids/pids-file.ts';

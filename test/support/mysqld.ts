@@ -20,7 +20,7 @@ import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { atLeast, type MysqlInstall, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { dyingWithUs } from '../../base/system/run-command.ts';
-import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
+import { initialiseDatadir } from '../../mysqld/host/offline/datadir.ts';
 import { mysqldCommand, mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import { renderMyCnf, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';

@@ -8,7 +8,7 @@ import { reasonOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { readIfThere, removeDurably, writeDurably } from '../../../base/system/durable-file.ts';
 import { type DamageNote, type DamageNotes, NOTE_KINDS, withLogged } from '../../../mysqld/damage/damage-notes.ts';
-import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 
 /** InnoDB logs 5 MB for one corrupt page, because it dumps the page at each of its 100 attempts. */
 const READ_BYTES_MAX = 16 * 1024 * 1024;

@@ -2,8 +2,8 @@
 
 import { exists, writeDurably } from '../../../base/system/durable-file.ts';
 import { binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
-import { readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
-import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import { readBinlogIndex } from '../../../mysqld/host/files/binlog-files.ts';
+import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import type { RelayLogFiles } from '../../../mysqld/mysqld-server.ts';
 import { cachedUntilChanged } from '../file-cache.ts';
 import { createIfMissing, stateOf } from './binlog-deletions.ts';

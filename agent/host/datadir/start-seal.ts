@@ -9,7 +9,7 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { exists, readIfThere, removeDurably, writeDurably } from '../../../base/system/durable-file.ts';
-import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 
 const sealOf = ({ datadir }: NodePaths): string => join(datadir, '#innodb_temp', 'phxsql.ibt');
 

@@ -3,8 +3,8 @@
 import { stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readIfThere, removeDurably, writeDurably } from '../../../base/system/durable-file.ts';
-import { DataFolder } from '../../../mysqld/host/data-folder.ts';
-import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import { DataFolder } from '../../../mysqld/host/files/data-folder.ts';
+import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import type { UnloggedNotes } from '../../../mysqld/mysqld-server.ts';
 
 export function unloggedNotes({ unlogged: file, errant, datadir }: NodePaths): UnloggedNotes {

@@ -4,8 +4,8 @@ import { open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isMissing, removeDurably, syncDirectory, writeDurably } from '../../../base/system/durable-file.ts';
 import { binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
-import { readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
-import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import { readBinlogIndex } from '../../../mysqld/host/files/binlog-files.ts';
+import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { writeServerUuid } from './server-uuid.ts';
 
 export type UnsyncedPaths = Pick<NodePaths, 'datadir' | 'binlogIndex' | 'autoCnf' | 'unsynced'>;

@@ -5,7 +5,7 @@ import { type ErrorCode, PhxError, reasonOf } from '../../../base/errors.ts';
 import { MYSQLD_STOP_MS_MAX } from '../../../base/messages/shutdown.ts';
 import { writeDurably } from '../../../base/system/durable-file.ts';
 import { durationText } from '../../../base/text/wording.ts';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';

@@ -1,6 +1,6 @@
 /** Opens a session as root on the read-write port, for commands that load data. */
 import { ByteSession } from '../../../migrate/shared/byte-session.ts';
-import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
+import { mysqlTls } from '../../../mysqld/host/connections/mysql-tls.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
 import { clusterAt } from '../../cluster-client.ts';
 import type { Where } from '../../status-source.ts';

@@ -7,7 +7,7 @@ import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import type { TlsFiles } from '../../../base/topology.ts';
-import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
+import { mysqlTls } from '../../../mysqld/host/connections/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
 import { mysqlFileOfNode } from '../../../node/node-dir.ts';

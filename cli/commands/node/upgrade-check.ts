@@ -19,7 +19,7 @@ import {
   userSchemas,
 } from '../../../migrate/shared/definitions.ts';
 import { Report } from '../../../migrate/shared/report.ts';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { findUnreadable } from '../../../mysqld/objects/unreadable-objects.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import type { NodeConfig } from '../../../node/config/config.ts';

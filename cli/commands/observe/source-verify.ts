@@ -12,7 +12,7 @@ import { type Standby, StandbySnapshots } from '../../../migrate/proof/standby-s
 import { hasPrivilege } from '../../../migrate/source/source-faults.ts';
 import { SourceSession } from '../../../migrate/source/source-session.ts';
 import { parseSourceUrl } from '../../../migrate/source/source-url.ts';
-import { unsealPassword } from '../../../mysqld/host/sealed-password.ts';
+import { unsealPassword } from '../../../mysqld/host/connections/sealed-password.ts';
 import { encodeSource, type Source } from '../../../mysqld/standby-source.ts';
 import { readSecret } from '../../../node/config/secret-file.ts';
 import type { ClusterClient } from '../../cluster-client.ts';

@@ -9,7 +9,7 @@ import { writeAtomically } from '../../../base/system/durable-file.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { decodeText, parsePassword } from '../../../base/text/secret-text.ts';
 import { restoreRoot } from '../../../mysqld/accounts/accounts.ts';
-import { mysqlTls } from '../../../mysqld/host/mysql-tls.ts';
+import { mysqlTls } from '../../../mysqld/host/connections/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../../../node/config/replica-password.ts';
 import { newPassword, readPasswords, readSecret } from '../../../node/config/secret-file.ts';

@@ -3,7 +3,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
 import { newerVersionFaults, positionFaults } from '../../../migrate/source/source-faults.ts';
-import { cannotFollow } from '../../../mysqld/host/copy-source.ts';
+import { cannotFollow } from '../../../mysqld/host/offline/copy-source.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { report } from '../../output.ts';
 import type { Where } from '../../status-source.ts';

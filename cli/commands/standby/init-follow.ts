@@ -15,8 +15,8 @@ import {
 } from '../../../migrate/source/source-faults.ts';
 import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
-import type { Adopted } from '../../../mysqld/host/adopted-file.ts';
-import { cannotFollow, copySource } from '../../../mysqld/host/copy-source.ts';
+import type { Adopted } from '../../../mysqld/host/files/adopted-file.ts';
+import { cannotFollow, copySource } from '../../../mysqld/host/offline/copy-source.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { say } from '../../output.ts';
 import { showingProgress } from '../backup/watched.ts';

@@ -1,6 +1,6 @@
 /** Finds settings that contradict an existing data directory. MySQL fixes them when it creates the directory. */
 import { basename, join } from 'node:path';
-import { pageSizeOf, readHead } from '../../../mysqld/host/file-header.ts';
+import { pageSizeOf, readHead } from '../../../mysqld/host/files/file-header.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { parseSize } from '../input/units.ts';
 import { parseSwitch } from '../input/values.ts';

@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import type { ClusterSettings, SettingsChange } from '../../../base/cluster-settings.ts';
 import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { NATIVE_FOREIGN_KEYS, NATIVE_FOREIGN_KEYS_SINCE } from '../../../mysql/restrictions/mysql-settings.ts';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import type { SettingsRecord } from './last-good.ts';
 import { MYSQLD_PREFIX, variableName } from './option-names.ts';
 

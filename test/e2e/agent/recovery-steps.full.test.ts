@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { findTail } from '../../../agent/recovery/tail-scan.ts';
 import { EVENT_HEADER_BYTES, EVENT_TYPE } from '../../../mysql/binlog/binlog-event.ts';
-import { readBinlogFile, readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
+import { readBinlogFile, readBinlogIndex } from '../../../mysqld/host/files/binlog-files.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { MortalLife } from './mortal-life.ts';

@@ -16,7 +16,7 @@ import type { NodeAddress } from '../../../base/topology.ts';
 import { type DumpServer, startDumpServer } from '../../../binlogsvr/dump/dump-server.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type NodePaths, nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { type NodePaths, nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { nodeLogs } from '../../support/evidence/node-logs.ts';
 import { snapshots } from '../../support/evidence/snapshots.ts';

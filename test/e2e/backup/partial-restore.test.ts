@@ -10,7 +10,7 @@ import { planRestore, type RestorePlan } from '../../../backup/restore/plan.ts';
 import { withScratchRestore, withScratchTables } from '../../../backup/restore/scratch-restore.ts';
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { quotedName } from '../../../mysql/sql/quoted-name.ts';
-import type { OfflineServer } from '../../../mysqld/host/offline-server.ts';
+import type { OfflineServer } from '../../../mysqld/host/offline/offline-server.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';
 import { runSetup, runTransactions } from '../../support/differential/scenario.ts';
 import { archiveBinlogs, binlogsIn, LIKE_A_MASTER, logFacts } from '../../support/fixtures/archive-binlogs.ts';

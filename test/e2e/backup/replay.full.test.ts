@@ -12,7 +12,7 @@ import { parseStopPoint, type StopFlags } from '../../../backup/archive/stop-poi
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { OfflineServer } from '../../../mysqld/host/offline-server.ts';
+import { OfflineServer } from '../../../mysqld/host/offline/offline-server.ts';
 import { archiveBinlogs, binlogsIn, LIKE_A_MASTER, logFacts } from '../../support/fixtures/archive-binlogs.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { shellWord } from '../../../base/text/wording.ts';
-import { seriesOfFile } from '../../../mysqld/host/file-header.ts';
+import { seriesOfFile } from '../../../mysqld/host/files/file-header.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';

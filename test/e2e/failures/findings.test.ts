@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { BIN, kill, TestCluster } from '../../support/cluster.ts';

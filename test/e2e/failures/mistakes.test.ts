@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { globSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { mysqldCommand } from '../../../mysqld/mysqld-command.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { noteFromText } from '../../../base/history/data-note.ts';
 import { configFileOf, existingCluster, writeCluster } from '../../../cli/local/cluster-dir.ts';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { program, TestCluster } from '../../support/cluster.ts';
 import { TEST_ROOT_PASSWORD } from '../../support/evidence/node-logs.ts';
 import { buildUnavailable, RELEASE, unpackBuild } from '../../support/older-build.ts';

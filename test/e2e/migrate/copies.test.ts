@@ -15,7 +15,7 @@ import { copyTables } from '../../../migrate/copy/table-copy.ts';
 import { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { parseTableChoice } from '../../../migrate/shared/table-choice.ts';
 import { ADMIN_PROCEDURE_STATEMENTS } from '../../../mysqld/accounts/admin-procedures.ts';
-import { cannotFollow } from '../../../mysqld/host/copy-source.ts';
+import { cannotFollow } from '../../../mysqld/host/offline/copy-source.ts';
 import { probeFolder } from '../../../node/install/mysqld-probe.ts';
 import { contentsOf, differenceOf, type Query } from '../../support/differential/contents.ts';
 import { runSetup, runTransactions, scenarioOf } from '../../support/differential/scenario.ts';

@@ -7,7 +7,7 @@ import { silentLogger } from '../../../base/ports.ts';
 import { switchOff } from '../../../base/rules.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { makeAccounts, missingAccounts, passwordStatements } from '../../../mysqld/accounts/accounts.ts';
-import { AdminConnection } from '../../../mysqld/host/admin-connection.ts';
+import { AdminConnection } from '../../../mysqld/host/connections/admin-connection.ts';
 import type { Row } from '../../../mysqld/mysqld-admin.ts';
 import { unlessTableIsMissing } from '../../../mysqld/mysqld-admin.ts';
 import type { MysqldServer } from '../../../mysqld/mysqld-server.ts';

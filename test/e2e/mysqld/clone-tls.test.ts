@@ -7,7 +7,7 @@ import { mysqlRequest } from '../../../node/pki/certificates.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
 /**
- * mysqld/host/local-clone.ts relies on this: with clone_ssl_ca, a recipient refuses a donor of another
+ * mysqld/host/clone/local-clone.ts relies on this: with clone_ssl_ca, a recipient refuses a donor of another
  * authority.
  */
 let dir: string;

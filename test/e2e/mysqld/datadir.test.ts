@@ -14,7 +14,7 @@ import {
   pinnedDeviations,
   pinnedProbeSql,
 } from '../../../mysql/restrictions/mysql-settings.ts';
-import { initialiseDatadir } from '../../../mysqld/host/datadir.ts';
+import { initialiseDatadir } from '../../../mysqld/host/offline/datadir.ts';
 import { PinnedProbe } from '../../../mysqld/settings/pinned-probe.ts';
 import { UNLOGGED_SETTINGS_SQL } from '../../../mysqld/settings/statement-settings.ts';
 import {

@@ -8,7 +8,7 @@ import { attach } from '../../../agent/recovery/recovery.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { type Clock, silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { AdminConnection } from '../../../mysqld/host/admin-connection.ts';
+import { AdminConnection } from '../../../mysqld/host/connections/admin-connection.ts';
 import { startTestMysqld, TEST_AGENT_PASSWORD, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 

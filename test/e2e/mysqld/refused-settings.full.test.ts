@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { refusesSetting } from '../../../agent/recovery/start-failure.ts';
 import { dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
-import { complaintIn } from '../../../mysqld/host/mysqld-complaint.ts';
+import { complaintIn } from '../../../mysqld/host/offline/mysqld-complaint.ts';
 import { mysqldEnv } from '../../../mysqld/mysqld-command.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { silentLogger } from '../../../base/ports.ts';
 import { seriesOf } from '../../../mysql/series.ts';
-import { seriesOfFile } from '../../../mysqld/host/file-header.ts';
+import { seriesOfFile } from '../../../mysqld/host/files/file-header.ts';
 import { NO_SERVER_SETTINGS } from '../../../mysqld/objects/server-objects.ts';
 import { noteUpgradeCheck, requireSafeUpgrade } from '../../../node/install/series-guard.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';

@@ -5,7 +5,7 @@ import { beforeAll, expect, test } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
-import { initialiseDatadir } from '../../../mysqld/host/datadir.ts';
+import { initialiseDatadir } from '../../../mysqld/host/offline/datadir.ts';
 import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
 import { unsafeSettings } from '../../../node/config/mysqld/unsafe-settings.ts';
 import { validateWithMysqld } from '../../../node/config/mysqld/validate.ts';

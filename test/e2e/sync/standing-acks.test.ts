@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { BinlogGuard } from '../../../mysqld/host/binlog-guard.ts';
+import { BinlogGuard } from '../../../mysqld/host/files/binlog-guard.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { MemoryLog } from '../../support/fakes/memory-log.ts';

@@ -201,7 +201,7 @@ async function runOn(lane: Lane, statements: readonly string[], deadlineMs: numb
   }
 }
 
-/** A connection that runs one query at a time, like the one in mysqld/host/admin-connection.ts. */
+/** A connection that runs one query at a time, like the one in mysqld/host/connections/admin-connection.ts. */
 class Lane {
   readonly #agent: SimProcess;
   readonly #find: () => ScriptedMysqld | null;

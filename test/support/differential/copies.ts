@@ -4,7 +4,7 @@ import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { OfflineServer } from '../../../mysqld/host/offline-server.ts';
+import { OfflineServer } from '../../../mysqld/host/offline/offline-server.ts';
 import { kill, program, runToEnd, type TestCluster } from '../cluster.ts';
 import { testMysqlInstall } from '../mysqld.ts';
 import { type Contents, contentsOf, differenceOf, type Query } from './contents.ts';

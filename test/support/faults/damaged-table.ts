@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodePaths } from '../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import type { TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { dyingWithUs } from '../../../base/system/run-command.ts';
-import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { mysqldCommand, mysqldEnv } from '../../../mysqld/mysqld-command.ts';
 import { testMysqlInstall } from '../mysqld.ts';
 import { eventually } from '../wait.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { refusesSetting } from '../../../../agent/recovery/start-failure.ts';
-import { correctPageSizeComplaint } from '../../../../mysqld/host/mysqld-complaint.ts';
+import { correctPageSizeComplaint } from '../../../../mysqld/host/offline/mysqld-complaint.ts';
 import { fixedSettingFaults } from '../../../../node/config/mysqld/fixed-settings.ts';
 
 const COMPLAINT = "Data file './ibdata1' uses page size 32768, but the innodb_page_size start-up parameter is 16384";

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { readAdopted } from '../../../../mysqld/host/adopted-file.ts';
-import { sealPassword, unsealPassword } from '../../../../mysqld/host/sealed-password.ts';
+import { sealPassword, unsealPassword } from '../../../../mysqld/host/connections/sealed-password.ts';
+import { readAdopted } from '../../../../mysqld/host/files/adopted-file.ts';
 import { sourceIn } from '../../../../mysqld/standby-source.ts';
 import { SOURCE } from './source-case.ts';
 

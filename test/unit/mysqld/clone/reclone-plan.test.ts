@@ -9,8 +9,8 @@ import {
   type RecloneJournal,
   stallMs,
 } from '../../../../mysqld/clone/reclone-plan.ts';
-import { progressOf } from '../../../../mysqld/host/local-clone.ts';
-import { parseJournal } from '../../../../mysqld/host/reclone-journal.ts';
+import { progressOf } from '../../../../mysqld/host/clone/local-clone.ts';
+import { parseJournal } from '../../../../mysqld/host/files/reclone-journal.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
 
 const U = '11111111-1111-1111-1111-111111111111';

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { ROOT_PRIVILEGES } from '../../../../mysql/restrictions/privileges.ts';
 import { WRITES_ON_MYSQL } from '../../../../mysqld/accounts/accounts.ts';
 import { revocations, type ServerFacts, serverFaults, versionFault } from '../../../../mysqld/datadir/adoption.ts';
-import { readAdopted } from '../../../../mysqld/host/adopted-file.ts';
+import { readAdopted } from '../../../../mysqld/host/files/adopted-file.ts';
 import { SingleNodeBootstrap } from '../../../../node/main/lone-bootstrap.ts';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../base/system/system-clock.ts';
-import { type AdoptOptions, adoptDatadir } from '../../../../mysqld/host/adopt-datadir.ts';
+import { type AdoptOptions, adoptDatadir } from '../../../../mysqld/host/offline/adopt-datadir.ts';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 

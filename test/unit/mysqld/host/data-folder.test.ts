@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { DataFolder } from '../../../../mysqld/host/data-folder.ts';
+import { DataFolder } from '../../../../mysqld/host/files/data-folder.ts';
 
 const FIRST = 'set-aside-20261121T180000Z';
 const SECOND = 'set-aside-20261122T060000Z';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { createConnection } from 'mysql2/promise';
 import { afterAll, expect, it } from 'vitest';
-import { mysqlTls } from '../../../../mysqld/host/mysql-tls.ts';
+import { mysqlTls } from '../../../../mysqld/host/connections/mysql-tls.ts';
 import { createAuthority, issue, loadAuthority } from '../../../../node/pki/authority.ts';
 import { mysqlRequest } from '../../../../node/pki/certificates.ts';
 import { FakeMysqld } from '../../proxy/split/fake-mysqld.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { complaintIn, mysqldComplaint } from '../../../../mysqld/host/mysqld-complaint.ts';
+import { complaintIn, mysqldComplaint } from '../../../../mysqld/host/offline/mysqld-complaint.ts';
 
 const line = (level: string, code: string, text: string): string =>
   `2026-12-19T18:28:00.123456Z 0 [${level}] [MY-${code}] [Server] ${text}`;

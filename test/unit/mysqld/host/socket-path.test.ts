@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { SOCKET_PATH_BYTES_MAX, socketPathFor } from '../../../../mysqld/host/socket-path.ts';
+import { SOCKET_PATH_BYTES_MAX, socketPathFor } from '../../../../mysqld/host/files/socket-path.ts';
 
 describe('socketPathFor', () => {
   test('puts the socket into the run directory if the path is short enough', () => {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { LocalBinlogDeletions } from '../../../../../agent/host/datadir/binlog-deletions.ts';
 import { writeServerUuid } from '../../../../../agent/host/datadir/server-uuid.ts';
-import { BinlogGuard } from '../../../../../mysqld/host/binlog-guard.ts';
-import { type NodePaths, nodePaths } from '../../../../../mysqld/host/node-paths.ts';
+import { BinlogGuard } from '../../../../../mysqld/host/files/binlog-guard.ts';
+import { type NodePaths, nodePaths } from '../../../../../mysqld/host/files/node-paths.ts';
 
 let paths: NodePaths;
 let deletions: LocalBinlogDeletions;

@@ -25,7 +25,7 @@ import { silentLogger } from '../../../../../base/ports.ts';
 import { BinlogFileScanner, type ScannedTransaction } from '../../../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../../../mysql/gtid/gtid-set.ts';
 import { planTruncation } from '../../../../../mysqld/datadir/binlog-truncation.ts';
-import { readBinlogFile, readBinlogIndex } from '../../../../../mysqld/host/binlog-files.ts';
+import { readBinlogFile, readBinlogIndex } from '../../../../../mysqld/host/files/binlog-files.ts';
 
 const TESTDATA = fileURLToPath(new URL('../../../../../mysql/testdata', import.meta.url));
 const FILES = readdirSync(TESTDATA)

@@ -5,7 +5,7 @@ import { finishTruncation, truncate } from '../../../../../agent/host/datadir/bi
 import { findTail } from '../../../../../agent/recovery/tail-scan.ts';
 import { silentLogger } from '../../../../../base/ports.ts';
 import { planTruncation } from '../../../../../mysqld/datadir/binlog-truncation.ts';
-import { readBinlogFile, readBinlogIndex } from '../../../../../mysqld/host/binlog-files.ts';
+import { readBinlogFile, readBinlogIndex } from '../../../../../mysqld/host/files/binlog-files.ts';
 
 const [dir = '', held = '', serverUuid = ''] = process.argv.slice(2);
 const paths = {

@@ -7,7 +7,7 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { seal, unseal } from '../../../../../agent/host/datadir/start-seal.ts';
 import { unloggedNotes } from '../../../../../agent/host/datadir/unlogged-file.ts';
 import { isAllowedGrant, readKeptGrants } from '../../../../../mysqld/accounts/bypass-privileges.ts';
-import { type NodePaths, nodePaths } from '../../../../../mysqld/host/node-paths.ts';
+import { type NodePaths, nodePaths } from '../../../../../mysqld/host/files/node-paths.ts';
 
 let paths: NodePaths;
 beforeEach(() => {

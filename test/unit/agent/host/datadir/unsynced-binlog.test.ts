@@ -7,8 +7,8 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { claimServerUuid } from '../../../../../agent/host/datadir/server-uuid.ts';
 import { markUnsynced } from '../../../../../agent/host/datadir/unsynced-binlog.ts';
 import { switchOff } from '../../../../../base/rules.ts';
-import { readBinlogIndex } from '../../../../../mysqld/host/binlog-files.ts';
-import { nodePaths } from '../../../../../mysqld/host/node-paths.ts';
+import { readBinlogIndex } from '../../../../../mysqld/host/files/binlog-files.ts';
+import { nodePaths } from '../../../../../mysqld/host/files/node-paths.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
 import { count, FULL, requireInCi } from '../../../../support/tier.ts';
 

@@ -2,7 +2,7 @@
 
 import { deleteDiscarded, discardBinlog } from '../../../../../agent/host/datadir/unsynced-binlog.ts';
 import { exists } from '../../../../../base/system/durable-file.ts';
-import { nodePaths } from '../../../../../mysqld/host/node-paths.ts';
+import { nodePaths } from '../../../../../mysqld/host/files/node-paths.ts';
 
 const [dir = '', serverUuid = ''] = process.argv.slice(2);
 const paths = nodePaths(dir);

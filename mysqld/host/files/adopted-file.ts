@@ -1,8 +1,8 @@
 /** The file adopted.json, in which `phxsql init --adopt` or `--follow` records the server that a node began with. */
 import { join } from 'node:path';
-import { PhxError } from '../../base/errors.ts';
-import { readIfThere } from '../../base/system/durable-file.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { readIfThere } from '../../../base/system/durable-file.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 
 /** The cluster begins with `gtidSet`: all that the server had executed, including the adoption's own transactions. */
 export type Adopted = Readonly<{

@@ -12,7 +12,7 @@
 
 import { link, mkdir, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { exists, isMissing } from '../../base/system/durable-file.ts';
+import { exists, isMissing } from '../../../base/system/durable-file.ts';
 import type { NodePaths } from './node-paths.ts';
 
 const MARKER = /(?:^|\/)binlog\.\+(\d+)(?:\/\.\.)?$/;

@@ -3,17 +3,17 @@ import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { PhxError } from '../../base/errors.ts';
-import { atLeast, type MysqlInstall, parseMysqlVersion } from '../../base/mysql-install.ts';
-import type { Logger } from '../../base/ports.ts';
-import { requireFreeDisk } from '../../base/system/disk-space.ts';
-import { exists, syncDirectory } from '../../base/system/durable-file.ts';
-import { FileLock } from '../../base/system/file-lock.ts';
-import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
-import { normaliseSettingName } from '../../mysql/restrictions/mysql-settings.ts';
-import { mysqldEnv } from '../mysqld-command.ts';
-import { checkUserSettings, type UserSettings } from '../settings/my-cnf.ts';
-import { sqlText } from '../sql-text.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { atLeast, type MysqlInstall, parseMysqlVersion } from '../../../base/mysql-install.ts';
+import type { Logger } from '../../../base/ports.ts';
+import { requireFreeDisk } from '../../../base/system/disk-space.ts';
+import { exists, syncDirectory } from '../../../base/system/durable-file.ts';
+import { FileLock } from '../../../base/system/file-lock.ts';
+import { dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
+import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings.ts';
+import { mysqldEnv } from '../../mysqld-command.ts';
+import { checkUserSettings, type UserSettings } from '../../settings/my-cnf.ts';
+import { sqlText } from '../../sql-text.ts';
 import { complaintsIn, KILLED_HINT } from './mysqld-complaint.ts';
 
 /** A fresh data directory is about 100 MB, the redo log and the first binlog files come on top. */

@@ -3,8 +3,8 @@
  * is part of every view. The stored text is base64 of the nonce, the AES-256-GCM tag and the ciphertext.
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
-import { PhxError } from '../../base/errors.ts';
-import type { Security } from '../../base/topology.ts';
+import { PhxError } from '../../../base/errors.ts';
+import type { Security } from '../../../base/topology.ts';
 
 const CIPHER = 'aes-256-gcm';
 const NONCE_BYTES = 12;

@@ -1,8 +1,8 @@
-// Gives mysqld a folder of error messages in which the English ones name our remedies (../settings/error-messages.ts).
+// Gives mysqld a folder of error messages in which the English ones name our remedies (mysqld/settings/error-messages.ts).
 
 import { glob, mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { withRemedies } from '../settings/error-messages.ts';
+import { withRemedies } from '../../settings/error-messages.ts';
 
 const FILE = 'errmsg.sys';
 

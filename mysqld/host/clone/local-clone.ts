@@ -1,26 +1,26 @@
 // Implements the file operations, SQL and calls to other nodes that a re-clone needs.
 
 import { join } from 'node:path';
-import { agentLogin } from '../../base/accounts.ts';
-import { withDeadline } from '../../base/async.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports.ts';
-import { bytesUnder, freeDiskBytes, isOnSameDisk } from '../../base/system/disk-space.ts';
-import { exists, readIfThere, removeDurably, writeDurably } from '../../base/system/durable-file.ts';
-import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
-import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
-import type { BinlogsvrClient } from '../../proto/binlogsvr-types.ts';
-import { nodesOf } from '../../proto/member-nodes.ts';
-import { standingIn } from '../../proto/view-history.ts';
-import type { PolledNode } from '../clone/clone-donor.ts';
-import type { CloneHost, CloneSource } from '../clone/clone-host.ts';
-import type { CloneProgress, DataFacts, RecloneJournal } from '../clone/reclone-plan.ts';
-import { type Row, sqlErrno } from '../mysqld-admin.ts';
-import { AdminConnection } from './admin-connection.ts';
+import { agentLogin } from '../../../base/accounts.ts';
+import { withDeadline } from '../../../base/async.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import type { Clock } from '../../../base/ports.ts';
+import { bytesUnder, freeDiskBytes, isOnSameDisk } from '../../../base/system/disk-space.ts';
+import { exists, readIfThere, removeDurably, writeDurably } from '../../../base/system/durable-file.ts';
+import { type NodeAddress, rpcAddress, type Security } from '../../../base/topology.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import type { BinlogsvrClient } from '../../../proto/binlogsvr-types.ts';
+import { nodesOf } from '../../../proto/member-nodes.ts';
+import { standingIn } from '../../../proto/view-history.ts';
+import type { PolledNode } from '../../clone/clone-donor.ts';
+import type { CloneHost, CloneSource } from '../../clone/clone-host.ts';
+import type { CloneProgress, DataFacts, RecloneJournal } from '../../clone/reclone-plan.ts';
+import { type Row, sqlErrno } from '../../mysqld-admin.ts';
+import { AdminConnection } from '../connections/admin-connection.ts';
+import { DataFolder } from '../files/data-folder.ts';
+import { type NodePaths, nodePaths } from '../files/node-paths.ts';
+import { parseJournal } from '../files/reclone-journal.ts';
 import { cloneInstance, loginAtDonor } from './clone-instance.ts';
-import { DataFolder } from './data-folder.ts';
-import { type NodePaths, nodePaths } from './node-paths.ts';
-import { parseJournal } from './reclone-journal.ts';
 
 const LOOK_MS = 1_000;
 const SETTING_MS_MAX = 5_000;

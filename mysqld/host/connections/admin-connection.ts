@@ -1,12 +1,12 @@
 // One of the agent's SQL connections to the local mysqld.
 
 import type { Connection } from 'mysql2/promise';
-import { withDeadline } from '../../base/async.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports.ts';
-import { connectToMysql } from '../../base/system/mysql-connection.ts';
-import { type Row, sqlErrno } from '../mysqld-admin.ts';
-import { AGENT_SQL_MODE } from '../sql-text.ts';
+import { withDeadline } from '../../../base/async.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import type { Clock } from '../../../base/ports.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
+import { type Row, sqlErrno } from '../../mysqld-admin.ts';
+import { AGENT_SQL_MODE } from '../../sql-text.ts';
 
 /** A login over the local socket takes about 2 ms. */
 const CONNECT_MS_MAX = 2_000;

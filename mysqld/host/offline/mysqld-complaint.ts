@@ -2,7 +2,7 @@
 
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pageSizeOf } from './file-header.ts';
+import { pageSizeOf } from '../files/file-header.ts';
 
 const TAIL_BYTES = 64 * 1024;
 /** `2026-01-01T00:00:00.000000Z 0 [ERROR] [MY-010262] [Server] Can't start server: …` */

@@ -1,9 +1,9 @@
 // Runs CLONE INSTANCE, for a re-clone, a backup and the first copy of a standby.
 
-import { internalLogin } from '../../base/accounts.ts';
-import type { Security } from '../../base/topology.ts';
-import { sqlText } from '../sql-text.ts';
-import { adminPortOf, logInAtAdminPort } from './admin-port.ts';
+import { internalLogin } from '../../../base/accounts.ts';
+import type { Security } from '../../../base/topology.ts';
+import { sqlText } from '../../sql-text.ts';
+import { adminPortOf, logInAtAdminPort } from '../connections/admin-port.ts';
 import { cloneAddress } from './clone-address.ts';
 
 type Address = Readonly<{ host: string; port: number }>;

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { ConnectionOptions } from 'mysql2/promise';
-import type { TlsFiles } from '../../base/topology.ts';
-import { namesCount } from '../../proto/tls-files.ts';
+import type { TlsFiles } from '../../../base/topology.ts';
+import { namesCount } from '../../../proto/tls-files.ts';
 
 /** Returns the mysql2 options with which the certificate of `host` is checked before any password is sent. */
 export function mysqlTls(tls: TlsFiles, host: string, port: number): Pick<ConnectionOptions, 'ssl' | 'stream'> {

@@ -5,15 +5,15 @@
 import { constants } from 'node:fs';
 import { copyFile, mkdir, readdir, readFile, realpath, rm, stat } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { PhxError } from '../../base/errors.ts';
-import type { MysqlInstall } from '../../base/mysql-install.ts';
-import { requireFreeDisk } from '../../base/system/disk-space.ts';
-import { systemClock } from '../../base/system/system-clock.ts';
-import type { Query } from '../accounts/accounts.ts';
-import { installComponents, type ServerSettings } from '../objects/server-objects.ts';
-import { findUnreadable, isOfTheVersion, type Unreadable } from '../objects/unreadable-objects.ts';
-import type { UserSettings } from '../settings/my-cnf.ts';
-import { ddlArgs } from '../settings/statement-settings.ts';
+import { PhxError } from '../../../base/errors.ts';
+import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import { requireFreeDisk } from '../../../base/system/disk-space.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import type { Query } from '../../accounts/accounts.ts';
+import { installComponents, type ServerSettings } from '../../objects/server-objects.ts';
+import { findUnreadable, isOfTheVersion, type Unreadable } from '../../objects/unreadable-objects.ts';
+import type { UserSettings } from '../../settings/my-cnf.ts';
+import { ddlArgs } from '../../settings/statement-settings.ts';
 import { initialiseArgs } from './datadir.ts';
 import { OfflineServer } from './offline-server.ts';
 

@@ -6,8 +6,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
-import { connectToMysql, type Login } from '../../base/system/mysql-connection.ts';
-import type { TlsFiles } from '../../base/topology.ts';
+import { connectToMysql, type Login } from '../../../base/system/mysql-connection.ts';
+import type { TlsFiles } from '../../../base/topology.ts';
 import { mysqlTls } from './mysql-tls.ts';
 
 /** Clusters on one host usually have ports that are 10 or 100 apart, so an odd distance avoids their ports. */

@@ -1,9 +1,9 @@
 /** Turns the data directory of an existing MySQL server into that of a cluster's first node. */
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { PhxError } from '../../base/errors.ts';
-import type { MysqlInstall } from '../../base/mysql-install.ts';
-import type { Clock } from '../../base/ports.ts';
+import { PhxError } from '../../../base/errors.ts';
+import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import type { Clock } from '../../../base/ports.ts';
 import {
   exists,
   isMissing,
@@ -12,10 +12,10 @@ import {
   removeDurably,
   syncDirectory,
   writeDurably,
-} from '../../base/system/durable-file.ts';
-import { BinlogFileScanner } from '../../mysql/binlog/binlog-file.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { HAS_PARTIAL_REVOKES } from '../accounts/partial-revokes.ts';
+} from '../../../base/system/durable-file.ts';
+import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { HAS_PARTIAL_REVOKES } from '../../accounts/partial-revokes.ts';
 import {
   type Fault,
   FOREIGN_TABLES_SQL,
@@ -24,14 +24,14 @@ import {
   type ServerFacts,
   serverFaults,
   versionFault,
-} from '../datadir/adoption.ts';
-import type { UserSettings } from '../settings/my-cnf.ts';
-import { sqlText } from '../sql-text.ts';
-import { type Adopted, type AdoptedFile, adoptedFileOf, type Index } from './adopted-file.ts';
-import { readBinlogFile, readBinlogIndex } from './binlog-files.ts';
+} from '../../datadir/adoption.ts';
+import type { UserSettings } from '../../settings/my-cnf.ts';
+import { sqlText } from '../../sql-text.ts';
+import { type Adopted, type AdoptedFile, adoptedFileOf, type Index } from '../files/adopted-file.ts';
+import { readBinlogFile, readBinlogIndex } from '../files/binlog-files.ts';
+import { nodePaths } from '../files/node-paths.ts';
+import { lockHolders } from '../mysqld-process.ts';
 import { type DatadirAccount, initialiseArgs, internalAccountStatements } from './datadir.ts';
-import { lockHolders } from './mysqld-process.ts';
-import { nodePaths } from './node-paths.ts';
 import { OfflineServer } from './offline-server.ts';
 
 /** The name of the binlog that mysqld writes during the adoption. It is removed afterwards. */

@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises';
-import { PhxError } from '../../base/errors.ts';
-import { readIfThere } from '../../base/system/durable-file.ts';
-import { type BinlogIndex, binlogPath } from '../datadir/binlog-index.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { readIfThere } from '../../../base/system/durable-file.ts';
+import { type BinlogIndex, binlogPath } from '../../datadir/binlog-index.ts';
 
 const READ_BYTES = 1 << 20;
 

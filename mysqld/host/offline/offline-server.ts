@@ -5,14 +5,14 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
-import { delay } from '../../base/async.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { MysqlInstall } from '../../base/mysql-install.ts';
-import type { Clock } from '../../base/ports.ts';
-import { connectToMysql } from '../../base/system/mysql-connection.ts';
-import { type CommandResult, dyingWithUs, runCommand } from '../../base/system/run-command.ts';
-import type { Row } from '../mysqld-admin.ts';
-import { mysqldEnv } from '../mysqld-command.ts';
+import { delay } from '../../../base/async.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import type { Clock } from '../../../base/ports.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
+import { type CommandResult, dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
+import type { Row } from '../../mysqld-admin.ts';
+import { mysqldEnv } from '../../mysqld-command.ts';
 import { complaintsIn, KILLED_HINT } from './mysqld-complaint.ts';
 
 /** Crash recovery of a large server takes minutes; one that was stopped in order opens in seconds. */

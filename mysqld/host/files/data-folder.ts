@@ -2,9 +2,9 @@
 
 import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import { bytesUnder } from '../../base/system/disk-space.ts';
-import { exists, isMissing, syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { bytesUnder } from '../../../base/system/disk-space.ts';
+import { exists, isMissing, syncDirectory, writeDurably } from '../../../base/system/durable-file.ts';
 
 /** This file in a folder that was set aside says why. */
 const REASON_FILE = 'REASON';

@@ -1,8 +1,8 @@
 /** Makes room on a full disk, where neither mysqld nor binlogsvr would start and so nothing could purge. */
 import { glob, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { MYSQLD_START_BYTES, RESERVE_BYTES_MAX } from '../../base/disk-budget.ts';
-import { freeDiskBytes } from '../../base/system/disk-space.ts';
+import { MYSQLD_START_BYTES, RESERVE_BYTES_MAX } from '../../../base/disk-budget.ts';
+import { freeDiskBytes } from '../../../base/system/disk-space.ts';
 import { readBinlogIndex } from './binlog-files.ts';
 import type { NodePaths } from './node-paths.ts';
 

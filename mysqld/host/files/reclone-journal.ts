@@ -1,5 +1,5 @@
-import { parseDurable } from '../../base/system/durable-file.ts';
-import type { RecloneJournal, RecloneStep } from '../clone/reclone-plan.ts';
+import { parseDurable } from '../../../base/system/durable-file.ts';
+import type { RecloneJournal, RecloneStep } from '../../clone/reclone-plan.ts';
 
 const STEPS: readonly RecloneStep[] = ['aside', 'clone', 'settle'];
 

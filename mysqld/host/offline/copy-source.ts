@@ -1,20 +1,20 @@
 /** Copies a running MySQL server, and turns the copy into the data of a standby cluster's first node. */
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { delay } from '../../base/async.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Logger } from '../../base/ports.ts';
-import { exists, makePrivateDirectory, syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
-import { addressText } from '../../base/text/wording.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { type Fault, serverFaults } from '../datadir/adoption.ts';
-import { type Source, sourceIn } from '../standby-source.ts';
+import { delay } from '../../../base/async.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/ports.ts';
+import { exists, makePrivateDirectory, syncDirectory, writeDurably } from '../../../base/system/durable-file.ts';
+import { addressText } from '../../../base/text/wording.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type Fault, serverFaults } from '../../datadir/adoption.ts';
+import { type Source, sourceIn } from '../../standby-source.ts';
+import { cloneInstance } from '../clone/clone-instance.ts';
+import { PROGRESS_SQL, progressOf } from '../clone/local-clone.ts';
+import { type Adopted, adoptedFileOf, type StandbyFile } from '../files/adopted-file.ts';
+import { nodePaths } from '../files/node-paths.ts';
 import { type AdoptOptions, changeAccounts, factsOf, removeOwnBinlog, startArgs } from './adopt-datadir.ts';
-import { type Adopted, adoptedFileOf, type StandbyFile } from './adopted-file.ts';
-import { cloneInstance } from './clone-instance.ts';
 import { initialiseArgs, initialiseDatadir } from './datadir.ts';
-import { PROGRESS_SQL, progressOf } from './local-clone.ts';
-import { nodePaths } from './node-paths.ts';
 import { OfflineServer } from './offline-server.ts';
 
 const PROGRESS_EVERY_MS = 5_000;

@@ -1,8 +1,8 @@
 // Reads what a data directory says about the cluster that it comes from, and keeps its note.
 
 import { readdir } from 'node:fs/promises';
-import { isMissing, readIfThere, writeDurably } from '../../base/system/durable-file.ts';
-import type { HistoryNote } from '../mysqld-server.ts';
+import { isMissing, readIfThere, writeDurably } from '../../../base/system/durable-file.ts';
+import type { HistoryNote } from '../../mysqld-server.ts';
 
 /** MySQL's own folders, and those that guard the binlog's numbers. */
 const OWN_FOLDER = /^(mysql|sys|performance_schema|lost\+found|#.*|binlog\..*)$/;
