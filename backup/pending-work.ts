@@ -1,6 +1,6 @@
 /** Ends or pauses the work that another cluster's data would go on with in a new one: XA transactions and events. */
 import { xidOfRow } from '../mysql/binlog/xa.ts';
-import type { Query } from '../mysqld/accounts/accounts.ts';
+import type { Query } from '../mysqld/mysqld-admin.ts';
 import { EVENTS_SQL, setEventState, statesToPause, statesToRestore } from '../mysqld/objects/event-states.ts';
 import { eventName, rememberStatements } from '../mysqld/objects/paused-events.ts';
 

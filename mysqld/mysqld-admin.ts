@@ -72,6 +72,9 @@ export type Waiter = Readonly<{ user: string; host: string; statement: string }>
 /** One row of a result: column name to value. */
 export type Row = Readonly<Record<string, unknown>>;
 
+/** Runs one statement, and returns its rows. */
+export type Query = (sql: string) => Promise<readonly Row[]>;
+
 /**
  * The agent's SQL access to the local mysqld. Each call has its own deadline. Calls reject with MYSQL_DOWN
  * (unreachable, or connection lost), MYSQL_AUTH, TIMEOUT, BUSY (the previous call has not ended), or mysqld's own

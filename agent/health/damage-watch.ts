@@ -3,9 +3,9 @@
 import { subjectKey, subjectText } from '../../base/check/check-state.ts';
 import { cannotRead, type Damage } from '../../base/check/damage.ts';
 import { reasonOf } from '../../base/errors.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { type DamageNote, damageIn } from '../../mysqld/damage/damage-notes.ts';
 import { lookUp } from '../../mysqld/damage/look-up.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import type { TaskContext } from '../shared/context.ts';
 
 const READ_LOG_EVERY_MS = 2_000;

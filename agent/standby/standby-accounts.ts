@@ -8,11 +8,11 @@
 import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
-import { passwordStatements, type Query } from '../../mysqld/accounts/accounts.ts';
+import { passwordStatements } from '../../mysqld/accounts/accounts.ts';
 import { hashMatches } from '../../mysqld/accounts/password-hash.ts';
 import { CLUSTER_ACCOUNTS } from '../../mysqld/accounts/service-accounts.ts';
 import { findRevocations } from '../../mysqld/datadir/adoption.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
+import type { Query, Row } from '../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 
 const HASHES_SQL = `SELECT /*+ SET_VAR(lock_wait_timeout = 1) */ User AS user, Host AS host,

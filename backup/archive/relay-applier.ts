@@ -9,11 +9,11 @@ import { closingFile } from '../../mysql/binlog/applier/relay-file.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { parseApplierError } from '../../mysqld/applier/applier-errors.ts';
 import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
 import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
 import {

@@ -15,7 +15,7 @@ import { cloneInstance, loginAtDonor } from '../../mysqld/host/clone/clone-insta
 import { progressOf } from '../../mysqld/host/clone/local-clone.ts';
 import { AdminConnection } from '../../mysqld/host/connections/admin-connection.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
+import type { Query, Row } from '../../mysqld/mysqld-admin.ts';
 import { encryptedText, findEncrypted, KEYRING_ADVICE } from '../../mysqld/objects/encrypted-tables.ts';
 import { UNLOGGED_SETTINGS_SQL, unloggedSettingsIn } from '../../mysqld/settings/statement-settings.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
@@ -67,7 +67,7 @@ export async function cloneData(
   const login = { socket: nodePaths(source.dataDir).socket, ...agentLogin(source.security) };
   const work = new AdminConnection(login, systemClock);
   const watch = new AdminConnection(login, systemClock);
-  const ask: Ask = async (sql) => (await watch.run([sql], STATEMENT_MS_MAX))[0] ?? [];
+  const ask: Query = async (sql) => (await watch.run([sql], STATEMENT_MS_MAX))[0] ?? [];
   let before: Row | undefined;
   let giveRoomBack = async (): Promise<void> => {};
   try {
@@ -109,8 +109,6 @@ export async function cloneData(
   }
 }
 
-type Ask = (sql: string) => Promise<readonly Row[]>;
-
 async function runClone(work: AdminConnection, { source, datadir }: CloneOptions): Promise<void> {
   const { donor } = source;
   if (donor.node === source.self.id) {
@@ -122,7 +120,7 @@ async function runClone(work: AdminConnection, { source, datadir }: CloneOptions
 }
 
 /** Reports the progress until `clone` ends. Throws if it has to be ended. */
-async function follow(clone: Promise<void>, ask: Ask, dataBytes: number, options: CloneOptions): Promise<void> {
+async function follow(clone: Promise<void>, ask: Query, dataBytes: number, options: CloneOptions): Promise<void> {
   const { source, datadir, signal, onProgress } = options;
   const ended = clone.then(() => true);
   const stage = `copying node ${source.donor.node}`;
@@ -140,7 +138,7 @@ async function follow(clone: Promise<void>, ask: Ask, dataBytes: number, options
 }
 
 /** A CLONE goes on after its client has gone, so it has to be killed. */
-async function endCopies(ask: Ask): Promise<void> {
+async function endCopies(ask: Query): Promise<void> {
   const deadline = systemClock.now() + STATEMENT_MS_MAX;
   for (let copies = await ask(COPIES_SQL); copies.length > 0; copies = await ask(COPIES_SQL)) {
     if (systemClock.now() > deadline) throw new PhxError('TIMEOUT', 'The CLONE of an earlier backup does not end.');

@@ -1,7 +1,6 @@
 /** Asks a backup's data dictionary which tables and files the restore of some tables needs. */
 import { normalize } from 'node:path';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
+import type { Query, Row } from '../../mysqld/mysqld-admin.ts';
 import { sameTable, type TableName } from '../archive/table-names.ts';
 
 const TABLES_SQL = `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information_schema.TABLES

@@ -3,8 +3,8 @@
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { sizeText } from '../../base/text/wording.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
 import type { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { installComponents, NO_SERVER_SETTINGS } from '../../mysqld/objects/server-objects.ts';
 import { findUnreadable, isOfTheVersion } from '../../mysqld/objects/unreadable-objects.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';

@@ -1,7 +1,7 @@
 // Finds the tables whose cascades can go wrong on replicas, because MySQL runs without innodb_native_foreign_keys.
 
 import { logsCascades, NATIVE_FOREIGN_KEYS } from '../../mysql/restrictions/mysql-settings.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { type Finding, ok, warning } from './finding.ts';
 
 const NAMED_MAX = 20;

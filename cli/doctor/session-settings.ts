@@ -1,6 +1,6 @@
 // Names the tables whose expressions depend on a session setting. `status` names only those of the time zone.
 
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { findDependent, namesOf } from '../../mysqld/objects/session-dependence.ts';
 import { type Finding, ok, warning } from './finding.ts';
 

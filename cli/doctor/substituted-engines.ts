@@ -2,7 +2,7 @@
 
 import { escape as literal } from 'mysql2/promise';
 import { INCIDENTS } from '../../base/journal.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { type Finding, ok, warning } from './finding.ts';
 import type { Journal } from './journals.ts';
 

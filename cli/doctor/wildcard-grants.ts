@@ -1,6 +1,7 @@
 /** Finds the grants whose meaning depends on partial_revokes, for `phxsql doctor` and `phxsql account wildcards`. */
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+
 import { GRANT_MODE_SQL, grantModeIn } from '../../mysqld/accounts/partial-revokes.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { type Finding, ok, warning } from './finding.ts';
 
 const NAMED_MAX = 20;

@@ -1,8 +1,8 @@
 // Chooses the indexes that a successor reads into its buffer pool. Page numbers differ between nodes, but indexes do not.
 
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { CACHED_INDEXES, DESCRIBE_PROCEDURE } from '../../mysqld/accounts/describe-procedure.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 
 /** Nobody can tell which part of an index the master holds, so an index is read whole or not at all. */
 const CACHED_SHARE_MIN = 0.5;

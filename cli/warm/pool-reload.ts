@@ -4,7 +4,7 @@ import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { durationText } from '../../base/text/wording.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { withData } from '../../node/check/readers.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { say } from '../output.ts';

@@ -3,8 +3,7 @@
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import { logIn } from '../../compare/node-reader.ts';
 import { sessionSql } from '../../compare/session.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
-import type { Row } from '../../mysqld/mysqld-admin.ts';
+import type { Query, Row } from '../../mysqld/mysqld-admin.ts';
 
 export type PoolSession = Disposable & Readonly<{ query: Query }>;
 

@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../base/system/system-clock.ts';
 import { countOf, durationText } from '../../base/text/wording.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { planWarming, scanSql } from './hot-indexes.ts';
 

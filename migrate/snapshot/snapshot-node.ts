@@ -8,9 +8,9 @@ import { type DataCopy, removeScratchLogs } from '../../backup/scratch-server.ts
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { PhxError } from '../../base/errors.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { hashMatches } from '../../mysqld/accounts/password-hash.ts';
 import type { Adopted } from '../../mysqld/host/files/adopted-file.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { findEncrypted } from '../../mysqld/objects/encrypted-tables.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { doubtsAbout } from './data-doubts.ts';

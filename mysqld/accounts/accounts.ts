@@ -4,6 +4,7 @@ import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysql/restrictions/privileges.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { type Row, sqlErrno, unlessTableIsMissing } from '../mysqld-admin.ts';
 import type { MysqldServer } from '../mysqld-server.ts';
 import { sqlText } from '../sql-text.ts';
@@ -141,9 +142,6 @@ export async function makeAccounts(
     log.info(`created ${accountName(account)}`);
   }
 }
-
-/** Runs one statement as the agent's account. */
-export type Query = (sql: string) => Promise<readonly Row[]>;
 
 /** Root stays locked until it has its privileges, so that nobody can use a half-made one. */
 const createRoot = (identified: string): string =>

@@ -1,6 +1,7 @@
 // The privileges with which an account can bypass the log, who holds them, and who may keep them.
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { type Row, sqlErrno } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 
@@ -66,9 +67,7 @@ const KEPT = 'mysql.phxsql_kept_privileges';
 const ER_SP_DOES_NOT_EXIST = 1305;
 
 /** Returns null if the data has no such list, because only earlier releases have been its master. */
-export async function readKeptGrants(
-  query: (sql: string) => Promise<readonly Row[]>,
-): Promise<readonly BypassGrant[] | null> {
+export async function readKeptGrants(query: Query): Promise<readonly BypassGrant[] | null> {
   try {
     const [row] = await query(`SELECT ${KEPT}() AS kept`);
     return bypassGrantsIn(JSON.parse(String(row?.['kept'] ?? '[]')));

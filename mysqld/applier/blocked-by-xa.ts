@@ -3,8 +3,7 @@
  * comes later in the log.
  */
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
-import type { Query } from '../accounts/accounts.ts';
-import type { Row } from '../mysqld-admin.ts';
+import type { Query, Row } from '../mysqld-admin.ts';
 
 const ER_LOCK_WAIT_TIMEOUT = 1205;
 /** Another worker that is about to end the prepared transaction needs far less time than this. */

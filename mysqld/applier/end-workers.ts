@@ -2,7 +2,7 @@
 
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { sqlErrno } from '../mysqld-admin.ts';
 import { type ApplierWorker, firstOf, isDeadlocked, readLockWaits, readWorkers } from './worker-waits.ts';
 

@@ -2,7 +2,7 @@
 
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 
 /** The count includes the members of batches, whose GTIDs mysqld does not list yet. */
 export async function countExecuted(query: Query): Promise<number> {

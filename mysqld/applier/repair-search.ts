@@ -6,8 +6,7 @@
 import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
 import { qualifiedName } from '../../mysql/binlog/rows-event.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
-import type { Query } from '../accounts/accounts.ts';
-import type { Row } from '../mysqld-admin.ts';
+import type { Query, Row } from '../mysqld-admin.ts';
 
 /** One row for each column of each foreign key. */
 const FOREIGN_KEYS_SQL = `SELECT k.TABLE_SCHEMA AS child_schema, k.TABLE_NAME AS child, k.COLUMN_NAME AS child_column,

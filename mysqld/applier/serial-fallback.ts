@@ -5,7 +5,7 @@
  */
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ONE_WORKER_TEXT } from '../../base/text/applier-text.ts';
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 import { endWorkers } from './end-workers.ts';
 import { countExecuted } from './executed-count.ts';

@@ -13,7 +13,7 @@
  * And a victim that does roll back sleeps for a second or more (Slave_worker::retry_transaction), during which no later
  * transaction commits. A backlog with many conflicts then advances by about a dozen transactions a second.
  */
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { type Row, sqlErrno } from '../mysqld-admin.ts';
 
 export type ApplierWorker = Readonly<{

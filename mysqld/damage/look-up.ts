@@ -1,7 +1,7 @@
 /** Asks a running mysqld which table a note of damage is about, and whether it still holds. No row of that table is read. */
 import type { Subject } from '../../base/check/check-state.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { sqlErrno } from '../mysqld-admin.ts';
 import { tableIn } from '../objects/tablespace-name.ts';
 import { sqlText } from '../sql-text.ts';

@@ -4,7 +4,7 @@ import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysql/restrictio
 import { TIME_ZONE_TABLES, WRITES_ON_MYSQL } from '../accounts/accounts.ts';
 import { type BypassGrant, isAllowedGrant, SERVICE_USERS } from '../accounts/bypass-privileges.ts';
 import { grantModeIn } from '../accounts/partial-revokes.ts';
-import type { Row } from '../mysqld-admin.ts';
+import type { Query } from '../mysqld-admin.ts';
 
 /** A reason to refuse the server, with its remedy. All faults are reported together, so they can be fixed at once. */
 export type Fault = Readonly<{ what: string; todo: string }>;
@@ -116,7 +116,7 @@ export type Revocation = Readonly<{ grantee: string; taken: readonly string[]; s
  * privileges, and the grants in `kept` stay too (accounts/bypass-privileges.ts).
  */
 export async function findRevocations(
-  query: (sql: string) => Promise<readonly Row[]>,
+  query: Query,
   names: readonly string[] = [],
   kept: readonly BypassGrant[] = [],
 ): Promise<readonly Revocation[]> {

@@ -1,14 +1,14 @@
 // Purges a running mysqld's binlogs before they expire.
 
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { Row } from '../mysqld-admin.ts';
+import type { Query, Row } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 
 /** mysqld cannot begin a new file while it deletes old ones, so one statement deletes only this many. */
 const FILES_MAX = 4;
 
 export type BinlogPurge = Readonly<{
-  query: (sql: string) => Promise<readonly Row[]>;
+  query: Query;
   /** Returns the GTIDs of the log, or null if they are not known. */
   logged: () => string | null;
   /** Takes the sizes of the files, and returns how many of the oldest should go. */

@@ -1,5 +1,5 @@
 /** Finds what InnoDB has encrypted. The keys are in MySQL's keyring, which neither a CLONE nor a backup copies. */
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { tableIn } from './tablespace-name.ts';
 
 const NAMED_MAX = 20;

@@ -1,7 +1,9 @@
 /** Decides which scheduled events need an ALTER EVENT, and runs that statement. agent/events says when. */
+
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { eventKey, identityOf } from '../../mysql/binlog/event-statement.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { type Row, sqlErrno } from '../mysqld-admin.ts';
 import { AGENT_SQL_MODE, sqlText } from '../sql-text.ts';
 
@@ -135,7 +137,7 @@ export function eventStatements(
 }
 
 /** Sets the state of one event on a connection that takes one statement at a time. Every error is thrown. */
-export async function setEventState(event: EventState, query: (sql: string) => Promise<readonly Row[]>): Promise<void> {
+export async function setEventState(event: EventState, query: Query): Promise<void> {
   const run = async (statements: readonly string[]): Promise<readonly Row[]> => {
     let rows: readonly Row[] = [];
     for (const sql of statements) rows = await query(sql);

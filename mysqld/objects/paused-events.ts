@@ -2,7 +2,7 @@
  * The scheduled events that a restore to a stop point has disabled, because one of them may have caused the accident.
  * Their names are in a table, so that the list reaches every node. `phxsql scheduler resume` drops that table.
  */
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { type Row, unlessTableIsMissing } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 import { EVENTS_SQL } from './event-states.ts';

@@ -2,9 +2,10 @@
  * Components and resource groups. MySQL does not replicate them, so every node sets them up from the [server] section
  * of its configuration when mysqld starts.
  */
+
 import { reasonOf } from '../../base/errors.ts';
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
-import type { Row } from '../mysqld-admin.ts';
+import type { Query, Row } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 
 export type ServerSettings = Readonly<{
@@ -67,7 +68,7 @@ export function setupStatements(settings: ServerSettings, version: string, found
 
 /** Gives a private server the components that a node has. Returns the statements that failed, each with its error. */
 export async function installComponents(
-  query: (sql: string) => Promise<readonly Row[]>,
+  query: Query,
   settings: ServerSettings,
   version: string,
 ): Promise<readonly string[]> {

@@ -3,8 +3,7 @@
  * computes them again for each row, and the binlog does not tell it what the master's session had.
  */
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import type { Query } from '../accounts/accounts.ts';
-import type { Row } from '../mysqld-admin.ts';
+import type { Query, Row } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 
 const NAMED_MAX = 5;

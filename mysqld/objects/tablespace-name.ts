@@ -1,7 +1,7 @@
 // Finds the table in the name of a tablespace, such as `shop/orders#p#p0`.
 
 import type { Subject } from '../../base/check/check-state.ts';
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 
 /** Returns null for a shared tablespace, and for one of a FULLTEXT index. */

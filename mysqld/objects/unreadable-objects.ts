@@ -1,7 +1,7 @@
 /** Opens the tables, views and stored programs of a server, to find those that its MySQL cannot use after an upgrade. */
 import { reasonOf } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import type { Query } from '../accounts/accounts.ts';
+import type { Query } from '../mysqld-admin.ts';
 import { sqlErrno } from '../mysqld-admin.ts';
 import { sqlText } from '../sql-text.ts';
 

@@ -2,7 +2,7 @@
 
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { tableIn } from '../../mysqld/objects/tablespace-name.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';

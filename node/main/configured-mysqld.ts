@@ -5,9 +5,9 @@ import { agentLogin } from '../../base/accounts.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import { CALM_BEAT_MS } from '../../base/timing.ts';
-import type { Query } from '../../mysqld/accounts/accounts.ts';
 import { countExecuted } from '../../mysqld/applier/executed-count.ts';
 import { AdminConnection } from '../../mysqld/host/connections/admin-connection.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { IS_DECIDED_SQL } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import {

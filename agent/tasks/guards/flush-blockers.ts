@@ -3,9 +3,9 @@
  * table is kept open by LOCK TABLES, by HANDLER, or by a statement that is older than the wait. An idle transaction keeps
  * its metadata locks, but has closed its tables.
  */
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+
 import type { ApplierWorker } from '../../../mysqld/applier/worker-waits.ts';
-import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import type { Query, Row } from '../../../mysqld/mysqld-admin.ts';
 import { type Blocker, blockerIn, OF_A_CLIENT, SESSION } from './applier-guard.ts';
 
 const ROWS_MAX = 1_000;

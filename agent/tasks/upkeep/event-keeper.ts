@@ -4,7 +4,7 @@
  */
 import { countOf } from '../../../base/text/wording.ts';
 import { DISABLED_EVENTS_MAX } from '../../../mysql/binlog/event-statement.ts';
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { EVENTS_SQL, type EventState, setEventStates, statesToLog } from '../../../mysqld/objects/event-states.ts';
 import { eventName, pausedEvents, RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
 import { EventSession, STATEMENT_MS_MAX } from '../../events/event-session.ts';

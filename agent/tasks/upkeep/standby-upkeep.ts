@@ -1,6 +1,6 @@
 // Checks the accounts of a standby cluster periodically.
 
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { openEpoch, type TaskContext } from '../../shared/context.ts';
 import { StandbyAccounts } from '../../standby/standby-accounts.ts';
 import { Interval, type Task, type Work } from '../task.ts';

@@ -1,8 +1,7 @@
 // The SQL that shows what an applier's threads are doing and who blocks them, and the meaning of its results.
 
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { readLockWaits } from '../../../mysqld/applier/worker-waits.ts';
-import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import type { Query, Row } from '../../../mysqld/mysqld-admin.ts';
 import { readTableHolders } from '../guards/flush-blockers.ts';
 import { excludes } from '../guards/lock-conflicts.ts';
 

@@ -2,7 +2,7 @@
 
 import { durationText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { type Trouble, troubleText } from '../../../mysqld/troubles.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import { isServing, type TaskContext } from '../../shared/context.ts';

@@ -1,6 +1,6 @@
 /** Opens every object once after a node's MySQL has changed, and keeps watching those that it cannot read. */
 
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import {
   isOfTheVersion,
   listObjects,

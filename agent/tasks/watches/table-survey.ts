@@ -1,7 +1,6 @@
 // Measures the master's data, and warns about tables whose changes replicas apply slowly or may get wrong.
 
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
-import type { OwnConnection } from '../../../mysqld/mysqld-admin.ts';
+import type { OwnConnection, Query } from '../../../mysqld/mysqld-admin.ts';
 import { SLOW_TABLES_SQL, slowTablesIn } from '../../../mysqld/objects/keyless-tables.ts';
 import { findDependent, timeZoneWarning } from '../../../mysqld/objects/session-dependence.ts';
 import { openEpoch, type TaskContext } from '../../shared/context.ts';

@@ -8,7 +8,7 @@
 
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { SERVICE_USERS } from '../../../mysqld/accounts/bypass-privileges.ts';
-import type { Row } from '../../../mysqld/mysqld-admin.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';
 
 export const TURN_LOGGING_OFF: readonly string[] = ['SUPER', 'SYSTEM_VARIABLES_ADMIN', 'SESSION_VARIABLES_ADMIN'];
@@ -64,8 +64,6 @@ function countersSql(users: readonly string[], allSessions: boolean): string {
     FROM performance_schema.events_statements_summary_by_digest
     WHERE DIGEST IS NULL OR (DIGEST_TEXT LIKE 'SET %' AND REGEXP_LIKE(DIGEST_TEXT, '${ASSIGNMENT}', 'i'))`;
 }
-
-export type Query = (sql: string) => Promise<readonly Row[]>;
 
 /** The counters since mysqld started. `clients` may turn sql_log_bin off, and `sessions` are the users who have it off. */
 type Counters = Readonly<{

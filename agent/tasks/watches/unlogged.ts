@@ -1,11 +1,12 @@
 // Marks this node's data when it may hold writes that are not in the log, and keeps the mark for the agent's report.
 
 import { reasonOf } from '../../../base/errors.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import type { UnloggedMark } from '../../../proto/binlogsvr-types.ts';
 import { isServing, openEpoch, type TaskContext } from '../../shared/context.ts';
 import { Interval, type Task, type Work } from '../task.ts';
-import { type Occasion, type Query, UnloggedWrites } from './unlogged-writes.ts';
+import { type Occasion, UnloggedWrites } from './unlogged-writes.ts';
 
 const EVERY_MS = 10_000;
 /** A crash makes mysqld forget its counters, so a master with privileged clients is polled more often. */

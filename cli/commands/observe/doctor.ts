@@ -2,7 +2,7 @@ import { disksUnder } from '../../../base/system/disk-space.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { isLoopback } from '../../../base/topology.ts';
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { hostMemoryBytes } from '../../../node/config/server-schema.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';

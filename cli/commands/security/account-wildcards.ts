@@ -6,7 +6,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { quotedName } from '../../../mysql/sql/quoted-name.ts';
-import { type Query, WRITES_ON_MYSQL } from '../../../mysqld/accounts/accounts.ts';
+import { WRITES_ON_MYSQL } from '../../../mysqld/accounts/accounts.ts';
 import {
   CREATE_WILDCARD_MARKER,
   GRANT_MODE_SQL,
@@ -14,6 +14,7 @@ import {
   SET_PARTIAL_REVOKES,
 } from '../../../mysqld/accounts/partial-revokes.ts';
 import { accountName, grantStatements, VERIFY_ACCOUNT } from '../../../mysqld/accounts/service-accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { grantText, patternGrants } from '../../doctor/wildcard-grants.ts';
 import { report } from '../../output.ts';

@@ -5,7 +5,7 @@ import { agentLogin } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { requireKnown } from '../../status-source.ts';

@@ -9,7 +9,7 @@ import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../../base/system/disk-space.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import type { Query } from '../../accounts/accounts.ts';
+import type { Query } from '../../mysqld-admin.ts';
 import { installComponents, type ServerSettings } from '../../objects/server-objects.ts';
 import { findUnreadable, isOfTheVersion, type Unreadable } from '../../objects/unreadable-objects.ts';
 import type { UserSettings } from '../../settings/my-cnf.ts';

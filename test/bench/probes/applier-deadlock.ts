@@ -9,8 +9,8 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
 import { isDeadlocked, readLockWaits, readWorkers } from '../../../mysqld/applier/worker-waits.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { BIN, type TestCluster } from '../../support/cluster.ts';
 import { withBacklog, withNode } from '../../support/differential/copies.ts';
 import { eventually } from '../../support/wait.ts';

@@ -8,7 +8,7 @@ import { planWarming } from '../../../cli/warm/hot-indexes.ts';
 import { untilPoolIsLoaded } from '../../../cli/warm/pool-reload.ts';
 import { openPoolSession } from '../../../cli/warm/pool-session.ts';
 import { warmPool } from '../../../cli/warm/warm-pool.ts';
-import type { Query } from '../../../mysqld/accounts/accounts.ts';
+import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { ReadServer, SECURITY } from '../../support/read-server.ts';
 import { eventually } from '../../support/wait.ts';
 
