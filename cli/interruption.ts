@@ -60,10 +60,13 @@ const abort = new AbortController();
 let limitMs = 0;
 let end = (_isFinished: boolean): void => {};
 
-/** From now on, Ctrl-C, SIGTERM and a closed terminal interrupt the command `name`, if it is one that changes something. */
-export function handleInterruption(name: string, isDryRun: boolean): void {
+/**
+ * From now on, Ctrl-C, SIGTERM and a closed terminal interrupt the command `name`, if it is one that changes something.
+ * A process that goes on after the command must dispose of the result.
+ */
+export function handleInterruption(name: string, isDryRun: boolean): Disposable | null {
   const leaves = isDryRun ? 'Nothing was changed.' : LEFT_BEHIND.get(name);
-  if (leaves === undefined) return;
+  if (leaves === undefined) return null;
   const interrupt = (signal: string): void => {
     end = (isFinished) => {
       if (!isFinished) say(`Interrupted. ${leaves}`);
@@ -79,12 +82,8 @@ export function handleInterruption(name: string, isDryRun: boolean): void {
     if (limitMs !== Infinity) setTimeout(end, limitMs, false);
     abort.abort(new Interrupted());
   };
-  // Under nohup the work goes on when the terminal is closed.
-  onStopSignals(
-    interrupt,
-    () => end(false),
-    () => {},
-  );
+  // Under nohup, which takes stdin and stderr off the terminal, the work goes on when that is closed.
+  return onStopSignals(interrupt, () => end(false), process.stderr.isTTY ? undefined : () => {});
 }
 
 /**

@@ -80,7 +80,7 @@ async function restoreFrom(json: string, { hasBackupKey }: Release): Promise<voi
   const { restore } = await import('../commands/backup/restore.ts');
   const given = Object.entries(parseRestore(json)).filter(([, value]) => value !== '');
   const key = hasBackupKey ? { keyFile: join(dirname(CONFIG_FILE), 'backup.key') } : {};
-  handleInterruption('restore', false);
+  using _ = handleInterruption('restore', false);
   await restore({ ...Object.fromEntries(given), ...key, config: CONFIG_FILE });
 }
 

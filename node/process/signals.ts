@@ -8,7 +8,7 @@ const SAME_REQUEST_MS = 1000;
  * The first signal calls `orderly`, and a deliberate second one calls `atOnce`. If `reload` is given, SIGHUP calls that
  * instead, unless it comes from a terminal that was closed.
  */
-export function onStopSignals(orderly: (signal: string) => void, atOnce: () => void, reload?: () => void): void {
+export function onStopSignals(orderly: (signal: string) => void, atOnce: () => void, reload?: () => void): Disposable {
   let firstAt: number | null = null;
   const heard = (signal: NodeJS.Signals): void => {
     const now = systemClock.now();
@@ -19,6 +19,7 @@ export function onStopSignals(orderly: (signal: string) => void, atOnce: () => v
       atOnce();
     }
   };
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, heard);
-  process.on('SIGHUP', reload === undefined || process.stdin.isTTY ? heard : reload);
+  const hangUp = reload === undefined || process.stdin.isTTY ? heard : reload;
+  process.on('SIGINT', heard).on('SIGTERM', heard).on('SIGHUP', hangUp);
+  return { [Symbol.dispose]: () => void process.off('SIGINT', heard).off('SIGTERM', heard).off('SIGHUP', hangUp) };
 }

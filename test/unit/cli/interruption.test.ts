@@ -43,7 +43,7 @@ describe('an interrupted process', () => {
     const script = `import { once } from 'node:events';
       import { exitWith, handleInterruption, interruptibly } from '${module}';
       setInterval(() => {}, 1e6);
-      handleInterruption('${name}', false);
+      const handling = handleInterruption('${name}', false);
       ${code}`;
     const child = spawn(process.execPath, ['--input-type=module', '--eval', script]);
     onTestFinished(() => void child.kill('SIGKILL'));
@@ -79,6 +79,12 @@ describe('an interrupted process', () => {
   ])('ends %s if its work hangs', async (_, ms, again) => {
     const code = running(ms, 'await new Promise(() => {});');
     expect(await interrupt('repair', code, 'SIGINT', again)).toEqual([`${STOPPING}${LAST}`, 'SIGINT']);
+  });
+
+  it('leaves the signal to the node that a pod runs after its restore', async () => {
+    const node = `process.on('SIGTERM', () => { console.error('orderly'); process.exit(0); });`;
+    const code = `handling[Symbol.dispose](); ${node} console.log('ready');`;
+    expect(await interrupt('restore', code, 'SIGTERM')).toEqual(['orderly\n', 0]);
   });
 
   it('ends at once if it has nothing to call off, after the listeners that remove files', async () => {
