@@ -57,7 +57,7 @@ export type Proposed = Answer & Readonly<{ isRefused: boolean; mayBeStored: bool
 
 /**
  * It reads no file and opens no connection until it is used, so a command can check its arguments first. Once the
- * command is interrupted, every poll and every wait throws the signal's reason.
+ * command is interrupted, every poll and every wait throws the signal's reason, and no call to a node begins.
  */
 export class ClusterClient implements AsyncDisposable {
   readonly clock: Clock;
@@ -138,7 +138,7 @@ export class ClusterClient implements AsyncDisposable {
   /** Returns a new client for one node, which the caller disposes of. It never repeats a call. */
   node(node: NodeAddress | NodeState): NodeClient {
     const address = rpcAddress('host' in node ? node : { host: node.rpc.host, rpc: node.rpc.port });
-    return this.#network.connect(address, this.source.security, node.id);
+    return this.#connect(address, node.id);
   }
 
   /** Returns clients for the members in the log, or for the configured nodes if none answers. */
@@ -146,7 +146,20 @@ export class ClusterClient implements AsyncDisposable {
     const { nodes } = await this.ask(askMs);
     const timeoutMs = Math.max(askMs, 2 * this.collector.neededMs);
     await this.close();
-    return new NodeClients(nodes, timeoutMs, (node) => this.#network.connect(rpcAddress(node), this.source.security));
+    return new NodeClients(nodes, timeoutMs, (node) => this.#connect(rpcAddress(node)), this.signal);
+  }
+
+  #connect(address: string, node?: number): NodeClient {
+    return new Proxy(this.#network.connect(address, this.source.security, node), {
+      get: (client, name) => {
+        const member: unknown = Reflect.get(client, name);
+        if (typeof member !== 'function') return member;
+        return (...args: readonly unknown[]): unknown =>
+          this.signal.aborted && name !== Symbol.asyncDispose
+            ? Promise.reject(this.signal.reason)
+            : Reflect.apply(member, client, args);
+      },
+    });
   }
 
   /**

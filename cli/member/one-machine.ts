@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
-import type { Clock } from '../../base/ports.ts';
 import { writeDurably } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -11,6 +10,7 @@ import { nodeList, shellWord } from '../../base/text/wording.ts';
 import { type JoinConfig, readNodeConfig } from '../../node/config/config.ts';
 import { endAllOf } from '../../node/pids/end-all.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
+import type { ClusterClient } from '../cluster-client.ts';
 import { provideClusterCertificates } from '../local/cluster-certificates.ts';
 import {
   type Cluster,
@@ -86,13 +86,19 @@ export function joinOf(dir: string, id: number): JoinConfig | null {
 }
 
 /** Has the manager stop the node. Afterwards none of its processes is left, and with `deleteData` none of its files. */
-export async function dropNode(dir: string, id: number, deleteData: boolean, clock: Clock): Promise<void> {
+export async function dropNode(
+  dir: string,
+  id: number,
+  deleteData: boolean,
+  { clock, signal }: ClusterClient,
+): Promise<void> {
   const nodeDir = nodeDirOf(dir, id);
   writeCluster(dir, withoutNode(existingCluster(dir), id));
   finishNode(dir, id);
   const end = clock.now() + NODE_STOP_MS;
   while (managedNodes(dir).includes(id) && clock.now() < end) await delay(clock, POLL_MS);
   if (existsSync(nodeDir)) await endAllOf(nodeDir, 'node', clock);
+  signal.throwIfAborted();
   if (deleteData) rmSync(nodeDir, { recursive: true, force: true });
 }
 

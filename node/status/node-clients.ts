@@ -15,8 +15,15 @@ export class NodeClients implements AsyncDisposable {
   /** The time to give a call: the one that was asked for, or more if the nodes have proved to be slow. */
   readonly timeoutMs: number;
   readonly #clients: ReadonlyMap<NodeId, Client>;
+  readonly #signal: AbortSignal;
 
-  constructor(nodes: readonly NodeAddress[], timeoutMs: number, connect: (node: NodeAddress) => Client) {
+  constructor(
+    nodes: readonly NodeAddress[],
+    timeoutMs: number,
+    connect: (node: NodeAddress) => Client,
+    signal: AbortSignal,
+  ) {
+    this.#signal = signal;
     this.timeoutMs = Math.max(timeoutMs, FIRST_CALL_MS);
     this.nodes = nodes;
     this.#clients = new Map(nodes.map((node) => [node.id, connect(node)]));
@@ -26,9 +33,9 @@ export class NodeClients implements AsyncDisposable {
     return this.#clients.get(node as NodeId);
   }
 
-  /** Asks all nodes in parallel. A node that does not answer yields its error. */
-  each<T>(ask: (client: Client, node: NodeAddress) => Promise<T>): Promise<readonly Answered<T>[]> {
-    return Promise.all(
+  /** Asks all nodes in parallel. A node that does not answer yields its error. After an interruption it throws. */
+  async each<T>(ask: (client: Client, node: NodeAddress) => Promise<T>): Promise<readonly Answered<T>[]> {
+    const answers = await Promise.all(
       this.nodes.map(async (node): Promise<Answered<T>> => {
         try {
           return { node: node.id, value: await ask(this.#clients.get(node.id) as Client, node) };
@@ -37,6 +44,8 @@ export class NodeClients implements AsyncDisposable {
         }
       }),
     );
+    this.#signal.throwIfAborted();
+    return answers;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

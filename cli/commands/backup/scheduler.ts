@@ -23,7 +23,7 @@ export async function resumeEvents(cluster: ClusterClient, flags: ResumeFlags): 
     });
   }
   const resumed = paused.filter((row) => !except.includes(eventName(row)));
-  for (const event of resumed.map(pausedState)) await setEventState(event, query);
+  for (const event of resumed.map(pausedState)) await cluster.unlessInterrupted(() => setEventState(event, query));
   if (isListed) await query(FORGET_PAUSED);
   const names = resumed.map(eventName);
   const lines = [

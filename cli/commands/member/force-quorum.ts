@@ -156,5 +156,5 @@ async function serving(cluster: ClusterClient, survivors: readonly number[], dea
 
 async function drop(cluster: ClusterClient, dir: string, node: number): Promise<void> {
   await using _lock = await lockMembers(dir);
-  if (existingCluster(dir).nodes.some(({ id }) => id === node)) await dropNode(dir, node, false, cluster.clock);
+  if (existingCluster(dir).nodes.some(({ id }) => id === node)) await dropNode(dir, node, false, cluster);
 }

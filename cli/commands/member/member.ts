@@ -153,7 +153,8 @@ async function addHere(cluster: ClusterClient, wanted: number | undefined, flags
 
 function continued(dir: string, purpose: string): number | undefined {
   const node = unfinishedNode(dir, purpose);
-  if (node !== undefined) say(`Continuing with node ${node}, which an earlier command has left unfinished.`);
+  if (node !== undefined)
+    say(`Continuing with node ${node}, which an earlier command has left unfinished. No other node is created.`);
   return node;
 }
 
@@ -211,7 +212,7 @@ async function removeHere(cluster: ClusterClient, node: number, flags: RemoveOpt
     return seen;
   }
   const deleted = flags.deleteData === true;
-  await dropNode(dir, node, deleted, cluster.clock);
+  await dropNode(dir, node, deleted, cluster);
   say(`Node ${node} was removed and stopped. Its data is ${deleted ? 'deleted' : `in ${nodeDirOf(dir, node)}`}.`);
   return seen;
 }
@@ -248,7 +249,7 @@ async function replaceHere(cluster: ClusterClient, old: number, flags: ReplaceOp
   const { options } = begin(cluster, flags, { self: node });
   const seen = await replace(old, node, join, again(`replace ${old} --by ${node}`, flags), options);
   if (existingCluster(dir).nodes.some(({ id }) => id === old)) {
-    await dropNode(dir, old, false, cluster.clock);
+    await dropNode(dir, old, false, cluster);
     say(`Node ${old} is stopped. Its data is in ${nodeDirOf(dir, old)}.`);
   }
   finishNode(dir, node);

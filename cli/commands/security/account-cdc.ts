@@ -75,7 +75,7 @@ function databasesIn(words: readonly string[]): readonly string[] {
 export async function addCdc(cluster: ClusterClient, name: string, flags: CdcAddOptions): Promise<number> {
   checkName(name);
   const databases = flags.databases === undefined ? null : databasesIn(flags.databases);
-  const password = readGivenPassword(flags.passwordFile);
+  const password = await cluster.unlessInterrupted(() => readGivenPassword(flags.passwordFile));
   const action = `add the account ${name}`;
   using master = await openMasterSession(cluster, action);
   const { query, view } = master;
@@ -89,13 +89,14 @@ export async function addCdc(cluster: ClusterClient, name: string, flags: CdcAdd
     const isCdc = (await cdcAccounts(query)).some((account) => account.name === name);
     throw new PhxError('CONFIG_INVALID', `${action}: an account of that name exists`, {
       hint: isCdc
-        ? `change it with ALTER USER and GRANT, or run phxsql account cdc remove ${name} first`
+        ? `change it with ALTER USER, GRANT and phxsql account cdc hold ${name}, or run phxsql account cdc remove ${name} first`
         : `choose another name, or let it read the log with GRANT ${CDC_ROLE} TO ${name}`,
     });
   }
   const { enabled } = grantModeIn(await query(GRANT_MODE_SQL));
   const account = accountSql({ name, host: '%' });
   const scopes = databases?.map((each) => `${quotedName(grantedName(each, enabled))}.*`) ?? ['*.*'];
+  cluster.signal.throwIfAborted();
   await query(`CREATE ROLE IF NOT EXISTS ${ROLE}`);
   await query(`CREATE USER ${account} IDENTIFIED BY ${sqlText(password)} DEFAULT ROLE ${ROLE} PASSWORD EXPIRE NEVER`);
   try {
@@ -105,7 +106,9 @@ export async function addCdc(cluster: ClusterClient, name: string, flags: CdcAdd
     await query(`DROP USER ${account}`).catch(() => {}); // If this fails too, `remove` drops the account.
     throw error;
   }
-  const readers = new LogReaders(cluster);
+  // A repeated command would be refused, so this one finishes its work even if it is interrupted.
+  await using finishing = cluster.uninterrupted();
+  const readers = new LogReaders(finishing);
   if (flags.holdLog) await readers.hold(holdOfCdcAccount(name));
   const { nodes } = await readers.whenExecuted(await executedOn(query));
   const dump = nodes.filter(({ kind }) => kind !== 'witness').map((node) => addressText(node.dump));
@@ -164,10 +167,12 @@ export async function listCdc(cluster: ClusterClient, flags: CdcOptions): Promis
 export async function removeCdc(cluster: ClusterClient, name: string, flags: CdcOptions): Promise<number> {
   using master = await openMasterSession(cluster, `remove the account ${name}`);
   const { query } = master;
-  const readers = new LogReaders(cluster);
   const accounts = (await cdcAccounts(query)).filter((account) => account.name === name);
-  const isHeld = (await readers.status()).holds.some((hold) => hold.name === holdOfCdcAccount(name));
+  const isHeld = (await new LogReaders(cluster).status()).holds.some((hold) => hold.name === holdOfCdcAccount(name));
   if (accounts.length === 0 && !isHeld) throw noSuchAccount(name);
+  // A repeated command would find no account and disconnect nobody, so this one finishes even if it is interrupted.
+  await using finishing = cluster.uninterrupted();
+  const readers = new LogReaders(finishing);
   await query(`SET SESSION sql_mode = '${AGENT_SQL_MODE}'`);
   for (const account of accounts)
     await query(account.created ? `DROP USER ${accountSql(account)}` : `REVOKE ${ROLE} FROM ${accountSql(account)}`);

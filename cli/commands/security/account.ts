@@ -1,7 +1,8 @@
 /** The commands for root's account and for the account with which binlog clients read the log. */
 
-import { lstatSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import { lstatSync, readlinkSync, rmSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import type { Connection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
@@ -39,22 +40,17 @@ export async function setAdmin(cluster: ClusterClient, flags: AdminSetOptions): 
   const { source } = cluster;
   const file = behindLink(rootPasswordFileOf(flags));
   const passwords = readPasswords(file);
-  const next = flags.passwordFile === undefined ? newPassword() : readGivenPassword(flags.passwordFile);
+  const next = await cluster.unlessInterrupted(() => chosenPassword(flags));
   const { tls } = source.security;
   const { nodes } = await cluster.ask(LOOK_MS);
   const faults: string[] = [];
   for (const { host, rw, old } of nodes.flatMap((node) => passwords.map((each) => ({ ...node, old: each })))) {
     let connection: Connection;
     try {
-      connection = await connectToMysql({
-        host,
-        port: rw,
-        user: 'root',
-        password: old,
-        connectTimeout: CONNECT_MS_MAX,
-        ...(tls === null ? {} : mysqlTls(tls, host, rw)),
-      });
+      const login = { host, port: rw, user: 'root', password: old, ...(tls === null ? {} : mysqlTls(tls, host, rw)) };
+      connection = await cluster.unlessInterrupted(() => connectToMysql({ ...login, connectTimeout: CONNECT_MS_MAX }));
     } catch (error) {
+      cluster.signal.throwIfAborted();
       faults.push(`${host}:${rw}: ${reasonOf(error)}`);
       continue;
     }
@@ -97,12 +93,15 @@ const behindLink = (path: string): string =>
 const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): string =>
   flags.config === undefined ? passwordFileOf(absoluteDir(flags.dir)) : readNodeConfig(flags.config).rootPasswordFile;
 
+const chosenPassword = async ({ passwordFile }: AdminSetOptions): Promise<string> =>
+  passwordFile === undefined ? newPassword() : await readGivenPassword(passwordFile);
+
 /**
  * Reads a password from a file, or from stdin for '-'. Arguments are visible to every user of the machine.
  * @throws PhxError CONFIG_INVALID
  */
-export function readGivenPassword(file: string): string {
-  const text = parsePassword(file === '-' ? decodeText(readFileSync(0)) : readSecret(file), file);
+export async function readGivenPassword(file: string): Promise<string> {
+  const text = parsePassword(file === '-' ? decodeText(await buffer(process.stdin)) : readSecret(file), file);
   if (text.length < PASSWORD_LENGTH_MIN) {
     throw new PhxError(
       'CONFIG_INVALID',
@@ -116,7 +115,7 @@ export function readGivenPassword(file: string): string {
 export async function setReplica(flags: ReplicaSetOptions): Promise<void> {
   sourceOf(flags); // This throws if there is no such cluster.
   const file = behindLink(replicaPasswordFileOf(rootPasswordFileOf(flags)));
-  const next = flags.passwordFile === undefined ? newPassword() : readGivenPassword(flags.passwordFile);
+  const next = await chosenPassword(flags);
   writeAtomically(file, `${next}\n`, 'durable');
   await report(flags.json, { file }, `the new password for binlog clients is in ${file}`);
 }

@@ -35,10 +35,8 @@ export async function openMasterSession(cluster: ClusterClient, action: string):
     // The error itself is left out, because it holds the statement, which may hold a password.
     throw new PhxError('UNAVAILABLE', `${action}: ${reasonOf(error)}`, { hint: 'it is safe to run the command again' });
   };
-  const connection = await connectToMysql({
-    socketPath: view.agent?.mysqlSocket ?? '',
-    ...agentLogin(source.security),
-  }).catch(failed);
+  const login = { socketPath: view.agent?.mysqlSocket ?? '', ...agentLogin(source.security) };
+  const connection = await cluster.unlessInterrupted(() => connectToMysql(login).catch(failed));
   return {
     view,
     query: async (sql) => {

@@ -42,6 +42,7 @@ export class StandbyClient implements AsyncDisposable {
   async poll(): Promise<StandbyState> {
     const isDecided = (views: readonly View[]): boolean => views.some(isMaster) || !mayElect(views);
     const view = (await this.#cluster.until(() => this.#views(), isDecided, FAILOVER_MS_MAX, RETRY_MS)).find(isMaster);
+    this.#cluster.signal.throwIfAborted();
     if (view === undefined) {
       throw new PhxError('NO_MASTER', 'The cluster has no master.', { hint: '`phxsql status` shows why.' });
     }

@@ -1,5 +1,5 @@
 /** Interrupts commands at each poll and at each call, and then repeats them. */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -9,7 +9,9 @@ import { PhxError } from '../../../base/errors.ts';
 import type { ClusterClient, NodeClient } from '../../../cli/cluster-client.ts';
 import { unsetSettings } from '../../../cli/commands/cluster/config-set.ts';
 import { dropTables } from '../../../cli/commands/cluster/disk.ts';
+import { forceQuorum } from '../../../cli/commands/member/force-quorum.ts';
 import * as member from '../../../cli/commands/member/member.ts';
+import { skipTransaction } from '../../../cli/commands/member/skip-transaction.ts';
 import { setLogLevel } from '../../../cli/commands/node/log-level.ts';
 import { stopNode } from '../../../cli/commands/node/node-stop.ts';
 import { setPause } from '../../../cli/commands/node/pause.ts';
@@ -19,7 +21,7 @@ import { finalizeUpgrade } from '../../../cli/commands/node/upgrade.ts';
 import { Interrupted } from '../../../cli/interruption.ts';
 import { existingCluster, planCluster, writeCluster, writeSecrets } from '../../../cli/local/cluster-dir.ts';
 import { LostHistograms } from '../../../cli/lost-histograms.ts';
-import { lockMembers } from '../../../cli/member/one-machine.ts';
+import { dropNode, lockMembers } from '../../../cli/member/one-machine.ts';
 import { identify } from '../../../node/pids/processes.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
 import { RENEW_MS } from '../../../node/status/operation-turn.ts';
@@ -32,6 +34,7 @@ import { freeOffset } from '../../support/free-offset.ts';
 /** A command checks that the ports of a new node are free. */
 const offset = await freeOffset(5);
 const OTHER = { what: 'restart of node 3', by: 'ann@db3', since: 0 };
+const BLOCKER = '3e11fa47-71ca-11e1-9e33-c80aa9429562:9';
 const ACCEPTED = { accepted: true, code: '', reason: '', ask: 0 };
 const memberOf = (node: number, kind: MemberStatus['kind'] = 'voter'): MemberStatus =>
   ({ ...planCluster(5, 0).nodes[node - 1], node, kind, storeId: `s${node}`, election: 'neutral' }) as MemberStatus;
@@ -45,6 +48,11 @@ class World {
   pause: Pause | null = null;
   settings: ClusterSettings = { ...NO_CLUSTER_SETTINGS, version: 1, values: [{ name: 'log.keep_hours', value: '5' }] };
   isDraining = false;
+  /** No node can apply BLOCKER, so there is no master. */
+  isBlocked = false;
+  /** These nodes do not answer. */
+  lost: readonly number[] = [];
+  hasMajority = true;
   /** An older master does not call a switchover off. */
   heedsCancellation = true;
   readonly clones = new Map<number, number>();
@@ -66,7 +74,7 @@ class World {
     onTestFinished(() => lock.release().then(() => rmSync(dir, { recursive: true })));
     writeSecrets(dir, 'password');
     writeCluster(dir, planCluster(3, offset));
-    mkdirSync(join(dir, 'run'), { recursive: true });
+    for (const name of ['run', 'node-3']) mkdirSync(join(dir, name), { recursive: true });
     writeFileSync(join(dir, 'run', 'manager.json'), JSON.stringify(identify(process.pid)));
     return world;
   }
@@ -102,7 +110,9 @@ class World {
     }
     const { master, epoch, pause, settings } = this;
     return [...this.#joined].map((id) => {
-      const leads = id === master;
+      if (this.lost.includes(id)) return { error: 'connection refused' };
+      const open = this.hasMajority && !this.isBlocked;
+      const leads = id === master && open;
       const drain = leads && this.isDraining ? { id: 1, to: 2, overdue: false } : null;
       const reclone = { cloneId: this.clones.get(id) ?? 0, donor: 2, refusal: '', waitsFor: '', orderId: 0 };
       const agent = {
@@ -110,9 +120,20 @@ class World {
         epoch,
         reclone,
         cloneBase: '',
+        gtidExecuted: '',
+        applierError: this.isBlocked ? { gtid: BLOCKER, errno: 1032, table: '', event: '', message: '' } : null,
         settings: { ...settings, pendingRestart: [], failures: [] },
       };
-      const view = { master, epoch, pause, drain, leader: leads, leaseRemainingMs: leads ? 2000 : 0 };
+      const view = {
+        master,
+        epoch,
+        open,
+        quorum: this.hasMajority,
+        pause,
+        drain,
+        leader: leads,
+        leaseRemainingMs: leads ? 2000 : 0,
+      };
       return up(id, view, agent as never, {
         members: [...this.members],
         configVersion: 1,
@@ -150,6 +171,12 @@ class World {
         this.clones.set(node, this.changes.length);
         return { id: this.changes.length, from: 2, automatic: false };
       },
+      skipTransactions: changing('skipTransactions', () => (this.isBlocked = false)),
+      forceQuorum: async () => {
+        step('forceQuorum');
+        this.hasMajority = true;
+        return { refusal: '' };
+      },
       finalizeUpgrade: changing('finalizeUpgrade'),
       dropTables: changing('dropTables'),
       logLevel: async () => step() ?? {},
@@ -184,8 +211,9 @@ class World {
 
   get summary() {
     const { nodes, stopped } = existingCluster(this.dir);
-    const { master, members, pause, settings, clones } = this;
-    return { master, members, pause, settings, cloned: [...clones.keys()].sort(), nodes, stopped };
+    const { master, members, pause, settings, clones, isBlocked } = this;
+    const hasData = existsSync(join(this.dir, 'node-3'));
+    return { isBlocked, hasData, master, members, pause, settings, cloned: [...clones.keys()].sort(), nodes, stopped };
   }
 }
 
@@ -202,7 +230,7 @@ beforeEach(() => {
 afterEach(() => void vi.restoreAllMocks());
 
 type Flags = Readonly<{ dir: string; timeout: number }>;
-type Run = (cluster: ClusterClient, flags: Flags) => Promise<number>;
+type Run = (cluster: ClusterClient, flags: Flags, world: World) => Promise<number>;
 
 const COMMANDS: Readonly<Record<string, Run>> = {
   switchover: (cluster, flags) => switchover(cluster, 2, flags),
@@ -212,6 +240,14 @@ const COMMANDS: Readonly<Record<string, Run>> = {
   'learner add': (cluster, flags) => member.learnerAdd(cluster, undefined, flags),
   'member replace': (cluster, flags) => member.memberReplace(cluster, 3, flags),
   'member remove': (cluster, flags) => member.memberRemove(cluster, 3, flags),
+  'member remove --delete-data': (cluster, flags) => member.memberRemove(cluster, 3, { ...flags, deleteData: true }),
+  'skip-transaction': (cluster, flags) => skipTransaction(cluster, BLOCKER, { ...flags, discardItsChanges: true }),
+  // Once there is a master, the command's last line sends the operator to `member remove`.
+  'force-quorum': async (cluster, flags, world) => {
+    if (!world.hasMajority) return await forceQuorum(cluster, [1], { ...flags, othersAreLostForEver: true });
+    for (const { id } of existingCluster(world.dir).nodes.slice(1)) await member.memberRemove(cluster, id, flags);
+    return 0;
+  },
   'member set': (cluster, flags) => member.memberSet(cluster, 3, { ...flags, election: 'never' }),
   'maintenance on': (cluster, flags) => member.setMaintenance(cluster, 3, flags, true),
   pause: (cluster, flags) => setPause(cluster, flags, true),
@@ -222,25 +258,33 @@ const COMMANDS: Readonly<Record<string, Run>> = {
   'disk drop': (cluster, flags) => dropTables(cluster, ['a.b'], { ...flags, yes: true }, 'drop'),
 };
 
+/** The trouble that a command is there to end. */
+const NEEDS: Readonly<Record<string, Partial<World>>> = {
+  'skip-transaction': { isBlocked: true },
+  'force-quorum': { lost: [2, 3], hasMajority: false },
+};
+
 /** Returns true if the command was cut short. */
 async function isCutShort(run: Run, world: World, cluster: ClusterClient): Promise<boolean> {
   said = '';
-  return await run(cluster, { dir: world.dir, timeout: 30 }).then(
+  return await run(cluster, { dir: world.dir, timeout: 30 }, world).then(
     () => false,
     (error: unknown) => error instanceof Interrupted || Promise.reject(error),
   );
 }
 
-it.each(Object.entries(COMMANDS))('%s can be interrupted at each step, and repeated', async (_, run) => {
-  const undisturbed = await World.create();
+it.each(Object.entries(COMMANDS))('%s can be interrupted at each step, and repeated', async (name, run) => {
+  const create = async () => Object.assign(await World.create(), NEEDS[name]);
+  const undisturbed = await create();
   await isCutShort(run, undisturbed, undisturbed.client());
   for (let at = 1; ; at += 1) {
-    const world = await World.create();
+    const world = await create();
     const cluster = world.client(at);
     const isLeft = await isCutShort(run, world, cluster);
     if (!cluster.signal.aborted) return expect(at).toBeGreaterThan(1);
     expect(world.changes.slice(world.changesAtInterruption), `changes after step ${at}`).toEqual([]);
     if (isLeft) expect(world.summary.stopped ?? [], `stopped at step ${at}`).toEqual([]);
+    if (isLeft) expect(world.summary.hasData, `data at step ${at}`).toBe(true);
     expect(world.openClients, `open clients at step ${at}`).toBe(0);
     expect(world.turn, `the turn at step ${at}`).toBe('end');
     await (await lockMembers(world.dir)).release();
@@ -279,6 +323,18 @@ it('a command can still reach the cluster to release what it holds', async () =>
   const cluster = (await World.create()).client(1);
   await expect(cluster.status()).rejects.toThrow(Interrupted);
   expect((await cluster.uninterrupted().status()).master).toBe(1);
+});
+
+it('no call to a node begins after an interruption, and data is not deleted', async () => {
+  const world = await World.create();
+  const cluster = world.client(2);
+  await using clients = await cluster.members(1000);
+  await using client = cluster.node(clients.nodes[0] as never);
+  await expect(clients.each((each) => each.status(1000))).rejects.toThrow(Interrupted);
+  for (const each of [client, clients.get(1)])
+    await expect(each?.finalizeUpgrade({}, 1000)).rejects.toThrow(Interrupted);
+  await expect(dropNode(world.dir, 3, true, cluster)).rejects.toThrow(Interrupted);
+  expect([world.changes, world.summary.hasData]).toEqual([[], true]);
 });
 
 it('member add adds another node once the first is finished', async () => {
