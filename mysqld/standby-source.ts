@@ -17,7 +17,7 @@ const SourceJson = z.object({
   /** Where the binlog is served. The master tries these in turn. */
   addresses: z.array(z.object({ host: z.string(), port: z.int() })).min(1),
   user: z.string(),
-  /** It is encrypted with the cluster's secret (host/sealed-password.ts). */
+  /** It is encrypted with the cluster's secret (host/connections/sealed-password.ts). */
   sealedPassword: z.string(),
   sslMode: z.enum(SSL_MODES),
   /** A file that exists on every node, or ''. */

@@ -9,7 +9,7 @@ export type CloneSource = Readonly<{ host: string; port: number; maxMiBPerS: num
 
 /**
  * What a re-clone needs in addition to the MysqldServer: the whole data directory, the journal, CLONE, and the other
- * nodes. host/local-clone.ts implements it.
+ * nodes. host/clone/local-clone.ts implements it.
  */
 export interface CloneHost {
   /** The version of this node's server. */
