@@ -3,9 +3,9 @@
 import { globSync, readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { readText } from '../../base/system/text-file.ts';
 import { type FoundOption, readOptions } from '../../node/config/input/option-file.ts';
 import { variableName } from '../../node/config/mysqld/option-names.ts';
-import { readText } from '../../node/config/secret-file.ts';
 import { parseMounts } from '../../node/process/host-checks.ts';
 import { say } from '../output.ts';
 import { DATA_DIR, MYSQL_VOLUME, OPTIONS_DIR, SCRIPTS_DIR } from './places.ts';

@@ -3,10 +3,10 @@
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { readText } from '../../base/system/text-file.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { includedFiles } from '../../node/config/input/settings-file.ts';
 import { watchRollbacks } from '../../node/config/mysqld/last-good.ts';
-import { readText } from '../../node/config/secret-file.ts';
 import { hostMemoryBytes } from '../../node/config/server-schema.ts';
 import { runNode } from '../commands/node/node.ts';
 import { say } from '../output.ts';

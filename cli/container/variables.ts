@@ -2,8 +2,8 @@
 
 import { appendFileSync } from 'node:fs';
 import { PhxError } from '../../base/errors.ts';
+import { readText } from '../../base/system/text-file.ts';
 import { NO_PASSWORD_LINE } from '../../base/text/secret-text.ts';
-import { readText } from '../../node/config/secret-file.ts';
 
 /** A value that was not given is ''. */
 export type Variables = Readonly<{

@@ -7,11 +7,11 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { logsCascades } from '../../mysql/restrictions/mysql-settings.ts';
 import { type Fault, FOREIGN_TABLES_SQL } from '../../mysqld/datadir/adoption.ts';
 import { sealPassword } from '../../mysqld/host/connections/sealed-password.ts';
+import { type Login, SourceSession } from '../../mysqld/host/connections/source-session.ts';
 import type { Donor } from '../../mysqld/host/offline/copy-source.ts';
 import { encodeSource, type Source, sourceName } from '../../mysqld/standby-source.ts';
 import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
 import { binlogFaults, hasPrivilege, type SourceFacts } from './source-faults.ts';
-import { type Login, SourceSession } from './source-session.ts';
 import { parseSourceUrl, type SourceUrl } from './source-url.ts';
 
 const EQUAL_FOR_CLONE = ['character_set_server', 'collation_server', 'character_set_filesystem'];

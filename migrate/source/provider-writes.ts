@@ -1,9 +1,9 @@
 /** Finds the transactions in a source's binlog that write only to tables that the standby ignores, such as a heartbeat. */
 
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { SourceSession } from '../../mysqld/host/connections/source-session.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
-import type { SourceSession } from './source-session.ts';
 
 /** A source with more events than this between two looks is busy, and they need not all be read. */
 const EVENTS_MAX = 200;

@@ -2,8 +2,8 @@
 
 import { PhxError } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { SourceSession } from '../../mysqld/host/connections/source-session.ts';
 import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
-import type { SourceSession } from './source-session.ts';
 
 const ER_TABLEACCESS_DENIED = 1142;
 /** A receiver that has timed out shows that within this time. */

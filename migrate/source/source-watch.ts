@@ -4,10 +4,10 @@ import { PhxError } from '../../base/errors.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { unsealPassword } from '../../mysqld/host/connections/sealed-password.ts';
+import { SourceSession } from '../../mysqld/host/connections/source-session.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { Source } from '../../mysqld/standby-source.ts';
 import { ProviderWrites } from './provider-writes.ts';
-import { SourceSession } from './source-session.ts';
 import { mergeUpstreams, type Upstream, upstreamOfCluster, upstreamOfServer } from './source-upstream.ts';
 
 const ER_SPECIFIC_ACCESS_DENIED = 1227;

@@ -2,10 +2,11 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { fileErrorText, readText } from '../../base/system/text-file.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import type { NodeConfig } from './config.ts';
 import { HOOK_NAMES } from './hook-names.ts';
-import { fileErrorText, parseSecret, readSecret, readText } from './secret-file.ts';
+import { parseSecret, readSecret } from './secret-file.ts';
 
 export function faultsOfFiles(config: NodeConfig): readonly string[] {
   const { file, hooks, http, rootPasswordFile } = config;

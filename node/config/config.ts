@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { nodeId } from '../../base/brands.ts';
 import type { SettingsReport } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
+import { readText } from '../../base/system/text-file.ts';
 import {
   isLoopback,
   type LeaseTimes,
@@ -25,7 +26,7 @@ import { type Settings, withLine } from './input/lenient-toml.ts';
 import { describeIssue } from './input/schema-faults.ts';
 import { parseSettingsFile } from './input/settings-file.ts';
 import { mayHaveOldSecrets, oldSecretWarnings } from './old-secrets.ts';
-import { parseSecret, readSecret, readText, secretWarnings } from './secret-file.ts';
+import { parseSecret, readSecret, secretWarnings } from './secret-file.ts';
 import { memoryBytesOf, serverSettingsOf } from './server-schema.ts';
 
 /**

@@ -4,6 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { PhxError } from '../../base/errors.ts';
+import { readText } from '../../base/system/text-file.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import { overriddenByEnvironment, readCachedSettings } from './cluster-wide.ts';
 import type { NodeConfig } from './config.ts';
@@ -13,7 +14,6 @@ import type { Settings } from './input/lenient-toml.ts';
 import { readSettingsFile } from './input/settings-file.ts';
 import { isTable } from './input/values.ts';
 import { plainName } from './mysqld/option-names.ts';
-import { readText } from './secret-file.ts';
 
 /** Returns one warning for each. */
 export function ignoredInput(config: NodeConfig, env: NodeJS.ProcessEnv = process.env): readonly string[] {

@@ -1,9 +1,10 @@
 /** Reads the files that hold the cluster's secret, tokens and passwords, and makes new passwords. */
 
 import { randomBytes } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import { decodeText, filledLines, type NumberedLine, possiblePasswords } from '../../base/text/secret-text.ts';
+import { statSync } from 'node:fs';
+import { PhxError } from '../../base/errors.ts';
+import { readBytes, readText, unreadable } from '../../base/system/text-file.ts';
+import { filledLines, type NumberedLine, possiblePasswords } from '../../base/text/secret-text.ts';
 import { shellWord } from '../../base/text/wording.ts';
 import type { Security } from '../../base/topology.ts';
 
@@ -91,29 +92,4 @@ export function secretWarnings(text: string, path: string): readonly string[] {
       ({ number }) =>
         `All of line ${number} of ${path} is the secret, including the text after #. A comment needs a line of its own.`,
     );
-}
-
-export const readText = (path: string): string => decodeText(readBytes(path));
-
-function readBytes(path: string): Uint8Array {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    throw unreadable(path, error);
-  }
-}
-
-const FILE_ERRORS: Readonly<Record<string, string>> = {
-  ENOENT: 'it does not exist',
-  ENOTDIR: 'it does not exist',
-  EACCES: 'permission denied',
-  EISDIR: 'it is a directory',
-};
-
-/** Why a file operation failed, in words. */
-export const fileErrorText = (error: unknown): string =>
-  FILE_ERRORS[(error as NodeJS.ErrnoException).code ?? ''] ?? reasonOf(error);
-
-export function unreadable(path: string, error: unknown): PhxError {
-  return new PhxError('CONFIG_INVALID', `Cannot read ${path}: ${fileErrorText(error)}.`, { cause: error });
 }

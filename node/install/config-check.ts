@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { readText } from '../../base/system/text-file.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -10,7 +11,6 @@ import { FIXED_NAMES, fixedSettingFaults, fixedSettingsOf } from '../config/mysq
 import { readSettingsRecord } from '../config/mysqld/last-good.ts';
 import { ignoredLine, unsafeSettings } from '../config/mysqld/unsafe-settings.ts';
 import { type Verdict, validateWithMysqld } from '../config/mysqld/validate.ts';
-import { readText } from '../config/secret-file.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../node-dir.ts';
 import { findMysqld } from './mysql-provision.ts';
 

@@ -6,6 +6,7 @@ import { type Action, type NewNode, requireEmptyNode } from '../../../backup/res
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { readText } from '../../../base/system/text-file.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
@@ -15,7 +16,6 @@ import { readNodeConfig } from '../../../node/config/config.ts';
 import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import { FIXED_NAMES, type FixedSettings, fixedSettingsOf } from '../../../node/config/mysqld/fixed-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
-import { readText } from '../../../node/config/secret-file.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';

@@ -10,9 +10,9 @@ import { hasPassed, proofLines, THE_SOURCE } from '../../../migrate/proof/proof.
 import { proveStandby } from '../../../migrate/proof/standby-proof.ts';
 import { type Standby, StandbySnapshots } from '../../../migrate/proof/standby-snapshots.ts';
 import { hasPrivilege } from '../../../migrate/source/source-faults.ts';
-import { SourceSession } from '../../../migrate/source/source-session.ts';
 import { parseSourceUrl } from '../../../migrate/source/source-url.ts';
 import { unsealPassword } from '../../../mysqld/host/connections/sealed-password.ts';
+import { SourceSession } from '../../../mysqld/host/connections/source-session.ts';
 import { encodeSource, type Source } from '../../../mysqld/standby-source.ts';
 import { readSecret } from '../../../node/config/secret-file.ts';
 import type { ClusterClient } from '../../cluster-client.ts';

@@ -3,10 +3,10 @@
 import { dirname, resolve } from 'node:path';
 import * as z from 'zod';
 import { PhxError } from '../../../base/errors.ts';
+import { readText } from '../../../base/system/text-file.ts';
 import { parseLenientToml, withLine } from '../../../node/config/input/lenient-toml.ts';
 import { describeIssue } from '../../../node/config/input/schema-faults.ts';
 import { nearest } from '../../../node/config/nearest.ts';
-import { readText } from '../../../node/config/secret-file.ts';
 import { DEFAULT_DIR } from '../../program-flags.ts';
 import type { Where } from '../../status-source.ts';
 

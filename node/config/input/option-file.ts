@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
-import { unreadable } from '../secret-file.ts';
+import { unreadable } from '../../../base/system/text-file.ts';
 
 /** An option without a value, such as `skip-name-resolve`, has the value `true`. */
 export type Option = Readonly<{ name: string; value: string | true }>;

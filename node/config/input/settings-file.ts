@@ -1,5 +1,5 @@
 /** Reads the text of a configuration file into tables of settings that no longer depend on any other file. */
-import { readText } from '../secret-file.ts';
+import { readText } from '../../../base/system/text-file.ts';
 import { parseLenientToml, type Settings } from './lenient-toml.ts';
 import { readMysqldSection } from './mysqld-section.ts';
 import { isTable, withTypedValues } from './values.ts';

@@ -1,19 +1,22 @@
-/** A connection from a command to the source of a standby cluster. */
+/** A connection to the source of a standby cluster. */
 
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
-import { PhxError, reasonOf } from '../../base/errors.ts';
-import { connectToMysql } from '../../base/system/mysql-connection.ts';
-import { addressText } from '../../base/text/wording.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
-import type { Source } from '../../mysqld/standby-source.ts';
-import { readText } from '../../node/config/secret-file.ts';
-import type { Address, SourceUrl } from './source-url.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { connectToMysql } from '../../../base/system/mysql-connection.ts';
+import { readText } from '../../../base/system/text-file.ts';
+import { addressText } from '../../../base/text/wording.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type Row, sqlErrno } from '../../mysqld-admin.ts';
+import type { Source } from '../../standby-source.ts';
 
 const CONNECT_MS_MAX = 3_000;
 const QUERY_MS_MAX = 10_000;
 
-export type Login = Pick<SourceUrl, 'user' | 'sslMode' | 'sslCa'> & Readonly<{ password: string }>;
+type Address = Source['addresses'][number];
+
+/** PREFERRED uses TLS if the source offers it. */
+export type Login = Pick<Source, 'user' | 'sslCa'> &
+  Readonly<{ password: string; sslMode: Source['sslMode'] | 'PREFERRED' }>;
 
 export class SourceSession implements Disposable {
   readonly address: Address;
