@@ -226,7 +226,15 @@ export const RULES = {
   'standby-logs-its-source': 'only a mysqld that logs what it replicates becomes the master of a standby cluster',
   'source-tail-is-compared': "what a standby's master took from its source is compared with the log by checksum",
   'source-leaves-no-batch-holes': "a standby's log refuses a gap in the source's GTIDs that looks like a batch",
-  'promotion-is-final': 'a cluster that is not a standby never begins to follow a source',
+  'promotion-is-final': 'only a demotion gives a source to a cluster that takes writes',
+  // Two sites.
+  'demotion-ends-with-its-command': 'a demotion that has not taken effect is dropped when the turn of its command ends',
+  'a-demotion-names-one-site': 'only the standby that a demotion names is promoted by it',
+  'a-demotion-is-used-once': 'a demotion promotes no standby that has taken writes since',
+  'a-demoted-site-waits': 'a demoted cluster is promoted only by force until it has followed its heir',
+  'an-heir-has-everything': 'a swap promotes the standby only when it has every transaction of the demoted site',
+  'a-site-with-more-does-not-follow': 'a demoted cluster does not follow a site that lacks some of its writes',
+  'only-upkeep-is-passed-over': "a demoted cluster does without only the upkeep of the other site's accounts",
   // Logins on the statement-aware port.
   'tls-is-required-of-the-client':
     "REQUIRE SSL and require_secure_transport apply to the client's connection, not to the port's connection to a server",

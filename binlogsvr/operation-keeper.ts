@@ -21,7 +21,7 @@ export type OperationKeeperPort = Readonly<{
 
 /**
  * Only the holder of the lease stores a change of the turn, and it never campaigns for that, so a turn cannot get in the
- * way of an election. Nothing in the cluster reads the turn. It binds only the commands, which ask for it.
+ * way of an election. It binds only the commands, which ask for it, and a demotion that one has requested.
  */
 export class OperationKeeper {
   readonly #port: OperationKeeperPort;

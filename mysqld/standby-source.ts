@@ -2,7 +2,9 @@
  * The server or cluster that a standby cluster follows. The replicated state holds it as JSON, so this is a stored
  * format. It is '' in an ordinary cluster.
  *
- *   following ──phxsql promote──► promoting ──the master has stopped following──► '' (for good)
+ *   following ──phxsql promote──► promoting ──the master has stopped following──► ''
+ *       ▲                                                                         │
+ *       └── the other site is promoted ── demoted ◄────────phxsql demote──────────┘
  */
 import * as z from 'zod';
 import { addressText } from '../base/text/wording.ts';
@@ -11,6 +13,11 @@ import type { View } from '../proto/binlogsvr-types.ts';
 
 /** These have the meaning of the mysql client's --ssl-mode. */
 export const SSL_MODES = ['DISABLED', 'REQUIRED', 'VERIFY_CA', 'VERIFY_IDENTITY'] as const;
+
+/** Names the site that may take the writes of a demoted cluster. In a swap, that site promotes itself. */
+export const DemotionJson = z.object({ heir: z.string(), heirDemotions: z.int(), isSwap: z.boolean() });
+
+export type Demotion = Readonly<z.infer<typeof DemotionJson>>;
 
 const SourceJson = z.object({
   kind: z.enum(['mysql', 'phxsql']),
@@ -30,6 +37,14 @@ const SourceJson = z.object({
   /** When the last `verify --source` that passed for all tables began, and when one has found a difference since. */
   verifiedAt: z.number().optional(),
   differedAt: z.number().optional(),
+  /** The transactions with which the first copy got the cluster's accounts. Release 0.4.0 and older did not note them. */
+  upkeep: z.string().optional(),
+  /** A demoted cluster has this until the source is promoted, and does not follow it meanwhile. */
+  demotion: DemotionJson.optional(),
+  /** The source's transactions from its time as a standby. The master commits them as empty ones before it connects. */
+  passedOver: z.string().optional(),
+  /** The promotion keeps the source as the way back. */
+  isKept: z.literal(true).optional(),
 });
 
 export type Source = Readonly<z.infer<typeof SourceJson>>;
@@ -40,6 +55,12 @@ export const encodeSource = (source: Source): string => JSON.stringify(SourceJso
 export function sourceIn({ source = '' }: Pick<View, 'source'>): Source | null {
   return source === '' ? null : SourceJson.parse(JSON.parse(source));
 }
+
+/** Returns the old server that follows the cluster since `promote --keep-source`, or null. */
+export const wayBackIn = ({ sites }: Pick<View, 'sites'>): Source | null => sourceIn({ source: sites?.wayBack ?? '' });
+
+/** The name of the hold that keeps the log for that server. */
+export const WAY_BACK_HOLD = 'old-server';
 
 /** A master connects anew when this text changes. The result of a comparison is no reason for that. */
 export const withoutResults = (source: Source): string =>

@@ -18,6 +18,7 @@ import type {
   NodeToolClient,
   Outcome,
   RecentDdlReply,
+  SiteRecordChange,
   SwitchoverOutcome,
   TailReply,
   TailTransaction,
@@ -106,6 +107,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, NodeToolClient {
 
   keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
     return this.#call(this.#binlogsvr, 'keepSource', { from, to }, timeoutMs);
+  }
+
+  keepSiteRecord(change: SiteRecordChange, timeoutMs: number): Promise<Outcome> {
+    return this.#call(this.#binlogsvr, 'keepSiteRecord', change, timeoutMs);
   }
 
   campaign(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {

@@ -140,6 +140,7 @@ export type AgentReport = Message<
     activity?: readonly ActivityNote[];
     damage?: readonly Damage[];
     following?: Following | null;
+    wayBack?: WayBack | null;
     settings?: SettingsReport | null;
     ddl?: RunningDdl | null;
     applierError?: ApplierError | null;
@@ -160,9 +161,11 @@ export type RecloneReport = Message<Wire.RecloneReport, 'waitsFor'>;
 export type CheckReport = Message<Wire.CheckReport>;
 export type Following = Message<
   Wire.Following,
-  'stoppedAt' | 'behindMs',
-  { state: 'connecting' | 'following' | 'stopped' | 'promoting' }
+  'stoppedAt' | 'behindMs' | 'sourceId',
+  { state: 'connecting' | 'following' | 'stopped' | 'promoting' | 'demoted' }
 >;
+export type WayBack = Message<Wire.WayBack>;
+export type SiteRecordChange = Message<Wire.SiteRecordChange, never, { name: 'wayBack' | 'sourceHistory' | 'skipped' }>;
 
 export type RunningDdl = Message<Wire.RunningDdl>;
 
@@ -213,6 +216,7 @@ export type View = Message<
     membership?: MembershipView | null;
     trust?: Trust | null;
     history?: HistoryView | null;
+    sites?: Message<Wire.Sites> | null;
     staleness?: Staleness | null;
     members?: readonly MemberStatus[];
     agent: AgentReport | null;
@@ -344,6 +348,7 @@ type NarrowedCalls = {
   proxySessions: [Wire.ProxySessionsRequest, ProxySessions];
   setOperation: [OperationRequest, OperationReply];
   setPause: [PauseRequest, MemberOutcome];
+  setSiteRecord: [SiteRecordChange, Outcome];
 };
 export type AdminCalls = Omit<Wire.AdminCalls, keyof NarrowedCalls> & NarrowedCalls;
 
@@ -366,6 +371,7 @@ export interface NodeToolClient {
   recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply>;
   /** Replaces the source of a standby cluster, for the agent. */
   keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome>;
+  keepSiteRecord(change: SiteRecordChange, timeoutMs: number): Promise<Outcome>;
   /**
    * Switches over to the node `to`, or to the most up-to-date replica if `to` is 0. If that is refused, the master
    * continues. `signal` cancels the call, and the master then calls the switchover off if it has not ordered it yet.

@@ -167,6 +167,10 @@ export interface AgentReport {
    * What is wrong on this node, as values. Release 0.4.0 omits this, and has only `reason` and `warnings`.
    */
   'troubles': (Troubles | null);
+  /**
+   * Only a master has this, once it has asked the old server that the cluster keeps as a way back.
+   */
+  'wayBack': (WayBack | null);
 }
 
 export interface Answer {
@@ -333,6 +337,12 @@ export interface DefinedTable {
   'name': (string);
 }
 
+export interface DemoteRequest {
+  'operation': (string);
+  'demotions': (number);
+  'to': (string);
+}
+
 export interface Directory {
   'path': (string);
   'id': (string);
@@ -465,7 +475,7 @@ export interface Following {
    */
   'source': (string);
   /**
-   * connecting|following|stopped|promoting
+   * connecting|following|stopped|promoting|demoted
    */
   'state': (string);
   'error': (string);
@@ -490,6 +500,10 @@ export interface Following {
    * It is 0 from older builds.
    */
   'behindMs': (number);
+  /**
+   * The id of the source's history, if that is a cluster and has just answered. Otherwise it is ''.
+   */
+  'sourceId': (string);
 }
 
 export interface ForceQuorumReply {
@@ -1192,6 +1206,22 @@ export interface SignOfLife {
   'gtidExecuted': (string);
 }
 
+export interface SiteRecordChange {
+  'name': (string);
+  'from': (string);
+  'to': (string);
+}
+
+export interface Sites {
+  'id': (string);
+  'demotions': (number);
+  'nextSource': (string);
+  'upkeep': (string);
+  'wayBack': (string);
+  'sourceHistory': (string);
+  'skipped': (string);
+}
+
 export interface SkipRequest {
   'gtids': (string);
   'epoch': (number);
@@ -1552,6 +1582,15 @@ export interface View {
    * Older builds omit this.
    */
   'history': (HistoryView | null);
+  /**
+   * Absent before log version 4.
+   */
+  'sites': (Sites | null);
+}
+
+export interface WayBack {
+  'fault': (string);
+  'lagMs': (number);
 }
 
 export interface Xa {
@@ -1585,6 +1624,8 @@ export interface AdminCalls {
   setAside: [SetAsideRequest, SetAsideReply];
   skipTransactions: [SkipRequest, Outcome];
   changeSource: [SourceChange, Outcome];
+  demote: [DemoteRequest, Outcome];
+  setSiteRecord: [SiteRecordChange, Outcome];
   events: [EventsRequest, EventsReply];
   logs: [LogsRequest, LogsReply];
   logLevel: [LogLevelRequest, LogLevelReply];

@@ -38,6 +38,12 @@ export interface ChangeSource {
   'to': (string);
 }
 
+export interface Demote {
+  'operation': (string);
+  'demotions': (number);
+  'to': (string);
+}
+
 export interface Elect {
   'node': (number);
   'basedOnEpoch': (number);
@@ -188,6 +194,12 @@ export interface SetPause {
   'by': (string);
 }
 
+export interface SetSiteRecord {
+  'name': (string);
+  'from': (string);
+  'to': (string);
+}
+
 export interface SetWantedVoters {
   'voters': (number);
   'configVersion': (number);
@@ -253,5 +265,13 @@ export interface Value {
    * It needs log version 4.
    */
   'setOperation'?: (SetOperation | null);
-  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters"|"markHistory"|"setOperation";
+  /**
+   * It needs log version 4.
+   */
+  'demote'?: (Demote | null);
+  /**
+   * It needs log version 4.
+   */
+  'setSiteRecord'?: (SetSiteRecord | null);
+  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters"|"markHistory"|"setOperation"|"demote"|"setSiteRecord";
 }

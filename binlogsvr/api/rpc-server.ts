@@ -27,6 +27,7 @@ import type {
   LeaseReply,
   LogsRequest,
   MysqlSession,
+  SiteRecordChange,
   SnapshotHoldRequest,
   TailTransaction,
 } from '../../proto/binlogsvr-types.ts';
@@ -185,6 +186,9 @@ export function registerRpc(
       lease.baseline(gtidSet, ms, source),
     ),
     keepSource: unary('own node', ({ from, to }: { from: string; to: string }, ms) => lease.changeSource(from, to, ms)),
+    keepSiteRecord: unary('own node', ({ name, from, to }: SiteRecordChange, ms) =>
+      lease.changeSites({ kind: 'setSiteRecord', name, from, to }, ms),
+    ),
     stand: unary('own node', ({ gtidExecuted, basedOnEpoch }: { gtidExecuted: string; basedOnEpoch: number }, ms) =>
       lease.campaign(gtidExecuted, basedOnEpoch, ms),
     ),
@@ -298,6 +302,12 @@ export function registerRpc(
     }),
     skipTransactions: unary('administrators', ({ gtids, epoch }, ms) => services.lease.skip(gtids, epoch, ms)),
     changeSource: unary('administrators', ({ from, to }, ms) => lease.changeSource(from, to, ms)),
+    demote: unary('administrators', ({ operation, demotions, to }, ms) =>
+      lease.changeSites({ kind: 'demote', operation, demotions, to }, ms),
+    ),
+    setSiteRecord: unary('administrators', ({ name, from, to }, ms) =>
+      lease.changeSites({ kind: 'setSiteRecord', name, from, to }, ms),
+    ),
     changeSettings: unary('administrators', (change, ms) => replicatedLog.membership.changeSettings(change, ms)),
     setPause: unary('administrators', (request, ms) => replicatedLog.membership.setPause(request, ms)),
     // Restarting a replica needs no administrator's certificate, so neither does its turn.

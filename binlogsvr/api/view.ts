@@ -90,6 +90,7 @@ export function buildView(facts: ViewFacts): View {
     disabledEvents: state.disabledEvents,
     skipped: state.skipped,
     source: state.source,
+    sites: state.history.id === '' ? null : { id: state.history.id, ...state.sites },
     logVersion: state.logVersion,
     differing: differingNodes(state),
     trust: facts.trust ?? null,
@@ -116,6 +117,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.open !== b.open ||
     a.baseline !== b.baseline ||
     a.source !== b.source ||
+    differ(a.sites ?? null, b.sites ?? null) ||
     a.voting !== b.voting ||
     a.votingReason !== b.votingReason ||
     a.takeoverDue !== b.takeoverDue ||

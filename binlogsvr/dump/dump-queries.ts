@@ -15,6 +15,8 @@ export type DumpFacts = SourceFacts &
     newUuid?: string;
     /** False if this node cannot know that `gtidSet` is the cluster's. */
     isCurrent?: boolean;
+    /** Returns what another site needs to know of this cluster, or null before log version 4. */
+    site?: (() => string | null) | undefined;
   }>;
 
 export type QueryAnswer =
@@ -26,6 +28,7 @@ const ER_NOT_SUPPORTED_YET = 1235;
 
 /** Returns a system variable that replicas, mysqlbinlog or CDC clients read before a dump, or null for any other. */
 function systemVariable(name: string, facts: DumpFacts, shown = false): string | null {
+  if (name.toLowerCase() === 'phxsql_site') return facts.site?.() ?? null;
   const { binlog_row_image = 'FULL', binlog_row_metadata = 'MINIMAL', lower_case_table_names = '0' } = facts.settings;
   const known: Readonly<Record<string, string | number | boolean>> = {
     ...sourceVariables(facts),

@@ -70,6 +70,7 @@ export type DumpServerOptions = Readonly<{
   barrier?: (timeoutMs: number) => Promise<void>;
   /** Returns false while the cluster may have long had commits that this node's log lacks. */
   isCurrent?: () => boolean;
+  site?: DumpFacts['site'];
   /** Without it, the node's own mysqld is sent no batches, and no rows are repaired for it. */
   applier?: OwnApplier;
   /** Returns the cluster's explicit_defaults_for_timestamp. */
@@ -396,6 +397,7 @@ export class DumpSession {
       gtidSet: this.#options.source.state.gtidSet,
       newUuid: randomUUID(),
       isCurrent: this.#options.isCurrent?.() ?? true,
+      site: this.#options.site,
       settings: this.#options.settings ?? {},
       nowWallMs: this.#options.clock.wall(),
     };
@@ -436,7 +438,7 @@ export class DumpSession {
     try {
       const { source, ownSource = source, applier, clock, log } = this.#options;
       // The agent has checked the GTIDs of the node's own mysqld.
-      const start = own ? asked : await this.#shared.log.checkedStart(asked);
+      const start = own ? asked : await this.#shared.log.checkedStart(asked, this.#replicaUuid);
       const stream = await DumpFeed.open(own ? ownSource : source, start, {
         ...(own ? {} : { consumer: true, readBytes: OUTSIDE_READ_BYTES }),
         serverId: ownId,

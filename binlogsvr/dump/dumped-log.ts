@@ -50,8 +50,8 @@ export class DumpedLog {
     return binlogTable(this.#context, statement);
   }
 
-  checkedStart(start: DumpStart): Promise<DumpStart> {
-    return checkedStart(this.#context, start);
+  checkedStart(start: DumpStart, clientUuid = ''): Promise<DumpStart> {
+    return checkedStart(this.#context, start, clientUuid);
   }
 
   async reach(gtidSet: string, signal: AbortSignal): Promise<number> {

@@ -187,6 +187,17 @@ export class LeaseService {
     });
   }
 
+  changeSites(value: Extract<LogValue, { kind: 'demote' | 'setSiteRecord' }>, timeoutMs: number): Promise<Outcome> {
+    return this.#decide(timeoutMs, async (left) => {
+      const replicatedLog = this.#replicatedLog;
+      if (replicatedLog.state.logVersion < LOG_VERSION_OF[value.kind])
+        throw new PhxError('MEMBER_REFUSED', 'not every node is known to run this release');
+      this.#assertMaster(replicatedLog.state.epoch);
+      await replicatedLog.lead(left());
+      return value;
+    });
+  }
+
   /** The agent knows of a pause too, but a node that was away learns of it only when it catches up to lead. */
   #assertNotPaused(): void {
     const { state } = this.#replicatedLog;

@@ -71,6 +71,14 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
     }
     case 'changeSource':
       return member(value.to === '' ? 'the standby cluster was promoted' : "the standby's source was updated", 0);
+    case 'demote':
+      return member(
+        value.to === '' ? 'the demotion was called off' : 'the cluster becomes a standby with its next master',
+        0,
+      );
+    case 'setSiteRecord':
+      if (value.name !== 'wayBack' || (value.from === '') === (value.to === '')) return null;
+      return member(`the cluster ${value.to === '' ? 'no longer keeps' : 'keeps'} its old server as a way back`, 0);
     case 'setPause': {
       const end = value.until === 0 ? '' : ` until ${new Date(value.until).toISOString()}`;
       return member(`automatic failover was ${value.since === 0 ? 'resumed' : `paused${end}`} by ${value.by}`, 0);

@@ -37,6 +37,8 @@ export const LOG_VERSION_OF = {
   setWantedVoters: 3,
   markHistory: 4,
   setOperation: 4,
+  demote: 4,
+  setSiteRecord: 4,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

@@ -18,6 +18,15 @@ import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
 import { NO_OPERATION } from './operation.ts';
 import { NO_PAUSE } from './pause.ts';
 import { judgeSettings } from './settings-rule.ts';
+import {
+  afterStandbyCommit,
+  atNewEpoch,
+  atNewTurn,
+  judgeDemote,
+  judgeSiteRecord,
+  NO_SITES,
+  SitesJson,
+} from './sites-rule.ts';
 import { judgeSkip } from './skip.ts';
 import { judgeSource, judgeSourceGtid } from './source-rule.ts';
 import {
@@ -81,6 +90,7 @@ export function initialState(): ReplicatedState {
     digest: 0,
     lastCommitAt: 0,
     operation: NO_OPERATION,
+    sites: NO_SITES,
   };
 }
 
@@ -147,13 +157,17 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
     case 'setOperation': {
       const { version, id, what, by, since } = value;
       return version === state.operation.version
-        ? { change: { operation: { version: version + 1, id, what, by, since } } }
+        ? { change: { operation: { version: version + 1, id, what, by, since }, sites: atNewTurn(state, value) } }
         : refuse('NOT_SUCCESSOR', `the turn is at version ${state.operation.version}, not ${version}`);
     }
     case 'setWantedVoters':
       return judgeWantedVoters(state, value);
     case 'changeSource':
       return judgeSource(state, value);
+    case 'demote':
+      return judgeDemote(state, value);
+    case 'setSiteRecord':
+      return judgeSiteRecord(state, value);
     case 'finalizeUpgrade':
       return judgeFinalize(state, value.mysqlSeries);
     default:
@@ -196,6 +210,7 @@ class AppendDraft {
   readonly #isStandby: boolean;
   readonly #readsEventsExactly: boolean;
   readonly #keepsTime: boolean;
+  readonly #listsUpkeep: boolean;
   readonly #transactions: Transaction[] = [];
   readonly #gtids: GtidSetBuilder;
   #file: ReplicatedState['file'];
@@ -204,6 +219,7 @@ class AppendDraft {
   #lastCommitAt: number;
   #xa: ReplicatedState['xa'];
   #disabledEvents: ReplicatedState['disabledEvents'];
+  #sites: ReplicatedState['sites'];
 
   constructor(state: ReplicatedState, instance: InstanceId, epoch: Epoch) {
     this.#instance = instance;
@@ -212,6 +228,7 @@ class AppendDraft {
     this.#isStandby = state.source !== '';
     this.#readsEventsExactly = state.logVersion >= 3;
     this.#keepsTime = state.history.id !== '';
+    this.#listsUpkeep = this.#isStandby && state.logVersion >= LOG_VERSION_OF.demote;
     this.#lastCommitAt = state.lastCommitAt;
     this.#gtids = new GtidSetBuilder(state.gtidSet);
     this.#file = state.file;
@@ -219,6 +236,7 @@ class AppendDraft {
     this.#lastTransactionIndex = state.lastTransactionIndex;
     this.#xa = state.xa;
     this.#disabledEvents = state.disabledEvents;
+    this.#sites = state.sites;
   }
 
   add(item: AppendItem): Refusal | null {
@@ -241,6 +259,7 @@ class AppendDraft {
         lastCommitAt: this.#lastCommitAt,
         xa: this.#xa,
         disabledEvents: this.#disabledEvents,
+        sites: this.#sites,
       },
       transactions: this.#transactions,
     };
@@ -271,6 +290,7 @@ class AppendDraft {
     }
     const outOfOrder = this.#isStandby ? judgeSourceGtid(this.#gtids.set, this.#gtids.set.add(gtid), gtid) : null;
     if (outOfOrder !== null) return outOfOrder;
+    if (this.#listsUpkeep && part.first) this.#sites = afterStandbyCommit(this.#sites, gtid, part.events);
     this.#gtids.add(gtid);
     this.#chunk = null;
     this.#lastTransactionIndex = this.#instance;
@@ -327,7 +347,8 @@ function judgeSuccessor(
     );
   }
   const epoch = epochOf(state.epoch + 1);
-  return { change: { epoch, master: member.node, open: true, renewal: 0, leaseIncarnation, chunk: null } };
+  const begun = { epoch, master: member.node, open: true, renewal: 0, leaseIncarnation, chunk: null };
+  return { change: { ...begun, ...atNewEpoch(state) } };
 }
 
 function judgeRenew(state: ReplicatedState, value: Extract<LogValue, { kind: 'renew' }>): Verdict {
@@ -446,6 +467,7 @@ const StateJson = z.object({
   operation: z
     .object({ version: count, id: z.string(), what: z.string(), by: z.string(), since: count })
     .default(NO_OPERATION),
+  sites: SitesJson.default(NO_SITES),
 });
 
 /** A fixed order of keys makes equal states give equal bytes. */
@@ -494,6 +516,8 @@ function toSave(
     case 'digest':
     case 'lastCommitAt':
       return state[key] === 0 ? undefined : state[key];
+    case 'sites':
+      return Object.values(state.sites).some(Boolean) ? state.sites : undefined;
     case 'history':
       return state.history.id === '' ? undefined : state.history;
     case 'xa':

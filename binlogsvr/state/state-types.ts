@@ -76,6 +76,23 @@ export type ReplicatedState = Readonly<{
   /** The master's Unix time in seconds at the newest transaction. It is 0 before log version 4. */
   lastCommitAt: number;
   operation: OperationValue;
+  sites: Sites;
+}>;
+
+/** What a cluster keeps about other sites (sites-rule.ts). The log does not know what the texts of the records mean. */
+export type Sites = Readonly<{
+  /** How often the cluster has stopped taking writes and become a standby. */
+  demotions: number;
+  /** The source that it gets with its next master, or ''. */
+  nextSource: string;
+  /** The GTIDs of the transactions with which its masters have looked after their accounts as a standby. */
+  upkeep: string;
+  /** The old server that follows the cluster, or ''. */
+  wayBack: string;
+  /** What a standby remembers of its source's history, or ''. */
+  sourceHistory: string;
+  /** The GTIDs of its source that it had skipped when it was last promoted. */
+  skipped: string;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

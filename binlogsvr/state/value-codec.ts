@@ -105,6 +105,10 @@ function toPlain(value: LogValue): Outgoing<Wire.Value> {
       return { setWantedVoters: value };
     case 'markHistory':
       return { markHistory: value };
+    case 'demote':
+      return { demote: value };
+    case 'setSiteRecord':
+      return { setSiteRecord: value };
     case 'changeSource':
       return { changeSource: value };
     case 'finalizeUpgrade':
@@ -195,6 +199,14 @@ function fromPlain(plain: Wire.Value, length: number): LogValue {
   if (plain.setOperation) {
     const { version, id, what, by, since } = plain.setOperation;
     return { kind: 'setOperation', version: count(version), id, what, by, since: count(since) };
+  }
+  if (plain.demote) {
+    const { operation, demotions, to } = plain.demote;
+    return { kind: 'demote', operation, demotions: count(demotions), to };
+  }
+  if (plain.setSiteRecord) {
+    const { name, from, to } = plain.setSiteRecord;
+    return { kind: 'setSiteRecord', name, from, to };
   }
   if (plain.changeSource) return { kind: 'changeSource', from: plain.changeSource.from, to: plain.changeSource.to };
   if (plain.markHistory) return { kind: 'markHistory', nonce: count(plain.markHistory.nonce) };

@@ -58,6 +58,10 @@ export type LogValue =
   | Readonly<{ kind: 'markHistory'; nonce: number }>
   /** Gives, renews or ends the turn of a planned operation, if that is still at `version` (operation.ts). */
   | (Readonly<{ kind: 'setOperation' }> & OperationValue)
+  /** The command with the turn `operation` asks for a source from the next epoch on, or withdraws that (sites-rule.ts). */
+  | Readonly<{ kind: 'demote'; operation: string; demotions: number; to: string }>
+  /** Replaces a record about another site, if that is still `from`. */
+  | Readonly<{ kind: 'setSiteRecord'; name: string; from: string; to: string }>
   | MembershipValue;
 
 /** `json` is a CheckState (base/check/check-state.ts), or '' before the check has reported anything. */

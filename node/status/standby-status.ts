@@ -26,7 +26,7 @@ export function standbyStatusOf(newest: View | null, master: View | undefined): 
   const logged = GtidSet.parse(newest?.gtidSet ?? '');
   return {
     source: sourceName(source),
-    state: following?.state ?? (source.promoting ? 'promoting' : 'connecting'),
+    state: following?.state ?? (source.promoting ? 'promoting' : source.demotion ? 'demoted' : 'connecting'),
     error: following?.error || null,
     pending: following === null ? null : GtidSet.parse(following.received).subtract(logged).count(),
     lagMs: following?.state === 'following' ? Math.max(following.lagMs, following.behindMs ?? 0) : null,
@@ -43,6 +43,7 @@ export function standbyText(standby: StandbyStatus | undefined): readonly string
     connecting: `It is connecting to ${source}.`,
     stopped: `It has stopped following ${source}.`,
     promoting: 'It is being promoted.',
+    demoted: `It has given its writes to ${source}, and does not follow it yet.`,
   };
   return [`The cluster is a standby and serves reads only. ${doing[state]}`];
 }

@@ -24,23 +24,27 @@ const HEADER_BYTES_MAX = 1024;
  * beyond the end of the log is refused only after a barrier.
  * @throws PhxError PURGED, with MySQL's message, if the position is not in the log
  */
-export async function checkedStart(context: StartContext, start: DumpStart): Promise<DumpStart> {
+export async function checkedStart(context: StartContext, start: DumpStart, clientUuid = ''): Promise<DumpStart> {
   if (start.kind === 'file') return start.name === '' ? start : { ...start, from: await stateBefore(context, start) };
-  if (unknownOf(start.has, context.source.state).isEmpty) return start;
+  if (unknownOf(start.has, context.source.state, clientUuid).isEmpty) return start;
   await context.barrier();
-  const unknown = unknownOf(start.has, context.source.state);
+  const unknown = unknownOf(start.has, context.source.state, clientUuid);
   if (unknown.isEmpty) return start;
   throw new PhxError('PURGED', `Replica has more GTIDs than the source has. The cluster never committed '${unknown}'`);
 }
 
 /**
  * The client's GTIDs that the log lacks although they carry the UUID of one of its masters. The client would skip the
- * transactions that get these GTIDs later. Any other UUID is the client's own business, as in MySQL.
+ * transactions that get these GTIDs later. Any other UUID is the client's own business, as in MySQL. So is the
+ * client's own UUID, which is in the log if the cluster was once its standby.
  */
-function unknownOf(has: GtidSet, { gtidSet, baseline }: ReplicatedState): GtidSet {
+function unknownOf(has: GtidSet, { gtidSet, baseline }: ReplicatedState, clientUuid: string): GtidSet {
   const beyond = has.subtract(gtidSet);
   if (beyond.isEmpty) return beyond;
-  const masters = gtidSet.subtract(GtidSet.parse(baseline?.gtidSet ?? '')).sids();
+  const masters = gtidSet
+    .subtract(GtidSet.parse(baseline?.gtidSet ?? ''))
+    .sids()
+    .filter((sid) => sid !== clientUuid);
   return beyond.intersect(GtidSet.parse(masters.map((sid) => `${sid}:1-${Number.MAX_SAFE_INTEGER - 1}`).join(',')));
 }
 
