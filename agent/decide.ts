@@ -19,6 +19,7 @@ import type { RecloneFacts } from '../mysqld/clone/reclone-plan.ts';
 import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
 import type { Trouble } from '../mysqld/troubles.ts';
 import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
+import { electableIn } from '../proto/view-members.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import { SOURCE_CHANNEL } from './mysqld/source-channel.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './mysqld/xa.ts';
@@ -543,6 +544,13 @@ function decideMaster(o: Observation): Action {
   const { handOverTo: to = 0, handOverId: id = 0 } = view?.membership ?? {};
   if (probe?.superReadOnly) return { do: 'demote', epoch, release: true, reason: 'super_read_only was switched on' };
   if (to !== 0 && id !== o.lastSwitchoverId && o.unhealthy === null) return { do: 'switchOver', id, epoch, to };
+  if (view?.sites?.nextSource && electableIn(view).length === 1)
+    return {
+      do: 'demote',
+      epoch,
+      release: true,
+      reason: 'the cluster becomes a standby, and no other node can take over',
+    };
   if (view?.drain && !o.eventsAreStopped && o.unhealthy === null) return { do: 'stopEvents' };
   if (!view?.drain && o.eventsAreStopped && o.unhealthy === null) return { do: 'resumeEvents' };
   if (o.followerIsDue && o.unhealthy === null) return { do: 'followSource' };

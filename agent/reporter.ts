@@ -26,11 +26,14 @@ export class Reporter {
     const settings = context.options.settings?.();
     const isOutdated = tasks.housekeeping.applier.isOutdated || follower.isOutdated;
     const { id } = context.options.self;
+    const following = follower.report;
     const troubles = [
       ...mastership.stalls.troubles,
       ...(state.trouble === undefined ? [] : [state.trouble]),
       ...otherTroubles(data.crashes.warnings),
       ...follower.troubles,
+      ...tasks.site.troubles,
+      ...tasks.wayBack.troubles,
       ...tasks.housekeeping.troubles,
       ...otherTroubles(settings?.warnings),
     ];
@@ -56,7 +59,8 @@ export class Reporter {
       warnings: troubles.filter((each) => describeTrouble(each).check === 'mysql').map((each) => troubleText(each, id)),
       troubles: { list: troubles.map((each) => encodeTrouble(each, id)) },
       settings: settings === undefined ? null : inEffect(settings.report, isOutdated),
-      following: follower.report,
+      following: following && { ...following, sourceId: tasks.site.sourceId },
+      wayBack: tasks.wayBack.report,
       ...tasks.housekeeping.findings,
       applierError: data.applierStop.error,
       repairs: data.repair.request,

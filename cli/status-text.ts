@@ -8,6 +8,7 @@ import { operationText } from '../node/status/operation-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';
 import { type ClusterStatus, type NodeState, nodeFailureOf } from '../node/status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
+import { wayBackText } from '../node/status/way-back-status.ts';
 import { type Colour, colourOf, isVerbose, type Paint, plain, worded } from './output.ts';
 
 /**
@@ -46,6 +47,7 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
     ...(status.operation === undefined ? [] : [`Under way: the ${operationText(status.operation)}.`]),
     ...(status.largestTables === undefined ? [] : [tablesText(status.largestTables)]),
     ...standbyText(status.standby),
+    ...wayBackText(status.wayBack),
     ...mastershipText(status),
     ...failoverText(status),
     ...(status.backup === undefined ? [] : [backupText(status.backup)]),
@@ -110,6 +112,7 @@ function mastershipText({ cluster, master, mastership }: ClusterStatus): readonl
 
 function failoverText({ master, flow, pause, voters, nodes, backlog }: ClusterStatus): readonly string[] {
   if (pause !== undefined || master === null || flow === null || flow.candidate === null) return [];
+  if (voters.reachable * 2 <= voters.total) return [];
   if (backlog?.heldUp)
     return [
       `If the master fails, no node takes over before it has caught up. Node ${backlog.node} is closest, and ${backlog.what}.`,

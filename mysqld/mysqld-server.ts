@@ -8,6 +8,8 @@ import type { BinlogIndex } from './datadir/binlog-index.ts';
 import type { TruncationPlan } from './datadir/binlog-truncation.ts';
 import type { MysqldAdmin } from './mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from './mysqld-host.ts';
+import type { SiteFacts } from './site-facts.ts';
+import type { Source } from './standby-source.ts';
 
 /** The binlog files on disk. They are truncated or discarded only while no mysqld runs. */
 export interface LocalBinlog {
@@ -133,11 +135,16 @@ export interface StandbyHost {
   fromLog(): Promise<FromLog | null>;
   noteFromLog(gtids: string): Promise<void>;
   forgetFromLog(): Promise<void>;
+  /** Connects to another site, which has one address here. Throws PhxError. */
+  connect(site: Source): Promise<SiteConnection>;
   /** Returns the newest file of the source's relay log, or null if files were deleted. */
   inspectRelayLog(): Promise<string | null>;
   /** Copies the first of the `wanted` transactions from the source's relay log (standby/source-repair.ts). */
   copyRelayLog(wanted: GtidSet, edit: (events: readonly Buffer[]) => readonly Buffer[]): Promise<RelayLogCopy>;
 }
+
+/** `ask` returns null for a cluster of an older release. */
+export type SiteConnection = Disposable & Readonly<{ ask: () => Promise<SiteFacts | null> }>;
 
 /** Once the channel is removed, `install` makes the copy its only relay log file, and returns that file's name. */
 export type RelayLogCopy = Readonly<{ gtids: GtidSet; install: () => Promise<string> }>;

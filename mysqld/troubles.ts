@@ -19,6 +19,9 @@ type Facts = {
   follows: object;
   connections: { refused: number; open: number; most: number };
   sourceLost: { source: string; error: string; canSkip: boolean };
+  /** A demoted cluster does not follow `site` yet, or the other side of a swap cannot promote itself. */
+  swapWaits: { site: string; isDemoted: boolean; why: string; remedy: string };
+  wayBackLost: { server: string; fault: string };
   setAside: { folder: string; gtids: string };
   /** Nothing has to tell these apart, and their sentences say what to do. */
   other: { text: string };
@@ -66,7 +69,26 @@ const TROUBLES: { readonly [K in keyof Facts]: Row<Facts[K]> } = {
     level: 'warning',
     check: 'mysql',
     what: ({ source, error }) => `the standby does not follow ${source}: ${error}`,
-    remedy: ({ canSkip }) => (canSkip ? 'phxsql skip-transaction can leave that transaction out' : ''),
+    remedy: ({ canSkip, error }) => {
+      if (canSkip) return 'phxsql skip-transaction can leave that transaction out';
+      return error.startsWith('receiver error 1045') ? 'give it the new password or secret with `phxsql follow`' : '';
+    },
+  },
+  swapWaits: {
+    level: 'warning',
+    check: 'mysql',
+    what: ({ site, isDemoted, why }) =>
+      isDemoted
+        ? `the cluster has given its writes to ${site}, but ${why}`
+        : `${site} has given its writes to this cluster, which does not take them, because ${why}`,
+    remedy: ({ remedy }) => remedy,
+  },
+  wayBackLost: {
+    level: 'warning',
+    check: 'mysql',
+    what: ({ server, fault }) => `the way back to ${server} is closed, because ${fault}`,
+    remedy: (_, { where }) =>
+      `fix that (docs/MOVE-BACK.md) and run \`phxsql way-back resume${where}\`, or give it up with \`phxsql way-back end${where}\``,
   },
   setAside: {
     level: 'warning',
@@ -105,7 +127,7 @@ export function stallText({ kind, detail }: Facts['stall'], node: number): strin
 
 function stallRemedy({ kind, detail }: Facts['stall'], place: Place): string {
   if (kind === 'lock')
-    return `let that session finish, or find it with \`phxsql doctor${place.where}\` and end it with ${kill('ID', place)}`;
+    return `let that session finish, or find it with \`phxsql doctor${place.where}\`, which may need 5 s to see it, and end it with ${kill('ID', place)}`;
   if (kind === 'closed') return `switch ${detail} off again, or run \`phxsql switchover${place.where}\``;
   return kind === 'large' || kind === 'commit' ? 'wait until that transaction is through' : readLogs(place);
 }

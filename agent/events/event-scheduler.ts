@@ -36,6 +36,8 @@ export class EventScheduler implements EventControl {
   /** This master's record, which counts here even if it could not be stored. */
   #record: SchedulerRecord | null = null;
   #failure: string | null = null;
+  /** The last epoch in which the cluster was a standby. */
+  #followedIn = 0;
 
   /** `isHeld` is true while a switchover drains this master, or the node is stopping. */
   constructor(context: TaskContext, isHeld: () => boolean) {
@@ -46,6 +48,7 @@ export class EventScheduler implements EventControl {
   update(): void {
     const { clock, log, views } = this.#context;
     if (views.view !== null && !views.view.source) this.#earlier.saw(views.view, secondOf(clock));
+    if (views.view?.source) this.#followedIn = views.view.epoch;
     const epoch = this.#epochToRunIn();
     if (epoch === 0 || epoch === this.#startedIn || this.#starting !== null || clock.now() < this.#notBefore) return;
     this.#starting = this.#start(epoch)
@@ -100,7 +103,9 @@ export class EventScheduler implements EventControl {
     };
     const start: Start = { context, session, requireMaster };
     const [on = [], rows = []] = await session.run([IS_ON_SQL, SCHEDULES_SQL]);
-    const stored = await readRecord(session.run);
+    const found = await readRecord(session.run);
+    // After a promotion, the record is that of the source's last master, whose epoch means nothing here.
+    const stored = found !== null && epoch === this.#followedIn ? { ...found, epoch: epoch - 1 } : found;
     if (rows.length > 0 || stored !== null) await this.#continueFrom(start, epoch, stored, rows, on.length > 0);
     else {
       await switchOn(start);

@@ -76,7 +76,8 @@ export async function recover(
   logsReplicated = false,
 ): Promise<void> {
   const { server, watch, timeline } = context;
-  if (logsReplicated) timeline.next.mark(isStandby(context) ? 'restarts to follow' : 'restarts for XA');
+  const willFollow = isStandby(context) || Boolean(context.views.view?.sites?.nextSource);
+  if (logsReplicated) timeline.next.mark(willFollow ? 'restarts to follow' : 'restarts for XA');
   if (suspects) await nameWaiters(context);
   await takeDown(context, reason);
   await readHistoryNote(context);

@@ -8,7 +8,14 @@ import type { RecloneOptions } from '../../mysqld/clone/clone-host.ts';
 import type { MysqldAdmin } from '../../mysqld/mysqld-admin.ts';
 import type { MysqldServer } from '../../mysqld/mysqld-server.ts';
 import type { StallOptions } from '../../mysqld/stalls/stall-news.ts';
-import type { AgentReport, AgentRole, BinlogsvrClient, NodeToolClient, View } from '../../proto/binlogsvr-types.ts';
+import type {
+  AdminClient,
+  AgentReport,
+  AgentRole,
+  BinlogsvrClient,
+  NodeToolClient,
+  View,
+} from '../../proto/binlogsvr-types.ts';
 import type { MysqldWatch } from '../mysqld/mysqld-watch.ts';
 import type { TaskCosts } from './task-costs.ts';
 import type { Durations, Timeline } from './timeline.ts';
@@ -29,7 +36,7 @@ export type AgentStore = Pick<
   | 'signOfLife'
   | 'subscribe'
 > &
-  Partial<Pick<NodeToolClient, 'keepSource'>>;
+  Partial<Pick<NodeToolClient, 'keepSource' | 'keepSiteRecord'> & Pick<AdminClient, 'holdLog'>>;
 
 export type AgentOptions = Readonly<{
   self: NodeAddress;

@@ -144,6 +144,7 @@ export class ViewKeeper {
       before.takeoverDue !== view.takeoverDue ||
       before.baseline !== view.baseline ||
       before.source !== view.source ||
+      before.sites?.nextSource !== view.sites?.nextSource ||
       before.membership?.takesOver !== view.membership?.takesOver ||
       before.membership?.handOverId !== view.membership?.handOverId ||
       before.drain?.id !== view.drain?.id ||

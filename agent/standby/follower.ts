@@ -10,6 +10,7 @@ import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { Query } from '../../mysqld/mysqld-admin.ts';
 import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
 import { EVENTS_SQL, type RunStatements, setEventStates, statesToLog } from '../../mysqld/objects/event-states.ts';
+import { sourceHistoryIn } from '../../mysqld/site-facts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import {
   encodeSource,
@@ -53,6 +54,7 @@ const SILENT_ADDRESS_MS = 8_000;
 const SILENT = 'the source sends neither transactions nor heartbeats, so it may be frozen or cut off';
 /** A channel that an error has stopped is started again after this time. */
 const RETRY_MS = 10_000;
+const EMPTY_AT_ONCE = 100;
 
 /**
  * Makes the master of a standby cluster follow the source, and opens it for writes when the cluster is promoted.
@@ -82,8 +84,9 @@ export class SourceFollower {
   #heardAt = 0;
   #error = '';
   #stoppedAt = '';
-  /** The promotion has opened this master for writes. */
-  #isOpen = false;
+  #standsStill = false;
+  /** The epoch in which a promotion has opened this master for writes. */
+  #openedIn: number | null = null;
   /** The newest file of the relay log at the last poll. */
   #relayLog: string | null = null;
 
@@ -99,6 +102,10 @@ export class SourceFollower {
     const { clock, views, watch } = this.#context;
     const { view } = views;
     return watch.standby && view !== null && (clock.now() >= this.#pollDue || (view.source ?? '') !== this.#seen);
+  }
+
+  get #isOpen(): boolean {
+    return this.#openedIn === this.#context.watch.openedFor;
   }
 
   /** Returns null unless this node is the master of a standby, and so refuses writes. */
@@ -135,9 +142,11 @@ export class SourceFollower {
     if (view === null) return;
     this.#seen = view.source ?? '';
     const source = sourceIn(view);
+    const fault = sourceHistoryIn(view)?.fault ?? '';
     try {
       if (source === null) await this.#openForWrites(signal);
-      else if (source.promoting) await this.#endStandby(signal);
+      else if (source.promoting) await this.#endStandby(source, signal);
+      else if (source.demotion !== undefined || fault !== '') await this.#standStill(fault, signal);
       else await this.#follow(source, signal);
     } catch (error) {
       if (error instanceof MysqldUnsafeError || error instanceof InvariantError) throw error;
@@ -155,15 +164,27 @@ export class SourceFollower {
 
   #stateOf(source: Source | null): Following['state'] {
     if (source?.promoting !== false) return 'promoting';
+    if (source.demotion !== undefined) return 'demoted';
     const channel = this.#channel;
-    if (channel === null) return 'connecting';
+    if (channel === null) return this.#standsStill ? 'stopped' : 'connecting';
     if (channel.appliesFile) return 'following';
     if (!channel.applier || channel.receiver === 'OFF') return 'stopped';
     return channel.receiver === 'ON' && this.#error === '' ? 'following' : 'connecting';
   }
 
+  /** The source has not been promoted yet, or has left the history that this cluster has followed. */
+  async #standStill(fault: string, signal: AbortSignal): Promise<void> {
+    if (sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, POLL_MS_MAX, signal)) !== null)
+      await this.#run([STOP_FOLLOWING, REMOVE_SOURCE_CHANNEL], STOP_MS_MAX, signal);
+    this.#standsStill = fault !== '';
+    this.#channel = null;
+    this.#lag.polled(null);
+    this.#setError(fault);
+  }
+
   async #follow(source: Source, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context;
+    this.#standsStill = false;
     const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, POLL_MS_MAX, signal));
     const before = this.#channel;
     this.#channel = channel;
@@ -238,14 +259,25 @@ export class SourceFollower {
   /** Commits an empty transaction under `gtid`. That goes through the log, so no later master asks the source for it. */
   async #skip(gtid: string, signal: AbortSignal): Promise<void> {
     await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
+    await this.#commitEmpty(gtid, signal);
+    this.#context.log.event('applier', `skipped the source's transaction ${gtid} on request`, { gtid });
+    this.#setError('');
+  }
+
+  /** Returns false if some are left for the next step, so that a change of role need not wait for them all. */
+  async #passOver({ passedOver = '' }: Source, executed: string, signal: AbortSignal): Promise<boolean> {
+    const lacks = GtidSet.parse(passedOver).subtract(GtidSet.parse(executed));
+    for (const gtid of gtidsIn(lacks).take(EMPTY_AT_ONCE)) await this.#commitEmpty(gtid, signal);
+    return lacks.count() <= EMPTY_AT_ONCE;
+  }
+
+  async #commitEmpty(gtid: string, signal: AbortSignal): Promise<void> {
     try {
       await this.#run([`SET gtid_next = ${sqlText(gtid)}`, 'BEGIN', 'COMMIT'], STATEMENT_MS_MAX, signal);
     } finally {
       // The agent's other statements use the same session.
       if (!signal.aborted) await this.#run(['ROLLBACK', "SET gtid_next = 'AUTOMATIC'"], STATEMENT_MS_MAX, signal);
     }
-    this.#context.log.event('applier', `skipped the source's transaction ${gtid} on request`, { gtid });
-    this.#setError('');
   }
 
   async #watchWorkers(signal: AbortSignal): Promise<void> {
@@ -280,6 +312,7 @@ export class SourceFollower {
     }
     if (this.#channel === null) await this.#logDisabledEvents(signal);
     if ((await host.fromLog()) === null) await host.noteFromLog(probe.gtidExecuted);
+    if (source.passedOver && !(await this.#passOver(source, probe.gtidExecuted, signal))) return;
     this.#address = (this.#address + skip) % source.addresses.length;
     const address = source.addresses[this.#address] as Source['addresses'][number];
     this.#workedAt = clock.now();
@@ -303,14 +336,24 @@ export class SourceFollower {
   }
 
   /** Repairs the accounts before the log records the promotion, so that any later master finds them in order. */
-  async #endStandby(signal: AbortSignal): Promise<void> {
+  async #endStandby(source: Source, signal: AbortSignal): Promise<void> {
     const { options, views } = this.#context;
     const query: Query = async (sql) => (await this.#run([sql], STATEMENT_MS_MAX, signal))[0] ?? [];
     await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
     await this.#accounts.restorePasswords(query);
     await this.#accounts.revokePrivileges(query, this.#context.options.privilegedAccounts?.());
+    const kept = { ...source, promoting: false, isKept: undefined, passedOver: undefined };
+    if (source.isKept) await this.#keepRecord('wayBack', encodeSource(kept));
+    await this.#keepRecord('skipped', source.skipped ?? '');
     accepted(await options.client.keepSource?.(this.#seen, '', STATEMENT_MS_MAX));
     await views.push();
+  }
+
+  /** Stores what has to outlast the source. A log before version 4 has no such records. */
+  async #keepRecord(name: 'wayBack' | 'skipped', to: string): Promise<void> {
+    const { options, views } = this.#context;
+    const from = views.view?.sites?.[name] ?? to;
+    if (from !== to) accepted(await options.client.keepSiteRecord?.({ name, from, to }, STATEMENT_MS_MAX));
   }
 
   /** The log records the promotion only after #endStandby, so the channel has stopped or never existed here. */
@@ -320,7 +363,7 @@ export class SourceFollower {
     const { writes, clients } = openStatements(false, server.startup.masterSettings);
     const run: RunStatements = (statements) => this.#run(statements, STATEMENT_MS_MAX, signal);
     await run([...writes, ...clients]).catch(asUnsafe('open mysqld for writes'));
-    this.#isOpen = true;
+    this.#openedIn = watch.openedFor;
     log.event('role', 'the standby cluster accepts writes now', {});
     void views.push();
     // Removing a channel can take a second, so clients do not wait for the rest.
@@ -347,6 +390,14 @@ export class SourceFollower {
     if (error !== '' && this.#error === '') log.event('mysqld', 'the standby does not follow its source', { error });
     this.#error = error;
     this.#stoppedAt = stoppedAt;
+  }
+}
+
+function* gtidsIn(set: GtidSet): Generator<string> {
+  for (const sid of set.sids()) {
+    const bounds = set.intervalsOf(sid);
+    for (let at = 0; at < bounds.length; at += 2)
+      for (let gno = bounds[at] as number; gno <= (bounds[at + 1] as number); gno += 1) yield `${sid}:${gno}`;
   }
 }
 

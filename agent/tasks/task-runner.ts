@@ -13,6 +13,8 @@ import type { Duty, Work } from './task.ts';
 import { StandbyUpkeep } from './upkeep/standby-upkeep.ts';
 import type { FollowingNow } from './waits/wait-watch.ts';
 import { DeletionWatch } from './watches/deletion-watch.ts';
+import { SiteWatch } from './watches/site-watch.ts';
+import { WayBackWatch } from './watches/way-back-watch.ts';
 
 /**
  * The tasks take turns on one connection, which neither a probe nor a role change uses. A task that reads the whole
@@ -21,7 +23,10 @@ import { DeletionWatch } from './watches/deletion-watch.ts';
 export class TaskRunner {
   readonly housekeeping: Housekeeping;
   readonly batchedApply: BatchedApply;
+  readonly site: SiteWatch;
+  readonly wayBack: WayBackWatch;
   readonly #context: TaskContext;
+  readonly #otherSites: readonly Duty[];
   readonly #deletions: DeletionWatch;
   readonly #batches: Duty;
   readonly #guards: readonly Duty[];
@@ -49,6 +54,12 @@ export class TaskRunner {
       { name: 'standby_passwords', task: standby.passwords, slowestMs: 1_000 },
       { name: 'standby_privileges', task: standby.privileges, slowestMs: 10_000 },
     ];
+    this.site = new SiteWatch(context);
+    this.wayBack = new WayBackWatch(context);
+    this.#otherSites = [
+      { name: 'other_site', task: this.site, hasOwnConnection: true },
+      { name: 'way_back', task: this.wayBack, hasOwnConnection: true },
+    ];
     this.#binlogSync = { name: 'binlog_sync', task: new UnsyncedUpkeep(context) };
   }
 
@@ -61,6 +72,11 @@ export class TaskRunner {
     this.#pacedFor = situation;
     this.#deletions.update();
     this.housekeeping.waits.update();
+    // These do not use the local mysqld, and writes may be waiting for them.
+    for (const duty of this.#otherSites) {
+      const work = this.#running.has(duty) ? null : duty.task.due();
+      if (work !== null) void this.#run(duty, work);
+    }
     if (this.#isBusy) return;
     const batchWork = this.batchedApply.due();
     if (batchWork === null) this.#startNext();

@@ -60,6 +60,7 @@ export const MEANINGS: Readonly<Record<string, string>> = {
   'flow.candidate': 'The least-lagged node that may be elected.',
   'flow.candidateLagMs': 'How far that node is behind.',
   'standby.source': 'The server or cluster that it follows.',
+  'wayBack.server': 'Its address.',
   'standby.state': 'Whether it follows the source at present.',
   backup: 'The backups and the archive. Absent if no node that answers has `[backup]`.',
   'backup.target': 'The directory or S3 prefix that holds them.',

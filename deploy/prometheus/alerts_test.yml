@@ -483,6 +483,20 @@ tests:
             exp_annotations:
               summary: "agent of a was started 4 times within an hour"
               description: "Read its log, DATA_DIR/log/agent.log."
+  - name: the old server stops following
+    interval: 15s
+    input_series:
+      - series: 'phxsql_way_back_following{cluster="c", instance="a"}'
+        values: "1x3 0x20"
+    alert_rule_test:
+      - {eval_time: 2m, alertname: PhxsqlWayBackClosed}
+      - eval_time: 4m
+        alertname: PhxsqlWayBackClosed
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c}
+            exp_annotations:
+              summary: "the old server no longer follows cluster c"
+              description: "Run phxsql status, which says why. The nodes keep the log for that server until phxsql way-back end."
   - name: the source of a standby falls silent
     interval: 15s
     input_series:

@@ -33,7 +33,7 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
   ],
   [
     'The MySQL server is running with the %s option so it cannot execute this statement',
-    'Send writes to a read-write port. If that refuses them, the disks may be nearly full: run phxsql status. ' +
+    'Send writes to a read-write port. If that refuses them, the cluster is a standby or its disks are nearly full: run phxsql status. ' +
       'In place of files on the server, use LOAD DATA LOCAL or the output of your client.',
   ],
 ]);

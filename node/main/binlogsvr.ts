@@ -281,7 +281,7 @@ function openDumpPort(own: Process, services: NodeServices, source: DumpSource, 
   return startDumpServer({
     host: listen,
     port: self.dump,
-    ...source.dumpOptions(held, replicatedLog),
+    ...source.dumpOptions(held, replicatedLog, () => services.view()),
     ownServerId: mysqldServerId(node),
     serverUuid: uuidOf(`${cluster} dump`),
     serverVersion: mysqlVersion,

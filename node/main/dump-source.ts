@@ -19,7 +19,9 @@ import { electionOf, isElectable, kindOf } from '../../binlogsvr/state/membershi
 import type { Member } from '../../binlogsvr/state/values.ts';
 import type { SnapshotHoldRequest } from '../../mysql/source/relay-interface.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
+import { siteFactsOf } from '../../mysqld/site-facts.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/net/limits.ts';
 import type { ToProxy } from '../../proxy/routing/view.ts';
 import { SourceRelay } from '../../proxy/source/source-relay.ts';
@@ -30,7 +32,7 @@ const HOLD_CALL_MS = CATCH_UP_MS + 1000;
 
 type SourceOptions = Pick<
   DumpServerOptions,
-  'serverId' | 'hostname' | 'retention' | 'relay' | 'ownSource' | 'barrier' | 'isCurrent'
+  'serverId' | 'hostname' | 'retention' | 'relay' | 'ownSource' | 'barrier' | 'isCurrent' | 'site'
 >;
 
 /** Create it before the log opens, because the supervisor sends its first view at once. */
@@ -68,7 +70,12 @@ export class DumpSource {
     });
   }
 
-  dumpOptions(source: LogSource, log: Pick<ReplicatedLog, 'barrier' | 'contact' | 'state'>): SourceOptions {
+  dumpOptions(
+    source: LogSource,
+    log: Pick<ReplicatedLog, 'barrier' | 'contact' | 'state'>,
+    view: () => View,
+  ): SourceOptions {
+    const isCurrent = (): boolean => log.contact.isCurrentAt(log.state.appliedIndex);
     const { cluster, node, flow } = this.#live.now;
     this.#hold = new SnapshotHold({
       self: node,
@@ -89,7 +96,12 @@ export class DumpSource {
       relay: this.#relay,
       ownSource: this.#hold.source,
       barrier: (timeoutMs) => log.barrier(timeoutMs),
-      isCurrent: () => log.contact.isCurrentAt(log.state.appliedIndex),
+      isCurrent,
+      site: () => {
+        const { history, appliedIndex: index, lastTransactionIndex: lastTransaction } = log.state;
+        const facts = { history: { ...history, index }, lastTransaction, isCurrent: isCurrent() };
+        return history.id === '' ? null : JSON.stringify(siteFactsOf(view(), facts));
+      },
     };
   }
 

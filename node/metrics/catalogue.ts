@@ -64,6 +64,10 @@ export const METRICS = {
   phxsql_failover_paused: gauge('1 while an operator has paused automatic failover'),
   phxsql_overloaded: gauge('1 while the host is so busy that the agent extends its time limits'),
   phxsql_standby_following: gauge('1 while the master of a standby cluster follows its source, and 0 while it cannot'),
+  phxsql_way_back_following: gauge(
+    '1 while the old server that the cluster keeps as a way back follows it, and 0 while it does not. Only a master has it',
+  ),
+  phxsql_way_back_lag_seconds: gauge('How far that server is behind the cluster while it follows'),
   phxsql_standby_lag_seconds: gauge(
     'How far a standby cluster may be behind its source. It grows while the standby does not follow',
   ),

@@ -1,7 +1,7 @@
 import { isLow } from '../../base/disk-budget.ts';
 import { flag, type Sample } from '../metrics/measures.ts';
 import { applierSamples } from '../metrics/of-applier.ts';
-import { standbySamples } from '../metrics/of-standby.ts';
+import { standbySamples, wayBackSamples } from '../metrics/of-standby.ts';
 import { residentBytes } from '../pids/processes.ts';
 import type { HealthFacts } from './health.ts';
 import { leader, replica } from './health.ts';
@@ -37,6 +37,7 @@ export function nodeSamples(facts: NodeFacts): readonly Sample[] {
     { name: 'phxsql_is_replica', value: flag(replica(facts, Number.POSITIVE_INFINITY).passed) },
     { name: 'phxsql_has_master', value: flag((view?.master ?? null) !== null) },
     ...standbySamples(typeof status === 'string' ? null : status.view.agent),
+    ...wayBackSamples(typeof status === 'string' ? null : status.view.agent),
     ...applierSamples(typeof status === 'string' ? null : status.view.agent),
     {
       name: 'phxsql_writes_refused',

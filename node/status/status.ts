@@ -36,6 +36,7 @@ import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
 import { isLate, type Trouble, whyUnknown } from './unasked.ts';
 import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 import { type Warning, warningText } from './warning.ts';
+import { type WayBackStatus, wayBackStatusIn } from './way-back-status.ts';
 import { type Backlog, backlogOf, stallOf, type WritesStalled } from './write-status.ts';
 
 /** These keys hold the values behind a status's sentences. They are symbols, so that they stay out of its JSON. */
@@ -85,6 +86,8 @@ export type ClusterStatus = Readonly<{
   flow: FlowState | null;
   /** Only a standby cluster has this. Its master serves reads only. */
   standby?: StandbyStatus;
+  /** The old server that follows the cluster since `promote --keep-source`. Absent if there is none. */
+  wayBack?: WayBackStatus;
   /** Absent if no node that answers has [backup]. */
   backup?: BackupStatus;
   /** Absent unless a node's MySQL cannot read some objects after an upgrade. */
@@ -311,6 +314,7 @@ function mergeOneHistory(
     chosenIndex: Math.max(0, ...[...views.values()].map((view) => view.chosenIndex)),
     flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId), backlog),
     ...(standby === null ? {} : { standby }),
+    ...wayBackStatusIn(newest, views.get(newest?.master as NodeId)),
     ...(backup === null ? {} : { backup }),
     ...(unreadable.length === 0 ? {} : { unreadable }),
     ...(damage.length === 0 ? {} : { damage }),

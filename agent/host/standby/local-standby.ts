@@ -1,10 +1,11 @@
-/** What the master of a standby cluster needs from this machine: the source's password, a note on disk, and its relay log. */
+/** What the master of a standby cluster needs from this machine: the source's password, a connection, a note on disk, and the relay log. */
 
 import { join } from 'node:path';
 import { exists, readIfThere, removeDurably, writeDurably } from '../../../base/system/durable-file.ts';
 import type { Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { sealPassword, unsealPassword } from '../../../mysqld/host/connections/sealed-password.ts';
+import { askSite, openSite } from '../../../mysqld/host/connections/site-session.ts';
 import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import type { StandbyHost } from '../../../mysqld/mysqld-server.ts';
 import { relayLogInspector } from '../datadir/relay-log-files.ts';
@@ -20,6 +21,10 @@ export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security
     fromLog: async () => {
       const text = await readIfThere(noteFile);
       return text === null ? null : { gtids: GtidSet.parse(text.trim()), mayBeStale: !text.endsWith(NOTE_END) };
+    },
+    connect: async (site) => {
+      const [session] = await openSite(site, security);
+      return { ask: () => askSite(site.kind, session), [Symbol.dispose]: () => session[Symbol.dispose]() };
     },
     copyRelayLog: (wanted, edit) => copyRelayLog(datadir, wanted, edit),
     inspectRelayLog: relayLogInspector(join(datadir, `${RELAY_NAME}.index`)),

@@ -1,6 +1,7 @@
 // Checks the accounts of a standby cluster periodically.
 
 import type { Query } from '../../../mysqld/mysqld-admin.ts';
+import { sourceIn } from '../../../mysqld/standby-source.ts';
 import { openEpoch, type TaskContext } from '../../shared/context.ts';
 import { StandbyAccounts } from '../../standby/standby-accounts.ts';
 import { Interval, type Task, type Work } from '../task.ts';
@@ -30,5 +31,7 @@ export class StandbyUpkeep {
 function onStandbyMaster(context: TaskContext, pauseMs: number, work: Work): Task {
   const interval = new Interval(context.clock, pauseMs);
   const run: Work = () => work().finally(() => interval.nextIn(pauseMs));
-  return { due: () => (context.watch.standby && openEpoch(context) !== 0 ? interval.due(run) : null) };
+  // A demoted cluster gets no statements from its source, and the source would take these for the cluster's writes.
+  const follows = (): boolean => context.watch.standby && !sourceIn(context.views.view ?? {})?.demotion;
+  return { due: () => (follows() && openEpoch(context) !== 0 ? interval.due(run) : null) };
 }

@@ -30,7 +30,7 @@ export function unsealPassword(
   }
   throw new PhxError(
     'CONFIG_INVALID',
-    "the source's password was stored under another cluster secret; give it again with phxsql follow",
+    "the source's password was stored under another cluster secret; give it again with phxsql follow, or for a way back with phxsql way-back resume",
   );
 }
 

@@ -8,7 +8,7 @@ import { exists, makePrivateDirectory, syncDirectory, writeDurably } from '../..
 import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Fault, serverFaults } from '../../datadir/adoption.ts';
-import { type Source, sourceIn } from '../../standby-source.ts';
+import { encodeSource, type Source, sourceIn } from '../../standby-source.ts';
 import { cloneInstance } from '../clone/clone-instance.ts';
 import { PROGRESS_SQL, progressOf } from '../clone/local-clone.ts';
 import { type Adopted, adoptedFileOf, type StandbyFile } from '../files/adopted-file.ts';
@@ -69,8 +69,10 @@ export async function copySource(options: CopyOptions): Promise<Adopted> {
   try {
     const copy = join(work, 'data');
     await (options.copyInto?.(copy) ?? clone(options, join(work, 'recipient'), copy));
-    const format = sourceIn({ source })?.ignoredTables === undefined ? 2 : 3;
-    const file: StandbyFile = { format, ...(await prepare(options, copy)), source };
+    const followed = sourceIn({ source }) as Source;
+    const format = followed.ignoredTables === undefined ? 2 : 3;
+    const { upkeep, ...adopted } = await prepare(options, copy);
+    const file: StandbyFile = { format, ...adopted, source: encodeSource({ ...followed, upkeep }) };
     await writeDurably(adoptedFileOf(nodeDir), `${JSON.stringify(file, null, 2)}\n`);
     await rename(copy, datadir);
     await syncDirectory(nodeDir);
@@ -116,8 +118,8 @@ async function showProgress(server: OfflineServer, { clock, say }: CopyOptions, 
   }
 }
 
-/** Checks the copy and changes its accounts, as `init --adopt` does with a stopped server. */
-async function prepare(options: CopyOptions, datadir: string): Promise<Adopted> {
+/** Checks the copy and changes its accounts, as `init --adopt` does with a stopped server. `upkeep` has the GTIDs of that. */
+async function prepare(options: CopyOptions, datadir: string): Promise<Adopted & Readonly<{ upkeep: string }>> {
   const { install, clock, donor, check, say } = options;
   say('starting the copy without network, to check it');
   const args = startArgs({ ...options, datadir });
@@ -140,7 +142,7 @@ async function prepare(options: CopyOptions, datadir: string): Promise<Adopted> 
   const adopted = await changeAccounts(server, options);
   await server.stop();
   await removeOwnBinlog(datadir);
-  return adopted;
+  return { ...adopted, upkeep: GtidSet.parse(adopted.gtidSet).subtract(GtidSet.parse(facts.gtidExecuted)).toString() };
 }
 
 /** Lists all faults with their remedies, so that they can be fixed at once. */

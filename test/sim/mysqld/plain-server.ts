@@ -100,6 +100,7 @@ export abstract class PlainServer {
   readonly standby: StandbyHost = {
     fromLog: async () => null,
     forgetFromLog: async () => {},
+    connect: noStandby,
     seal: noStandby,
     unseal: noStandby,
     noteFromLog: noStandby,

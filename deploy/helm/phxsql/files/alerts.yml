@@ -84,6 +84,14 @@ groups:
         annotations:
           summary: "standby cluster {{ $labels.cluster }} may be {{ $value | humanizeDuration }} behind its source"
           description: "Run phxsql status, which says whether it still follows the source."
+      - alert: PhxsqlWayBackClosed
+        expr: min by (cluster) (phxsql_way_back_following) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "the old server no longer follows cluster {{ $labels.cluster }}"
+          description: "Run phxsql status, which says why. The nodes keep the log for that server until phxsql way-back end."
       - alert: PhxsqlFailoverWouldTakeLong
         expr: phxsql_failover_predicted_seconds > 30
         for: 2m
