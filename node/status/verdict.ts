@@ -101,7 +101,8 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   const work = `${status.standby ? 'Reads' : 'Writes'} work`;
   if (!hasMajority(status)) {
     const late = status.nodes.filter((node) => !node.reachable && saysLate(nodeFailureOf(node))).map(({ id }) => id);
-    return { severity: 'warning', text: `${work}, but ${nodeList(late)} did not answer in time.`, next: doctor };
+    const text = `The master has its lease, but ${nodeList(late)} did not answer in time, so commits may be waiting.`;
+    return { severity: 'warning', text, next: doctor };
   }
   const { reachable, total } = status.voters;
   const risk = total > 1 && (reachable - 1) * 2 <= total ? ', and one more failure would stop them' : '';

@@ -36,7 +36,7 @@ export function stallOf({ node, agent, drain }: View): WritesStalled | null {
 export function backlogOf(nodes: readonly NodeStatus[]): Backlog | null {
   const backlogs = nodes
     .filter(mayBeElected)
-    .toSorted((a, b) => b.executedIndex - a.executedIndex)
+    .toSorted((a, b) => b.executedIndex - a.executedIndex || ddlPercent(b) - ddlPercent(a))
     .map((status) => {
       const { node, agent } = status.view;
       const why = whyHeldUp(agent);
@@ -45,6 +45,8 @@ export function backlogOf(nodes: readonly NodeStatus[]): Backlog | null {
     });
   return backlogs.some(({ what }) => what === '') ? null : (backlogs[0] ?? null);
 }
+
+const ddlPercent = ({ view }: NodeStatus): number => view.agent?.ddl?.percent ?? 0;
 
 const mayBeElected = ({ view: { agent, agentAlive, membership } }: NodeStatus): boolean =>
   agentAlive &&

@@ -93,8 +93,14 @@ export class Activity {
 function lockNote(row: Row, lock: string): ActivityNote {
   const waiters = countOf(Number(row['waiters']), 'session has', 'sessions have');
   const text = `${waiters} waited up to ${lengthOf(row)} for ${lock}, held by ${sessionOf(row)}`;
-  const remedy = `Let session ${String(row['id'])} commit, or kill it.`;
-  return { text, remedy: Number(row['seconds']) >= LOCK_WAIT_S ? remedy : '', session: Number(row['id']) };
+  // The global read lock stops all writes, and `phxsql status` refers to this note for its holder.
+  const isGlobal = row['type'] === 'GLOBAL' || row['type'] === 'COMMIT';
+  const remedy = `Let session ${String(row['id'])} ${isGlobal ? 'finish' : 'commit'}, or kill it.`;
+  return {
+    text,
+    remedy: Number(row['seconds']) >= (isGlobal ? 1 : LOCK_WAIT_S) ? remedy : '',
+    session: Number(row['id']),
+  };
 }
 
 function transactionNote(row: Row): ActivityNote {

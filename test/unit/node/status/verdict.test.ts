@@ -63,7 +63,7 @@ describe('the verdict', () => {
       'replicas that are late, while the master has its majority',
       [master(), LATE, LATE],
       'warning',
-      'Writes work, but nodes 2 and 3 did not answer in time.',
+      'The master has its lease, but nodes 2 and 3 did not answer in time, so commits may be waiting.',
       'Run `phxsql doctor` for details.',
     ],
     [
