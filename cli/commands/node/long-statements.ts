@@ -30,8 +30,14 @@ export const isAtTerminal = (): boolean => process.stdin.isTTY === true && proce
 
 export async function isConfirmed(question: string): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  // Ctrl-C and Ctrl-D reject the question.
-  const answer = await terminal.question(`${question} (yes/no) `).catch(() => 'no');
+  // At a prompt, the terminal passes Ctrl-C on as a key, and sends no signal.
+  const abort = new AbortController();
+  terminal.once('SIGINT', () => {
+    abort.abort();
+    process.emit('SIGINT', 'SIGINT');
+  });
+  // Ctrl-D rejects the question.
+  const answer = await terminal.question(`${question} (yes/no) `, { signal: abort.signal }).catch(() => 'no');
   terminal.close();
   return /^y(es)?$/i.test(answer.trim());
 }

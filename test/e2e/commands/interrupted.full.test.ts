@@ -1,8 +1,16 @@
-// Interrupts commands on a real cluster. test/unit/cli/interruption.test.ts does so at each of their steps.
+// Interrupts commands on a real cluster. test/unit/cli/interrupted-steps.test.ts has those that need no MySQL.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { type ClusterClient, clusterAt } from '../../../cli/cluster-client.ts';
+import { resumeEvents } from '../../../cli/commands/backup/scheduler.ts';
+import { restoreAdmin, setAdmin } from '../../../cli/commands/security/account.ts';
+import { addCdc, removeCdc } from '../../../cli/commands/security/account-cdc.ts';
+import { Interrupted } from '../../../cli/interruption.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { program, TestCluster } from '../../support/cluster.ts';
 
 let cluster: TestCluster;
@@ -51,6 +59,50 @@ test('a rolling restart ends with the node that it has begun', async () => {
   const after = await cluster.converged();
   const restarted = after.nodes.filter(({ pids }, i) => pids.supervisor !== nodes[i]?.pids.supervisor);
   expect([restarted.length, after.master]).toEqual([1, master]);
+});
+
+/** Interrupts a command in its poll or statement number `at`, and repeats it if need be. Returns false if it has fewer. */
+async function hasStep(at: number, run: (client: ClusterClient) => Promise<number>): Promise<boolean> {
+  const abort = new AbortController();
+  let steps = 0;
+  const connection = await cluster.admin(1);
+  connection.destroy();
+  const spies = [
+    [Object.getPrototypeOf(connection), 'query'],
+    [StatusCollector.prototype, 'ask'],
+  ].map(([owner, name]) => {
+    const original = owner[name];
+    return vi.spyOn(owner, name).mockImplementation(function (this: unknown, ...args: unknown[]) {
+      steps += 1;
+      if (steps === at) abort.abort(new Interrupted());
+      return original.apply(this, args);
+    });
+  });
+  await using client = clusterAt({ dir: cluster.dir, timeout: 30 }, abort.signal);
+  await using again = client.uninterrupted();
+  const status = await run(client)
+    .finally(() => spies.map((spy) => spy.mockRestore()))
+    .catch((error: unknown) => (error instanceof Interrupted ? run(again) : Promise.reject(error)));
+  expect(status).toBe(0);
+  return abort.signal.aborted;
+}
+
+test('the commands for accounts and events can be interrupted at each step, and repeated', async () => {
+  const passwordFile = join(cluster.dir, 'given.password');
+  writeFileSync(passwordFile, 'a long password', { mode: 0o600 });
+  const flags = { dir: cluster.dir, timeout: 30 };
+  const accounts = async () => JSON.parse(await cluster.cli(['account', 'cdc', 'list', '--json'])).accounts;
+  for (let at = 1, hasMore = true; hasMore; at += 1) {
+    hasMore = await hasStep(at, (client) => addCdc(client, 'reader', { ...flags, passwordFile, holdLog: true }));
+    expect(await accounts(), `added at step ${at}`).toMatchObject([{ name: 'reader', holdsLog: true }]);
+    hasMore = (await hasStep(at, (client) => removeCdc(client, 'reader', flags))) || hasMore;
+    expect([await accounts(), (await cluster.status()).holds], `removed at step ${at}`).toEqual([[], []]);
+  }
+  for (const command of [setAdmin, restoreAdmin, resumeEvents]) {
+    let at = 1;
+    for (; await hasStep(at, (client) => command(client, flags)); at += 1) await cluster.cli(['sql', '-e', 'DO 1']);
+    expect(at).toBeGreaterThan(1);
+  }
 });
 
 test('a repeated member add continues with the same node', async () => {
