@@ -67,7 +67,7 @@ export async function rotateSecret({ dir: where, timeout, json }: SecretOptions)
   await report(
     json,
     { file },
-    'The secret was replaced. Replicas and CDC clients on the dump port need the new password of phxsql_repl, which `phxsql account replica show` prints.',
+    'The secret was replaced. Replicas and CDC clients on the dump port need the new password of phxsql_repl, which `phxsql account replica show` prints. A standby cluster needs `phxsql follow`, and a way back needs `phxsql way-back resume`.',
   );
 }
 
@@ -75,6 +75,11 @@ async function requireHealthy(dir: string): Promise<void> {
   const collector = new StatusCollector(statusSourceOf(dir, existingCluster(dir)), systemClock);
   const status = await collector.collect(STATUS_MS_MAX);
   await collector.close();
+  if (status.voters.total < 3) {
+    throw new PhxError('MEMBER_REFUSED', 'replace the secret: the nodes restart in turn, which needs three voters', {
+      hint: 'Add nodes with `phxsql member add` first.',
+    });
+  }
   if (isReady(status)) return;
   throw new PhxError('UNAVAILABLE', `replace the secret: not all nodes are healthy: ${statusLine(status)}`, {
     hint: 'A node that is down would miss the new secret. Bring all nodes back first.',
