@@ -34,7 +34,11 @@ const ROWS: readonly Row[] = [
     'A promotion that the cluster has stored goes on, as `phxsql status` shows. Repeat the command to continue.',
   ],
   [
-    'keep-history, secret rotate, ca rotate, account wildcards enable, scheduler resume, backup archive, backup prune, verify, cluster destroy',
+    'demote, swap',
+    '`phxsql status` shows whether this cluster still takes writes. If it does not, repeat the command to continue.',
+  ],
+  [
+    'keep-history, secret rotate, ca rotate, account wildcards enable, scheduler resume, way-back resume, way-back end, backup archive, backup prune, verify, cluster destroy',
     'The finished steps are kept. Repeat the command to continue.',
   ],
   [

@@ -7,6 +7,7 @@ const CHANGING: ReadonlySet<string> = new Set([
   ...['cluster stop', 'node restart', 'node stop', 'node start', 'switchover', 'pause', 'resume', 'repair', 'chaos'],
   ...['member add', 'member remove', 'member replace', 'member set', 'learner add', 'learner remove'],
   ...['maintenance on', 'maintenance off', 'force-quorum', 'skip-transaction', 'upgrade finalize', 'promote', 'follow'],
+  ...['demote', 'swap', 'way-back resume', 'way-back end'],
   ...['config apply', 'config set', 'config unset', 'log level', 'ca rotate', 'secret rotate'],
   ...['account admin set', 'account admin restore', 'account wildcards enable', 'account replica set'],
   ...['account cdc add', 'account cdc remove', 'account cdc hold', 'account cdc release'],
@@ -15,7 +16,7 @@ const CHANGING: ReadonlySet<string> = new Set([
 
 const SWITCHING: ReadonlySet<string> = new Set([
   ...['switchover', 'node restart', 'node stop', 'config apply', 'repair'],
-  ...['maintenance on', 'member remove', 'member replace'],
+  ...['maintenance on', 'member remove', 'member replace', 'demote', 'swap'],
 ]);
 
 /** Gives --yes to the commands that may switch over. */

@@ -1,4 +1,6 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { DRAIN_MS_MAX } from '../base/timing.ts';
+import { parseDuration } from '../node/config/input/units.ts';
 
 /** The flags and value parsers that several commands share. */
 
@@ -50,3 +52,18 @@ export function nodeNumber(text: string): number {
 
 /** A port offset may be negative. */
 export const portOffset = (text: string): number => (text.startsWith('-') ? -integer(text.slice(1)) : integer(text));
+
+/** A bare number means seconds, as in --timeout. */
+function drainTime(text: string): number {
+  const ms = parseDuration(/^[\d.]+$/.test(text) ? `${text}s` : text);
+  if (ms === null || ms > DRAIN_MS_MAX) {
+    throw new InvalidArgumentError(`Give a duration from 0 to ${DRAIN_MS_MAX / 1000}s, such as 500ms or 5s.`);
+  }
+  return ms;
+}
+
+export const drainOption = (): Option =>
+  new Option(
+    '--drain <duration>',
+    'how long open transactions may take, in seconds or with a unit (default: [proxy] drain_ms, which is 1s)',
+  ).argParser(drainTime);

@@ -84,7 +84,7 @@ export class GivenSource {
   encode(
     clusterSecret: string,
     ignoredTables?: Source['ignoredTables'],
-    history?: Pick<Source, 'skipped' | 'verifiedAt' | 'differedAt'>,
+    history?: Pick<Source, 'skipped' | 'verifiedAt' | 'differedAt' | 'upkeep' | 'demotion' | 'passedOver'>,
   ): string {
     const { kind, addresses } = this.#url;
     const { user, password, sslMode, sslCa } = this.#login;

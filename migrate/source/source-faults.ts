@@ -141,6 +141,18 @@ export function newerVersionFaults(source: string, ours: string): readonly Fault
   );
 }
 
+/** A standby that stays one long-term release behind its cluster is the way back from an upgrade. */
+export function olderStandbyFaults(source: string, ours: string): readonly Fault[] {
+  const next = TESTED_MYSQL_SERIES.find((series) => compareSeries(series, seriesOf(ours)) > 0) ?? seriesOf(source);
+  return compareSeries(seriesOf(source), next) > 0 ? newerVersionFaults(source, ours) : [];
+}
+
+export const olderStandbyWarning = (source: string, ours: string): readonly string[] =>
+  newerVersionFaults(source, ours).map(
+    () =>
+      `warning: The other site runs MySQL ${source}, and this one ${ours}. As a standby, this one stops at anything that its MySQL does not know (docs/UPGRADE.md).`,
+  );
+
 export function versionFaults(source: string, ours: string): readonly Fault[] {
   const [theirs, own] = [parseMysqlVersion(source), parseMysqlVersion(ours)];
   const what = `it runs MySQL ${source}, and this machine has ${ours}`;

@@ -4,15 +4,13 @@ import { PhxError } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { SourceSession } from '../../mysqld/host/connections/source-session.ts';
 import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import type { Obstacle } from '../../mysqld/site-rules.ts';
 
 const ER_TABLEACCESS_DENIED = 1142;
 /** A receiver that has timed out shows that within this time. */
 const TIMEOUT_SHOWS_MS = 2_000;
 const MEMBERS = 'performance_schema.replication_group_members';
 const CONNECTIONS = 'performance_schema.replication_connection_status';
-
-/** Why a promotion cannot go on, and what to do about it. */
-export type Obstacle = readonly [why: string, hint: string];
 
 export type Upstream = Readonly<{
   /** Other servers take writes for the source, so making it read-only stops nothing. */

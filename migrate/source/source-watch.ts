@@ -3,9 +3,10 @@
 import { PhxError } from '../../base/errors.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { unsealPassword } from '../../mysqld/host/connections/sealed-password.ts';
-import { SourceSession } from '../../mysqld/host/connections/source-session.ts';
+import { askSiteAt, openSite } from '../../mysqld/host/connections/site-session.ts';
+import type { SourceSession } from '../../mysqld/host/connections/source-session.ts';
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import type { SiteFacts } from '../../mysqld/site-facts.ts';
 import type { Source } from '../../mysqld/standby-source.ts';
 import { ProviderWrites } from './provider-writes.ts';
 import { mergeUpstreams, type Upstream, upstreamOfCluster, upstreamOfServer } from './source-upstream.ts';
@@ -25,6 +26,8 @@ export type Position = Readonly<{
   /** The transactions that the source has received from other servers, and has not applied yet. */
   pending: GtidSet;
   upstream: Upstream;
+  /** What a cluster says about its role. It is absent for a MySQL server, and for an older release. */
+  site?: SiteFacts;
 }>;
 
 const WRITABLE = { isReadOnly: false, isFinal: false } as const;
@@ -45,14 +48,14 @@ export class SourceWatch implements Disposable {
 
   /** @throws PhxError MYSQL_AUTH, MYSQL_DOWN, CONFIG_INVALID */
   static async open(source: Source, security: Security): Promise<SourceWatch> {
-    const { password } = unsealPassword(source.sealedPassword, security);
-    return new SourceWatch(source, await SourceSession.openAll(source.addresses, { ...source, password }));
+    return new SourceWatch(source, await openSite(source, security));
   }
 
   async position(): Promise<Position> {
     // The GTIDs are read last, so that they include whatever was committed before the source became read-only.
     const modes = await Promise.all(this.#sessions.map((session) => this.#modeOf(session)));
     const upstream = await this.#upstream();
+    const site = this.#kind === 'phxsql' ? await askSiteAt('phxsql', this.#sessions) : null;
     const sets = await Promise.all(this.#sessions.map((session) => session.gtids('executed')));
     const ignored = await Promise.all(this.#provider.map((writes) => writes.poll()));
     const union = (some: readonly GtidSet[]): GtidSet => some.reduce((all, set) => all.union(set), GtidSet.EMPTY);
@@ -60,6 +63,7 @@ export class SourceWatch implements Disposable {
       executed: union(sets).subtract(union(ignored)),
       pending: upstream.received.subtract(union(sets)),
       upstream,
+      ...(site === null ? {} : { site }),
       isReadOnly: !upstream.isReplica && modes.every(({ isReadOnly }) => isReadOnly),
       isFinal: !upstream.isReplica && modes.every(({ isFinal }) => isFinal),
     };

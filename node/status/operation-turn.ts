@@ -50,7 +50,7 @@ export const switchoverName = (to: number): string => (to === 0 ? 'switchover' :
 export class OperationTurn implements AsyncDisposable {
   readonly #port: TurnPort;
   readonly #terms: TurnTerms;
-  readonly #id = randomUUID();
+  readonly id = randomUUID();
   readonly #ended = new AbortController();
   /** It is null until the turn is granted. */
   #renewals: Promise<void> | null = null;
@@ -156,7 +156,7 @@ export class OperationTurn implements AsyncDisposable {
     await using client = this.#port.node(address);
     const askedAt = clock.now();
     try {
-      const reply = await client.setOperation({ step, id: this.#id, what, by }, CALL_MS);
+      const reply = await client.setOperation({ step, id: this.id, what, by }, CALL_MS);
       // A process that was suspended may read an answer when the turn has long expired.
       return clock.now() - askedAt > CALL_MS ? { result: 'later' } : reply;
     } catch (error) {

@@ -46,8 +46,15 @@ export type SwitchoverResult = Readonly<{
   killed?: readonly number[];
 }>;
 
-/** With `force`, the master switches over even if it may hold writes that are not in the log. */
-export type SwitchoverTerms = Readonly<{ drainMs?: number | undefined; force?: boolean | undefined }>;
+/**
+ * With `force`, the master switches over even if it may hold writes that are not in the log. With `expectsRestarts`, a
+ * restart of mysqld is part of the plan and gets no warning.
+ */
+export type SwitchoverTerms = Readonly<{
+  drainMs?: number | undefined;
+  force?: boolean | undefined;
+  expectsRestarts?: true;
+}>;
 
 /** `signal` calls the switchover off, unless the master has begun to close its mysqld. */
 type Caller = Readonly<{ clock: Clock; connect: typeof createBinlogsvrClient; signal?: AbortSignal }>;
@@ -97,7 +104,7 @@ export async function requestSwitchover(
   ): Promise<SwitchoverResult> => {
     const tookMs = Math.round(clock.now() - began);
     const timeline = result === 'done' && !signal?.aborted ? await awaitTimeline(collector, clock, now.epoch) : null;
-    const isHarmless = result === 'refused' && drain === null;
+    const isHarmless = terms.expectsRestarts || (result === 'refused' && drain === null);
     const harm = isHarmless || signal?.aborted ? {} : await aftermath(collector, clock, before, progress);
     return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, drain, ...warningOf(now.to), ...harm };
   };

@@ -286,12 +286,12 @@ export class TestCluster implements AsyncDisposable {
 
   /** Returns the GTIDs that the node with this RPC port has purged from its log. */
   async purgedAt(rpc: HostPort): Promise<string> {
-    return (await this.#viewAt(rpc)).purged ?? '';
+    return (await this.viewAt(rpc)).purged ?? '';
   }
 
   /** Returns the last agent report of the node with this RPC port. */
   async agentReportAt(rpc: HostPort): Promise<View['agent']> {
-    return (await this.#viewAt(rpc)).agent;
+    return (await this.viewAt(rpc)).agent;
   }
 
   /** Returns the state of the background check as the node with this RPC port stores it. */
@@ -299,7 +299,7 @@ export class TestCluster implements AsyncDisposable {
     return (await this.#replyAt(rpc)).check?.json ?? '';
   }
 
-  async #viewAt(rpc: HostPort): Promise<View> {
+  async viewAt(rpc: HostPort): Promise<View> {
     return (await this.#replyAt(rpc)).view;
   }
 

@@ -34,6 +34,21 @@ export class Haproxy implements AsyncDisposable {
     }
     replace('127.0.0.1:3306', `127.0.0.1:${ports.rw}`);
     replace('127.0.0.1:3307', `127.0.0.1:${ports.ro}`);
+    return Haproxy.#run(text);
+  }
+
+  /** Uses the example for two sites, which have three nodes each. */
+  static forSites(sites: readonly (readonly NodeState[])[], port: number): Haproxy {
+    const text = readFileSync(EXAMPLE.replace(/\.cfg$/, '-two-sites.cfg'), 'utf8')
+      .replace('127.0.0.1:3306', `127.0.0.1:${port}`)
+      .replaceAll(/10\.0\.(\d)\.(\d):54321 check port 18080/g, (_, site: string, node: string) => {
+        const { rw, http } = sites.flat()[3 * Number(site) + Number(node) - 1] as NodeState;
+        return `${rw.host}:${rw.port} check port ${http.port}`;
+      });
+    return Haproxy.#run(text);
+  }
+
+  static #run(text: string): Haproxy {
     const dir = mkdtempSync(join(tmpdir(), 'phxsql-haproxy-'));
     const file = join(dir, 'haproxy.cfg');
     writeFileSync(file, text);

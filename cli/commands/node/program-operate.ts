@@ -1,19 +1,8 @@
-import { type Command, InvalidArgumentError } from 'commander';
-import { DRAIN_MS_MAX } from '../../../base/timing.ts';
-import { parseDuration } from '../../../node/config/input/units.ts';
+import type { Command } from 'commander';
 import { onCluster } from '../../on-cluster.ts';
-import { DEFAULT_DIR, integer, nodeNumber, withWhere } from '../../program-flags.ts';
+import { DEFAULT_DIR, drainOption, integer, nodeNumber, withWhere } from '../../program-flags.ts';
 
 /** Declares the commands that operate a running cluster: switchover, node restart, force-quorum and upgrade. */
-
-/** A bare number means seconds, as in --timeout. */
-function drainTime(text: string): number {
-  const ms = parseDuration(/^[\d.]+$/.test(text) ? `${text}s` : text);
-  if (ms === null || ms > DRAIN_MS_MAX) {
-    throw new InvalidArgumentError(`Give a duration from 0 to ${DRAIN_MS_MAX / 1000}s, such as 500ms or 5s.`);
-  }
-  return ms;
-}
 
 export function addSwitchoverCommand(program: Command): void {
   program
@@ -25,11 +14,7 @@ export function addSwitchoverCommand(program: Command): void {
       nodeNumber,
     )
     .option('--json', 'print the result as JSON')
-    .option(
-      '--drain <duration>',
-      'how long open transactions may take, in seconds or with a unit (default: [proxy] drain_ms, which is 1s)',
-      drainTime,
-    )
+    .addOption(drainOption())
     .option('--warm', "first read the indexes that the master caches into the next master's buffer pool")
     .option(
       '--force',

@@ -1,6 +1,7 @@
 /** Changes the named holds of a running cluster, and disconnects its consumers. */
 import { PhxError } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { WAY_BACK_HOLD } from '../../../mysqld/standby-source.ts';
 import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 import { type ClusterClient, notYet, type Round } from '../../cluster-client.ts';
 
@@ -10,6 +11,8 @@ const POLL_MS = 100;
 const CHANGE_MS = 15_000;
 /** How long a command waits for the replicas. One that lags more than this learns of the change later. */
 const REPLICAS_MS = 5_000;
+const CDC_COMMANDS = ['account cdc hold', 'account cdc release'];
+const WAY_BACK_COMMANDS = ['way-back resume', 'way-back end'];
 
 export class LogReaders {
   readonly #cluster: ClusterClient;
@@ -22,9 +25,9 @@ export class LogReaders {
     return this.#cluster.status(CALL_MS);
   }
 
-  /** Holds the log from its present end on. */
-  hold(name: string): Promise<void> {
-    return this.#change(name, false);
+  /** Holds the log for a reader that has these GTIDs, or else from its present end on. */
+  hold(name: string, has?: string): Promise<void> {
+    return this.#change(name, false, has);
   }
 
   release(name: string): Promise<void> {
@@ -63,19 +66,21 @@ export class LogReaders {
   }
 
   /** @throws PhxError MEMBER_REFUSED, TIMEOUT */
-  async #change(name: string, release: boolean): Promise<void> {
+  async #change(name: string, release: boolean, has?: string): Promise<void> {
     const action = `${release ? 'release' : 'create'} the hold ${name}`;
     const round = async (): Promise<Round> => {
       const { nodes, master, gtid, writesStopped } = await this.status();
       const node = nodes.find(({ id }) => id === master);
       if (node === undefined) return notYet(writesStopped ?? '');
-      return { node, call: (client) => client.holdLog({ name, gtidSet: gtid, release }, CALL_MS) };
+      return { node, call: (client) => client.holdLog({ name, gtidSet: has ?? gtid, release }, CALL_MS) };
     };
     const { accepted, isRefused, reason } = await this.#cluster.propose(round, CHANGE_MS, POLL_MS);
     if (accepted) return;
     if (isRefused) throw new PhxError('MEMBER_REFUSED', `${action}: ${reason}`);
+    const [holds, releases] = name === WAY_BACK_HOLD ? WAY_BACK_COMMANDS : CDC_COMMANDS;
+    const command = release ? releases : holds;
     throw new PhxError('TIMEOUT', `${action}: ${reason}`, {
-      hint: `when the cluster has a master, run phxsql account cdc ${release ? 'release' : 'hold'}`,
+      hint: `when the cluster has a master, run phxsql ${command}`,
     });
   }
 }

@@ -3,9 +3,9 @@ import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { countOf } from '../../../base/text/wording.ts';
-import type { Obstacle } from '../../../migrate/source/source-upstream.ts';
 import type { Position, SourceWatch } from '../../../migrate/source/source-watch.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { Obstacle } from '../../../mysqld/site-rules.ts';
 import type { StandbyState } from './standby-client.ts';
 
 const POLL_MS = 20;
@@ -36,7 +36,7 @@ const ADMINISTRATOR_WRITES = [
 ] as const;
 const STILL_WRITES = [
   'the source still takes writes',
-  'Stop the applications first. With a MySQL source, use --when-read-only or --stop-source-writes. --force leaves later writes behind.',
+  'Stop the applications first. With a MySQL source, use --when-read-only or --stop-source-writes. With a cluster, run `phxsql swap` there. --force leaves later writes behind.',
 ] as const;
 
 export type CatchUpOptions = Readonly<{

@@ -6,7 +6,9 @@ import type { Clock } from '../../../base/ports.ts';
 import { countOf, timeText } from '../../../base/text/wording.ts';
 import { type Position, SourceWatch } from '../../../migrate/source/source-watch.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
+import { ownSiteOf, sourceHistoryIn } from '../../../mysqld/site-facts.ts';
+import { isHeir, promotionObstacle } from '../../../mysqld/site-rules.ts';
+import { encodeSource, type Source, sourceName, wayBackIn } from '../../../mysqld/standby-source.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
@@ -16,9 +18,18 @@ import type { Where } from '../../status-source.ts';
 import { CatchUp } from './catch-up.ts';
 import { verifiedJson, verifiedText } from './last-verified.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
+import { checkKeeping, type KeepFlags, type Kept, resumeWayBack, startWayBack } from './way-back.ts';
 
 export type PromoteOptions = Where &
-  Readonly<{ force?: true; stopSourceWrites?: true; whenReadOnly?: true; timeout: number; json?: true }>;
+  KeepFlags &
+  Readonly<{
+    keepSource?: true;
+    force?: true;
+    stopSourceWrites?: true;
+    whenReadOnly?: true;
+    timeout: number;
+    json?: true;
+  }>;
 
 const POLL_MS = 10;
 /** This allows for a failover in the middle of the promotion. */
@@ -26,14 +37,20 @@ const OPEN_MS_MAX = 120_000;
 
 export async function promote(cluster: ClusterClient, flags: PromoteOptions): Promise<number> {
   await using standby = await StandbyClient.open(cluster);
-  const { source } = await standby.poll();
+  requireFitFlags(flags);
+  const first = await standby.poll();
+  const { source } = first;
+  if (source === null && flags.keepSource && wayBackIn(first.view) !== null)
+    return await resumeWayBack(cluster, undefined, flags);
   if (source === null) throw notAStandby();
   if ((flags.stopSourceWrites || flags.whenReadOnly) && source.kind === 'phxsql') {
     const flag = flags.whenReadOnly ? '--when-read-only' : '--stop-source-writes';
     throw new PhxError('CONFIG_INVALID', `${flag} works only with a MySQL source.`, {
-      hint: 'Stop the applications of the source cluster, and run the command without it.',
+      hint: 'Run `phxsql swap` at the source. Or stop its applications, and run this command without the flag.',
     });
   }
+  if (!flags.force && !source.promoting) requireNoObstacle(first);
+  const kept = flags.keepSource && !source.promoting ? await checkKeeping(standby, flags) : {};
   say(verifiedText(source));
   // An earlier run may have begun the promotion, which cannot be taken back.
   const needsSource = flags.force === undefined && !source.promoting;
@@ -49,12 +66,64 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
   });
   if (source.promoting) warnIfGiven(['--stop-source-writes', '--when-read-only'], 'on a promotion that has begun');
   const last = source.promoting ? await standby.poll() : await catchUp(standby, cluster.clock, watch, flags);
-  const end = await openForWrites(standby, cluster.clock, last);
-  const position = (await watch?.position().catch(() => null)) ?? null;
+  // A demoted source is asked before the promotion, because it forgets its demotion soon after that.
+  const final =
+    source.kind === 'phxsql'
+      ? await watch?.position().then(
+          (seen) => finalFor(last, seen),
+          () => null,
+        )
+      : null;
+  const end = await openForWrites(standby, cluster.clock, last, kept, first);
+  const position = final ?? (await watch?.position().catch(() => null)) ?? null;
   const outcome = outcomeOf(last.source ?? source, end, last.following, position);
-  if (flags.json) await printJson({ ...outcome, ...verifiedJson(source) });
-  else await print(outcomeText(outcome));
-  return outcome.missing !== '' && flags.force === undefined ? 3 : 0;
+  const isKept = kept.isKept === true || source.isKept === true;
+  const { lines = [], ...wayBack } = isKept ? await keep(cluster, end, outcome, flags) : {};
+  if (flags.json) await printJson({ ...outcome, ...verifiedJson(source), ...(isKept ? { wayBack } : {}) });
+  else await print([...outcomeText(outcome).split('\n'), ...lines]);
+  const hasFailed = 'follows' in wayBack && !wayBack.follows && !flags.printSql;
+  return (outcome.missing !== '' && flags.force === undefined) || hasFailed ? 3 : 0;
+}
+
+function requireFitFlags({ keepSource, printSql, harmless, stopSourceWrites, whenReadOnly }: PromoteOptions): void {
+  if (!keepSource && (printSql || harmless !== undefined))
+    throw new PhxError('CONFIG_INVALID', '--print-sql and --harmless go with --keep-source.');
+  if (keepSource && !stopSourceWrites && !whenReadOnly)
+    throw new PhxError('CONFIG_INVALID', '--keep-source needs --stop-source-writes or --when-read-only.');
+}
+
+function requireNoObstacle({ view }: StandbyState): void {
+  const fault = sourceHistoryIn(view)?.fault;
+  const obstacle = fault ? [fault, '--force promotes the cluster as it is.'] : promotionObstacle(ownSiteOf(view), null);
+  if (obstacle === null) return;
+  const [why = '', hint = ''] = obstacle;
+  throw new PhxError('MEMBER_REFUSED', `Nothing was promoted: ${why.replace(/\.$/, '')}.`, { hint });
+}
+
+/** Returns the position as a final one if the source was demoted in favour of this cluster, and null otherwise. */
+function finalFor({ view }: StandbyState, position: Position): Position | null {
+  const isFinal = position.site !== undefined && isHeir(ownSiteOf(view), position.site);
+  return isFinal ? { ...position, isReadOnly: true, isFinal } : null;
+}
+
+/** Between two sites that swap their roles, only a demotion ends the writes of the source. */
+async function positionAt(standby: StandbyClient, watch: SourceWatch): Promise<Position> {
+  const position = await watch.position();
+  if (position.site === undefined) return position;
+  const state = await standby.poll();
+  const doubt = promotionObstacle(ownSiteOf(state.view), position.site);
+  if (doubt !== null && position.upstream.doubt === null)
+    throw new PhxError('MEMBER_REFUSED', `Nothing was promoted: ${doubt[0]}.`, { hint: doubt[1] });
+  return finalFor(state, position) ?? position;
+}
+
+/** The cluster takes writes by now, so a failure is only reported. */
+async function keep(cluster: ClusterClient, end: StandbyState, { source }: Outcome, flags: KeepFlags): Promise<Kept> {
+  return await startWayBack(cluster, end, flags.printSql).catch((error: unknown) => {
+    if (!(error instanceof PhxError)) throw error;
+    const lines = [`warning: ${error.message}`, error.hint ?? 'Fix that, and run `phxsql way-back resume`.'];
+    return { server: source, follows: false, statements: [], lines };
+  });
 }
 
 /** Returns the state from which the promotion begins. If it fails or is interrupted, the source takes writes again. */
@@ -75,7 +144,7 @@ async function catchUp(
       await watch.stopWrites();
       say('the source has super_read_only = ON now');
     }
-    await waits.untilComplete(watch, flags.whenReadOnly);
+    await waits.untilComplete({ position: () => positionAt(standby, watch) }, flags.whenReadOnly);
     return await standby.poll();
   } catch (error) {
     if (error instanceof Interrupted) say('Nothing was promoted.');
@@ -88,15 +157,25 @@ async function catchUp(
 }
 
 /** Once the log has the request, every master finishes the promotion by itself. */
-async function openForWrites(standby: StandbyClient, clock: Clock, first: StandbyState): Promise<StandbyState> {
+async function openForWrites(
+  standby: StandbyClient,
+  clock: Clock,
+  first: StandbyState,
+  kept: Partial<Source>,
+  checked: StandbyState,
+): Promise<StandbyState> {
   const deadline = clock.now() + OPEN_MS_MAX;
   for (let why = ''; ; await delay(clock, POLL_MS)) {
     try {
       const state = why === '' ? first : await standby.poll();
-      const { source, following } = state;
+      const { source, following, view } = state;
       if (source === null && following === null) return state;
       why = following?.error || 'the master has not opened yet';
-      if (source?.promoting === false) await standby.change(state, encodeSource({ ...source, promoting: true }));
+      // A command that was suspended must not promote a cluster that has been promoted and demoted since.
+      if ((view.sites?.demotions ?? 0) !== (checked.view.sites?.demotions ?? 0))
+        throw new PhxError('CANCELLED', 'Nothing was promoted: the cluster has been promoted and demoted meanwhile.');
+      if (source?.promoting === false)
+        await standby.change(state, encodeSource({ ...source, ...kept, promoting: true }));
     } catch (error) {
       if (!(error instanceof PhxError) || error.code !== 'NO_MASTER') throw error;
       why = 'the cluster has no master';
@@ -132,7 +211,8 @@ export type Outcome = Readonly<{
 
 function outcomeOf(source: Source, end: StandbyState, last: Following | null, position: Position | null): Outcome {
   const { view, logged } = end;
-  const missing = position?.executed.union(position.pending).subtract(logged).toString() ?? null;
+  const upkeep = GtidSet.parse(source.passedOver ?? '');
+  const missing = position?.executed.union(position.pending).subtract(logged).subtract(upkeep).toString() ?? null;
   const sourceDoubt = position?.upstream.doubt?.[0] ?? null;
   return {
     master: view.node,

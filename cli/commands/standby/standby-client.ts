@@ -1,4 +1,4 @@
-/** How `phxsql promote` and `phxsql follow` talk to a standby cluster. They ask its master, whichever node that is. */
+/** How the commands that change a cluster's source talk to it. They ask its master, whichever node that is. */
 
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
@@ -7,7 +7,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
 import type { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Following, View } from '../../../proto/binlogsvr-types.ts';
-import { type ClusterClient, FAILOVER_MS_MAX, isMaster, mayElect } from '../../cluster-client.ts';
+import { ACCEPTED, type ClusterClient, FAILOVER_MS_MAX, isMaster, mayElect, type Round } from '../../cluster-client.ts';
 
 const ASK_MS = 2_000;
 const CHANGE_MS = 10_000;
@@ -69,6 +69,36 @@ export class StandbyClient implements AsyncDisposable {
     }
     await delay(this.#cluster.clock, RETRY_MS);
     return false;
+  }
+
+  /** Asks for the source `to` from the next master on, or withdraws that with ''. Returns why it is not confirmed, or ''. */
+  async requestDemotion({ view }: StandbyState, operation: string, to: string): Promise<string> {
+    const request = { operation, demotions: view.sites?.demotions ?? 0, to };
+    try {
+      const outcome = await this.#clients.get(view.node)?.demote(request, CHANGE_MS);
+      return outcome?.accepted ? '' : outcome?.reason || 'the master does not answer';
+    } catch (error) {
+      if (!(error instanceof PhxError) || !error.retryable) throw error;
+      return error.message;
+    }
+  }
+
+  /** @throws PhxError TIMEOUT */
+  async setWayBack(to: string): Promise<void> {
+    const round = async (): Promise<Round> => {
+      const state = await this.poll();
+      const from = state.view.sites?.wayBack ?? '';
+      if (from === to) return ACCEPTED;
+      return {
+        node: this.addressOf(state),
+        call: (node) => node.setSiteRecord({ name: 'wayBack', from, to }, CHANGE_MS),
+      };
+    };
+    const { accepted, reason } = await this.#cluster.propose(round, FAILOVER_MS_MAX);
+    if (!accepted)
+      throw new PhxError('TIMEOUT', `The cluster did not confirm the change: ${reason}.`, {
+        hint: 'Run the command again.',
+      });
   }
 
   /** The last master is asked alone, so that a node that is down does not slow a promotion. */

@@ -30,6 +30,7 @@ const REFUSAL = /insecure transport|Access denied|policy requirements|cannot tel
 const NOT_RUN = [
   ...['completion', 'config example', 'shards config', 'watch'],
   ...['init', 'follow', 'promote', 'force-quorum', 'keep-history', 'skip-transaction'],
+  ...['swap', 'demote', 'way-back resume', 'way-back end'],
 ];
 
 const leavesOf = (command: Command): Command[] =>

@@ -70,6 +70,7 @@ export const ALONE: Readonly<Record<string, string>> = {
   'test/e2e/cluster/members.full.test.ts': 'It checks that no change of members stops writes for a whole lease.',
   'test/e2e/cluster/mysql-upgrade.full.test.ts': 'It checks that an upgrade pauses writes for less than 2 s.',
   'test/e2e/standby/{logical,move}.full.test.ts': 'They check that a promotion pauses writes for less than 2 s.',
+  'test/e2e/standby/swap.full.test.ts': 'It runs two clusters, and checks how long a swap pauses writes.',
   'test/e2e/commands/verify.full.test.ts': 'It checks that `verify` holds the appliers for less than 250 ms.',
   'test/e2e/cluster/upgrade-reference.full.test.ts': 'It allows no failover beside 500 busy connections.',
   'test/e2e/docker/compose.full.test.ts': 'It checks how soon the containers serve.',

@@ -25,6 +25,8 @@ export class Bank {
   /** The impossible results that readers have seen. */
   readonly faults: string[] = [];
   readonly errors: string[] = [];
+  /** The time (performance.now()) of every acknowledgement, in order. */
+  readonly ackTimes: number[] = [];
   reads = 0;
   readonly #cluster: TestCluster;
   readonly #ports: BankPorts;
@@ -41,10 +43,15 @@ export class Bank {
     this.#lastBegun = ports.rw.map(() => Number.NEGATIVE_INFINITY);
   }
 
-  /** Waits until the cluster has converged, creates the tables and starts the clients on all nodes. */
-  static async open(cluster: TestCluster, clientsPerPort: number, seed: number): Promise<Bank> {
+  /**
+   * Waits until the cluster has converged, creates the tables and starts the clients on all nodes. With `balancer`, they
+   * use only that, and nobody reads.
+   */
+  static async open(cluster: TestCluster, clientsPerPort: number, seed: number, balancer?: HostPort): Promise<Bank> {
     const { nodes } = await cluster.converged();
-    const ports = { rw: nodes.map(({ rw }) => rw), ro: nodes.map(({ ro }) => ro) };
+    const ports = balancer
+      ? { rw: [balancer], ro: [] }
+      : { rw: nodes.map(({ rw }) => rw), ro: nodes.map(({ ro }) => ro) };
     const bank = new Bank(cluster, ports, seed);
     const rows = Array.from({ length: ACCOUNTS }, (_, id) => `(${id}, ${INITIAL})`).join(', ');
     await cluster.sql(
@@ -56,7 +63,7 @@ export class Bank {
     for (let i = 0; i < clientsPerPort * ports.rw.length; i += 1) {
       bank.#tasks.push(bank.#transferAll(i + 1, i % ports.rw.length));
     }
-    for (const at of ports.rw) bank.#tasks.push(bank.#readAll(at, true));
+    for (const at of balancer ? [] : ports.rw) bank.#tasks.push(bank.#readAll(at, true));
     for (const at of ports.ro) bank.#tasks.push(bank.#readAll(at, false));
     return bank;
   }
@@ -94,8 +101,8 @@ export class Bank {
   }
 
   /** Compares a mysqld's data with the book and lists the differences. Transfers may continue meanwhile. */
-  async check(node: number, acked = this.book.acked()): Promise<string[]> {
-    const connection = await this.#cluster.admin(node);
+  async check(node: number, acked = this.book.acked(), cluster = this.#cluster): Promise<string[]> {
+    const connection = await cluster.admin(node);
     try {
       await connection.query('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ');
       await connection.query('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY');
@@ -121,6 +128,7 @@ export class Bank {
         this.book.send(transfer);
         await link.query('COMMIT');
         this.book.acknowledge(transfer);
+        this.ackTimes.push(performance.now());
         this.#lastBegun[port] = begun;
         await pause(BETWEEN_TRANSFERS_MS);
       } catch (error) {

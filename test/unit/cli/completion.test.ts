@@ -18,7 +18,7 @@ describe('completion in bash', () => {
   it('offers the commands that begin with the typed text', () => {
     expect(offered('')).toEqual(expect.arrayContaining(['status', 'member', 'verify', 'cluster']));
     expect(offered('')).not.toContain('internal');
-    expect(offered('sw')).toEqual(['switchover']);
+    expect(offered('sw')).toEqual(['switchover', 'swap']);
   });
 
   it('offers subcommands after options and arguments', () => {

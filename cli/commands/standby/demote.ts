@@ -1,0 +1,204 @@
+/** `phxsql demote` and `phxsql swap`: make a cluster the standby of its own standby, or of its old server. */
+
+import { PhxError } from '../../../base/errors.ts';
+import { countOf, durationText } from '../../../base/text/wording.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { ownSiteOf, type SiteFacts } from '../../../mysqld/site-facts.ts';
+import { demotionFor, demotionObstacle, type Obstacle } from '../../../mysqld/site-rules.ts';
+import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
+import { decodeTrouble } from '../../../mysqld/troubles.ts';
+import type { OperationTurn } from '../../../node/status/operation-turn.ts';
+import { electableIn } from '../../../proto/view-members.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
+import { print, printJson, say } from '../../output.ts';
+import type { Where } from '../../status-source.ts';
+import { confirmLongStatements } from '../node/long-statements.ts';
+import { Heir } from './heir.ts';
+import { StandbyClient, type StandbyState } from './standby-client.ts';
+import { requireLogVersion4 } from './way-back.ts';
+
+export type DemoteFlags = Where &
+  Readonly<{
+    passwordFile?: string;
+    harmless?: readonly string[];
+    drain?: number;
+    yes?: true;
+    timeout: number;
+    json?: true;
+  }>;
+
+/** The exit status if the cluster is a standby, and the other site is not known to take writes. */
+const EXIT_UNFINISHED = 3;
+const POLL_MS = 50;
+/** Writes are stopped only when the other site needs less than this to get what the cluster has. */
+const CLOSE_MS = 1_000;
+/** A new master of the other site, or a receiver that reconnects, gets this long to follow again. */
+const SETTLE_MS = 3_000;
+/** The successor restarts its mysqld before the drain, and gets at least half of this time for that. */
+const SWITCHOVER_MS_MIN = 60_000;
+
+const refusal = ([why, hint]: Obstacle): PhxError =>
+  new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}.`, { hint });
+
+export async function demote(
+  cluster: ClusterClient,
+  url: string | undefined,
+  flags: DemoteFlags,
+  isSwap: boolean,
+): Promise<number> {
+  const harmless = GtidSet.parse(flags.harmless?.join(',') ?? '');
+  if ((url === undefined) !== (flags.passwordFile === undefined))
+    throw new PhxError(
+      'CONFIG_INVALID',
+      "Give the other site's URL and --password-file, or neither for the old server.",
+    );
+  await using standby = await StandbyClient.open(cluster);
+  await using turn = await cluster.takeTurn(isSwap ? 'swap of the sites' : 'demotion');
+  const before = await standby.poll();
+  requireLogVersion4(before, 'Nothing was changed');
+  using heir = await Heir.open(cluster, before, url, flags.passwordFile);
+  if (before.source === null) {
+    await heir.check(before, isSwap);
+    await confirmLongStatements(cluster, flags);
+    const source = await untilClose(cluster, standby, heir, { harmless, isSwap, timeoutMs: flags.timeout * 1000 });
+    await becomeStandby(cluster, standby, turn, encodeSource(source), flags);
+  } else await continueWith(standby, heir, isSwap);
+  const name = sourceName(heir.source);
+  if (isSwap && (before.source === null || before.source.demotion))
+    say(`This cluster is a standby now. Waiting until ${name} takes the writes.`);
+  if (isSwap) await heir.promote(standby, flags.timeout * 1000);
+  const isOver = ({ source, following, view }: StandbyState): boolean =>
+    source?.demotion === undefined &&
+    !(source?.kind === 'mysql' && view.sites?.wayBack) &&
+    (following?.state === 'following' || following?.state === 'stopped');
+  const end = await cluster.until(() => standby.poll(), isOver, isSwap ? flags.timeout * 1000 : 0, POLL_MS);
+  const isPromoted = end.source !== null && end.source.demotion === undefined;
+  const follows = end.following?.state === 'following';
+  const lines = isPromoted ? promotedText(name, end) : isSwap ? unfinishedText(name, end) : heir.nextSteps(end);
+  if (flags.json) await printJson({ master: end.view.node, source: name, sourceIsPromoted: isPromoted, follows });
+  else await print(lines);
+  return isSwap && !follows ? EXIT_UNFINISHED : 0;
+}
+
+type Terms = Readonly<{ harmless: GtidSet; isSwap: boolean; timeoutMs: number }>;
+
+/** Returns the source that the cluster is to get, once the other site is fit and close behind. */
+async function untilClose(cluster: ClusterClient, standby: StandbyClient, heir: Heir, terms: Terms): Promise<Source> {
+  const { clock } = cluster;
+  const began = clock.now();
+  let mark: Readonly<{ at: number; logged: GtidSet }> | null = null;
+  type Seen = Readonly<{ other: SiteFacts; logged: GtidSet; obstacle: Obstacle | null; isClose: boolean }>;
+  const look = async (): Promise<Seen> => {
+    const other = await heir.ask();
+    const own = ownSiteOf((await standby.poll()).view);
+    const executed = GtidSet.parse(other.executed);
+    mark ??= { at: clock.now(), logged: own.logged };
+    const hasMark = mark.logged.subtract(own.upkeep).isSubsetOf(executed);
+    const isClose = hasMark && clock.now() - mark.at < CLOSE_MS;
+    if (hasMark) mark = null;
+    return { other, logged: own.logged, obstacle: demotionObstacle(own, other, terms.harmless), isClose };
+  };
+  const isDecided = ({ obstacle, isClose }: Seen): boolean => (obstacle ? clock.now() - began >= SETTLE_MS : isClose);
+  const { other, logged, obstacle, isClose } = await cluster.until(look, isDecided, terms.timeoutMs, POLL_MS);
+  if (obstacle !== null) throw refusal(obstacle);
+  const executed = GtidSet.parse(other.executed);
+  if (!isClose) {
+    const lacks = countOf(logged.subtract(executed).count(), 'transaction');
+    const why = `the other site has not caught up in ${durationText(terms.timeoutMs)}, and lacks ${lacks}`;
+    throw refusal([why, 'Try again when fewer clients write, or with a longer --timeout.']);
+  }
+  const passedOver = executed.subtract(logged).toString();
+  return { ...heir.source, demotion: demotionFor(other, terms.isSwap), passedOver };
+}
+
+/** The request takes effect with the next master, whether the switchover or a failover brings that. */
+async function becomeStandby(
+  cluster: ClusterClient,
+  standby: StandbyClient,
+  turn: OperationTurn,
+  source: string,
+  { timeout, drain }: DemoteFlags,
+): Promise<void> {
+  await turn.confirm();
+  const state = await standby.poll();
+  if ((state.view.xa?.prepared.length ?? 0) > 0)
+    throw refusal([
+      'an XA transaction is prepared',
+      'Pause the XA transactions. XA RECOVER lists those that are open.',
+    ]);
+  const timeoutMs = Math.max(timeout * 1000, SWITCHOVER_MS_MIN);
+  const successor = await successorIn(cluster, state);
+  let why = await standby.requestDemotion(state, turn.id, source);
+  if (why === '' && electableIn(state.view).length > 1) {
+    const { result, reason } = await cluster
+      .switchover(successor, timeoutMs, { drainMs: drain, expectsRestarts: true })
+      .catch((error: unknown) => {
+        if (!(error instanceof PhxError)) throw error;
+        return { result: 'unknown', reason: error.message };
+      });
+    if (result !== 'done') why = reason;
+  } else if (why === '') {
+    say('No other node can become master, so this one restarts its mysqld.');
+    why = 'the master has not stepped down';
+    await cluster.until(
+      () => standby.poll(),
+      (now) => now.source !== null,
+      timeoutMs,
+      POLL_MS,
+    );
+  }
+  // Only a withdrawal that the log has accepted proves that the request will never take effect.
+  const settle = async (): Promise<'standby' | 'withdrawn' | 'open'> => {
+    const now = await standby.poll();
+    if (now.source !== null) return 'standby';
+    await turn.confirm();
+    return (await standby.requestDemotion(now, turn.id, '')) === '' ? 'withdrawn' : 'open';
+  };
+  const end = await cluster.until(settle, (seen) => seen !== 'open', timeoutMs);
+  if (end === 'withdrawn') throw refusal([why, 'The cluster still takes writes. You can repeat the command.']);
+  if (end === 'open')
+    throw new PhxError('TIMEOUT', `The demotion may still take effect: ${why}.`, { hint: 'Repeat the command.' });
+}
+
+/**
+ * Every replica that is asked to take over restarts its mysqld, so only one is named. The master chooses by itself if it
+ * has more to consider than the lag.
+ */
+async function successorIn(cluster: ClusterClient, { view }: StandbyState): Promise<number> {
+  const hasRules = view.trust?.suspects.length || view.members?.some(({ election }) => election === 'prefer');
+  return hasRules ? 0 : ((await cluster.status()).flow?.candidate ?? 0);
+}
+
+/** An earlier run has demoted the cluster. A swap may follow a mere demotion. */
+async function continueWith(standby: StandbyClient, heir: Heir, isSwap: boolean): Promise<void> {
+  const other = await heir.ask();
+  const state = await standby.poll();
+  const { source, view } = state;
+  const sourceId = source?.demotion?.heir ?? view.agent?.following?.sourceId;
+  const isSame = sourceId ? sourceId === other.history.id : sourceName(heir.source) === (source && sourceName(source));
+  if (source === null || source.promoting || !isSame || (source.demotion === undefined && other.isStandby))
+    throw refusal(['this cluster is a standby', 'Run the command at the site that takes the writes.']);
+  if (source.demotion === undefined)
+    return say('This cluster is the standby of that site already. To swap back, run the command there.');
+  const to = encodeSource({ ...source, demotion: { ...source.demotion, isSwap: true } });
+  if (!isSwap || source.demotion.isSwap || (await standby.change(state, to))) return;
+  throw new PhxError('UNAVAILABLE', 'The cluster did not confirm the swap.', { hint: 'Repeat the command.' });
+}
+
+function promotedText(name: string, { following }: StandbyState): readonly string[] {
+  const doing = following?.state === 'following' ? 'and follows it' : 'but does not follow it yet';
+  return [
+    `${name} takes the writes now. This cluster serves reads, ${doing}.`,
+    ...(following?.error ? [`warning: ${following.error}`] : []),
+    'Backups, the archive and CDC clients of this cluster go on, and get those writes a moment later.',
+    'A CDC client that also writes, such as Maxwell or gh-ost, must do so at the other site.',
+  ];
+}
+
+function unfinishedText(name: string, { view }: StandbyState): readonly string[] {
+  const [waits] = (view.agent?.troubles?.list ?? []).flatMap(decodeTrouble).filter((each) => each.kind === 'swapWaits');
+  return [
+    `This cluster is a standby, but does not follow ${name} yet${waits ? `, because ${waits.facts.why}` : ''}.`,
+    'That site promotes itself as soon as it has all transactions, and `phxsql status` there shows what it waits for.',
+  ];
+}

@@ -1,0 +1,200 @@
+// Turns the MySQL server from which a cluster has taken over into a replica of that cluster, and back.
+
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { isMysqldServerId } from '../../../base/server-ids.ts';
+import type { Security } from '../../../base/topology.ts';
+import { hasPrivilege } from '../../../migrate/source/source-faults.ts';
+import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { Fault } from '../../../mysqld/datadir/adoption.ts';
+import { openSite } from '../../../mysqld/host/connections/site-session.ts';
+import type { SourceSession } from '../../../mysqld/host/connections/source-session.ts';
+import { EVENTS_SQL, RESET_SESSION, setEventState, statesToRestore } from '../../../mysqld/objects/event-states.ts';
+import { sqlText } from '../../../mysqld/sql-text.ts';
+import type { Source } from '../../../mysqld/standby-source.ts';
+
+type Address = Source['addresses'][number];
+
+const CHANNEL = 'phxsql_way_back';
+const FOR_CHANNEL = `FOR CHANNEL '${CHANNEL}'`;
+const PRIVILEGES = ['SELECT', 'RELOAD', 'EVENT', 'REPLICATION_SLAVE_ADMIN', 'SYSTEM_VARIABLES_ADMIN'];
+const LOCK_WAIT = 'SET SESSION lock_wait_timeout = 3';
+
+/** Rules about schema mysql are those of a hosted service. */
+const FILTERS_SQL = `SELECT FILTER_NAME AS name FROM performance_schema.replication_applier_global_filters
+  WHERE FILTER_RULE <> '' AND NOT (FILTER_NAME LIKE '%IGNORE_TABLE' AND FILTER_RULE REGEXP '^(mysql[.][^,]+,?)+$')`;
+const SOURCES_SQL = `SELECT HOST AS host, PORT AS port FROM performance_schema.replication_asynchronous_connection_failover
+  WHERE CHANNEL_NAME = '${CHANNEL}'`;
+
+/** With the list of sources, MySQL itself moves on from a node that is down or cut off. */
+export function followStatements(upkeep: GtidSet, nodes: readonly Address[], password: string): readonly string[] {
+  const [{ host, port }] = nodes as [Address];
+  const options = [
+    `SOURCE_HOST = ${sqlText(host)}, SOURCE_PORT = ${port}`,
+    `SOURCE_USER = '${INTERNAL_ACCOUNTS.replica}', SOURCE_PASSWORD = ${sqlText(password)}`,
+    'SOURCE_AUTO_POSITION = 1, SOURCE_SSL = 1, SOURCE_HEARTBEAT_PERIOD = 1',
+    'SOURCE_CONNECTION_AUTO_FAILOVER = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 2',
+  ];
+  return [
+    'SET PERSIST super_read_only = ON',
+    ...(upkeep.isEmpty ? [] : [countAsExecuted(upkeep)]),
+    `CHANGE REPLICATION SOURCE TO ${options.join(', ')} ${FOR_CHANNEL}`,
+    ...nodes.map((node) => sourceCall('add', node)),
+    `START REPLICA ${FOR_CHANNEL}`,
+  ];
+}
+
+/** super_read_only stays on, which it could not for empty transactions. */
+export const countAsExecuted = (gtids: GtidSet): string => `SET GLOBAL gtid_purged = '+${gtids}'`;
+
+const sourceCall = (what: 'add' | 'delete', { host, port }: Address): string =>
+  `SELECT asynchronous_connection_failover_${what}_source('${CHANNEL}', ${sqlText(host)}, ${port}, '')`;
+
+const OPEN = [
+  'RESET PERSIST IF EXISTS super_read_only',
+  'RESET PERSIST IF EXISTS read_only',
+  'SET GLOBAL read_only = OFF',
+];
+
+export const STOP_STATEMENTS: readonly string[] = [`STOP REPLICA ${FOR_CHANNEL}`, `RESET REPLICA ALL ${FOR_CHANNEL}`];
+export const OPEN_STATEMENTS: readonly string[] = [...STOP_STATEMENTS, ...OPEN];
+
+/** Every method can be repeated after an interruption. */
+export class OldServer implements Disposable {
+  readonly session: SourceSession;
+
+  private constructor(session: SourceSession) {
+    this.session = session;
+  }
+
+  /** @throws PhxError MYSQL_AUTH, MYSQL_DOWN, CONFIG_INVALID */
+  static async open(source: Source, security: Security): Promise<OldServer> {
+    if (source.addresses.length > 1) {
+      throw new PhxError(
+        'CONFIG_INVALID',
+        'Nothing was changed: a way back is one server, but its URL names several.',
+        {
+          hint: 'Name only the primary, with `phxsql follow`.',
+        },
+      );
+    }
+    const [session] = await openSite(source, security);
+    return new OldServer(session);
+  }
+
+  /** Returns what the account lacks for the statements of this class. */
+  async privilegeFaults(): Promise<readonly Fault[]> {
+    const grants = (await this.#column('SHOW GRANTS')).map(String);
+    const [account] = await this.#column('SELECT CURRENT_USER()');
+    const [version] = await this.#column('SELECT VERSION()');
+    // These two are for enabling the events of other definers.
+    const ofEvents = [/^8\.[01]\./.test(String(version)) ? 'SET_USER_ID' : 'SET_ANY_DEFINER', 'SYSTEM_USER'];
+    const missing = [...PRIVILEGES, ...ofEvents].filter((privilege) => !hasPrivilege({ grants }, privilege)).join(', ');
+    const name = String(account).replace(/^(.*)@(.*)$/, "'$1'@'$2'");
+    return missing === '' ? [] : [{ what: `${name} lacks ${missing}`, todo: `GRANT ${missing} ON *.* TO ${name}` }];
+  }
+
+  /** Returns what would make the server stop as a replica of the cluster, or silently leave changes out. */
+  async replicaFaults(): Promise<readonly Fault[]> {
+    const [row] = await this.session.query('SELECT @@GLOBAL.server_id AS id, @@GLOBAL.replica_skip_errors AS skips');
+    const id = Number(row?.['id']);
+    const [filters, roots] = [
+      await this.#column(FILTERS_SQL).catch(() => []),
+      await this.#column("SELECT 1 FROM mysql.user WHERE User = 'root' AND Host = '%'").catch(() => null),
+    ];
+    const when = (isSo: boolean, what: string, todo: string): readonly Fault[] => (isSo ? [{ what, todo }] : []);
+    return [
+      ...when(
+        isMysqldServerId(id),
+        `its server_id ${id} can be that of a node, whose changes it would leave out`,
+        'SET PERSIST server_id = 1, or another number outside 1001 to 1255',
+      ),
+      ...when(filters.length > 0, `it has the replication filter ${filters.join(', ')}`, 'restart it without that'),
+      ...when(!/^(OFF)?$/.test(String(row?.['skips'] ?? '')), 'it has replica_skip_errors', 'restart it without that'),
+      ...when(
+        roots?.length === 0,
+        "it lacks root@'%', so it would stop at a view that the cluster's root creates",
+        "SET sql_log_bin = 0; CREATE USER root@'%' ACCOUNT LOCK; GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
+      ),
+    ];
+  }
+
+  /** Returns true if servers other than the cluster's replicate from this one. It needs REPLICATION SLAVE. */
+  async hasReplicas(): Promise<boolean> {
+    const rows = await this.session.query('SHOW REPLICAS');
+    return rows.some((row) => !isMysqldServerId(Number(row['Server_Id'])));
+  }
+
+  /** Makes the server a read-only replica of these dump ports. Returns the GTIDs of `upkeep` that it did not have. */
+  async follow(upkeep: GtidSet, nodes: readonly Address[], password: string): Promise<GtidSet> {
+    await this.stopFollowing();
+    const lacks = upkeep.subtract(await this.session.gtids('executed'));
+    await this.#run([LOCK_WAIT, ...followStatements(lacks, nodes, password)]);
+    return lacks;
+  }
+
+  /** The server stays read-only. */
+  async stopFollowing(): Promise<void> {
+    if (await this.hasChannel()) await this.#run(STOP_STATEMENTS);
+    for (const node of await this.session.query(SOURCES_SQL)) await this.#run([sourceCall('delete', node as Address)]);
+  }
+
+  /**
+   * Lets the server take writes, and enables the events that have come by replication. Returns a warning for each that it
+   * cannot enable. The channel goes last, so that a repeated command sees that something is left to do.
+   */
+  async takeWrites(disabledEvents: readonly string[]): Promise<readonly string[]> {
+    if (await this.hasChannel()) await this.#run(STOP_STATEMENTS.slice(0, 1));
+    await this.#run(OPEN);
+    const warnings: string[] = [];
+    for (const event of statesToRestore(await this.session.query(EVENTS_SQL), disabledEvents)) {
+      if (event.state !== 'ENABLE') continue;
+      await setEventState(event, (sql) => this.session.query(sql)).catch(async (error: unknown) => {
+        warnings.push(`The event ${event.name} does not run there until its definer enables it. ${reasonOf(error)}`);
+        await this.#run(RESET_SESSION);
+      });
+    }
+    await this.stopFollowing();
+    return warnings;
+  }
+
+  async isReadOnly(): Promise<boolean> {
+    return Number((await this.#column('SELECT @@GLOBAL.read_only'))[0]) === 1;
+  }
+
+  /** Returns false if the server has been started with --no-defaults, for example. */
+  async loadsPersisted(): Promise<boolean> {
+    return Number((await this.#column('SELECT @@GLOBAL.persisted_globals_load'))[0]) === 1;
+  }
+
+  async hasChannel(): Promise<boolean> {
+    return (await this.session.query('SHOW REPLICA STATUS')).some((row) => row['Channel_Name'] === CHANNEL);
+  }
+
+  async #column(sql: string): Promise<readonly unknown[]> {
+    return (await this.session.query(sql)).map((row) => Object.values(row)[0]);
+  }
+
+  async #run(statements: readonly string[]): Promise<void> {
+    for (const sql of statements) {
+      await this.session.query(sql).catch((error: unknown) => {
+        // The cause is left out, because it holds the statement, which may hold a password.
+        throw new PhxError('MYSQL_DOWN', reasonOf(error));
+      });
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.session[Symbol.dispose]();
+  }
+}
+
+/** Lists all faults with their remedies, so that they can be fixed at once. @throws PhxError MYSQL_UNSUITABLE */
+export function requireNoFaults(refusal: string, faults: readonly Fault[], hint: string): void {
+  if (faults.length === 0) return;
+  const lines = faults.map(({ what, todo }) => `  - ${what}. Fix: ${todo}.`);
+  throw new PhxError('MYSQL_UNSUITABLE', [refusal, ...lines].join('\n'), { hint });
+}
+
+export const statementLines = (statements: readonly string[]): readonly string[] =>
+  statements.map((sql) => `  ${sql};`);
