@@ -5,10 +5,17 @@ import { PhxError } from '../errors.ts';
 
 const MIB = 1024 * 1024;
 
+/**
+ * Returns the unit in which statfs counts blocks. `bsize` is only the best size for I/O, which is 256 times as large in a
+ * folder that Docker Desktop shares. Early releases of Node.js 24 have nothing else.
+ */
+export const blockBytesOf = ({ frsize, bsize }: Readonly<{ frsize?: number; bsize: number }>): number =>
+  frsize || bsize;
+
 /** Returns the size of the file system of `path`, and how much of it an unprivileged user can still write. */
 export async function diskSpace(path: string): Promise<Readonly<{ freeBytes: number; sizeBytes: number }>> {
-  const { bavail, blocks, bsize } = await statfs(path);
-  return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
+  const stats = await statfs(path);
+  return { freeBytes: stats.bavail * blockBytesOf(stats), sizeBytes: stats.blocks * blockBytesOf(stats) };
 }
 
 /** Returns the bytes that an unprivileged user can still write at `path`, or at its nearest existing parent. */

@@ -15,6 +15,7 @@ import type { SettingsReport } from '../../../base/cluster-settings.ts';
 import { reasonOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { ruleHolds } from '../../../base/rules.ts';
+import { blockBytesOf } from '../../../base/system/disk-space.ts';
 import { DEFAULTS, NATIVE_FOREIGN_KEYS } from '../../../mysql/restrictions/mysql-settings.ts';
 import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import type { MysqldExit } from '../../../mysqld/mysqld-host.ts';
@@ -294,8 +295,8 @@ export class SettingsKeeper {
 /** Returns the size of the file system, or Infinity if it is unknown. */
 function diskBytesOf(path: string): number {
   try {
-    const { blocks, bsize } = statfsSync(path);
-    return blocks * bsize || Number.POSITIVE_INFINITY;
+    const stats = statfsSync(path);
+    return stats.blocks * blockBytesOf(stats) || Number.POSITIVE_INFINITY;
   } catch {
     return Number.POSITIVE_INFINITY;
   }
