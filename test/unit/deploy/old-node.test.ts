@@ -10,10 +10,10 @@ import { snapshotFlags } from '../../../node/entry.ts';
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { scripts: Record<string, string> };
 const MESSAGE =
-  'phxsql: Node.js 24 or newer is required, but this is Node.js 20.1.0. ' +
+  'phxsql: Node.js 24.4 or newer is required, but this is Node.js 24.3.0. ' +
   'Install it from nodejs.org, or put it first in your PATH.\n';
 
-// A checkout without node_modules, on a machine whose only programs are sh and a Node.js that reports version 20.
+// A checkout without node_modules, on a machine whose only programs are sh and a Node.js that reports version 24.3.
 const dir = mkdtempSync(join(tmpdir(), 'phxsql-old-node-'));
 for (const part of ['bin', 'deploy/prepare.sh', 'deploy/newer-node.sh', 'package.json', 'cli/main.ts']) {
   cpSync(join(ROOT, part), join(dir, part), { recursive: true });
@@ -21,7 +21,7 @@ for (const part of ['bin', 'deploy/prepare.sh', 'deploy/newer-node.sh', 'package
 mkdirSync(join(dir, 'path'));
 symlinkSync('/bin/sh', join(dir, 'path', 'sh'));
 symlinkSync(process.execPath, join(dir, 'path', 'node'));
-writeFileSync(join(dir, 'old.cjs'), "Object.defineProperty(process.versions, 'node', { value: '20.1.0' });");
+writeFileSync(join(dir, 'old.cjs'), "Object.defineProperty(process.versions, 'node', { value: '24.3.0' });");
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 function run(command: string, more: NodeJS.ProcessEnv = {}): object {
