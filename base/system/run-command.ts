@@ -1,5 +1,5 @@
 /** Runs external commands, with a timeout and cancellation. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { getPriority } from 'node:os';
 import { PhxError } from '../errors.ts';
 import { renice } from './nice.ts';
@@ -29,7 +29,18 @@ export type CommandOptions = Readonly<{
  * command, so the child's pid is that of the command itself.
  */
 export function dyingWithUs(argv: readonly string[]): readonly string[] {
-  return ['setpriv', '--pdeathsig', 'KILL', '--', ...argv];
+  return lacksDeathSignal('setpriv') ? argv : ['setpriv', '--pdeathsig', 'KILL', '--', ...argv];
+}
+
+const olderSetprivs = new Map<string, boolean>();
+
+/** Returns true for a setpriv that runs but has no --pdeathsig, like that of RHEL 8. */
+export function lacksDeathSignal(setpriv: string): boolean {
+  if (!olderSetprivs.has(setpriv)) {
+    const { status, stdout } = spawnSync(setpriv, ['--help'], { encoding: 'utf8' });
+    olderSetprivs.set(setpriv, status === 0 && !stdout.includes('--pdeathsig'));
+  }
+  return olderSetprivs.get(setpriv) === true;
 }
 
 /**

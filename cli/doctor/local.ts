@@ -5,6 +5,7 @@ import { isLow, reserveBytes } from '../../base/disk-budget.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { diskSpace } from '../../base/system/disk-space.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import { lacksDeathSignal } from '../../base/system/run-command.ts';
 import type { Security } from '../../base/topology.ts';
 import { findRevocations, type Revocation } from '../../mysqld/datadir/adoption.ts';
 import { DataFolder } from '../../mysqld/host/files/data-folder.ts';
@@ -68,10 +69,10 @@ export async function judgeSetAside(node: number, dataDir: string): Promise<read
 }
 
 export function judgePrograms(): readonly Finding[] {
-  if (findProgram('setpriv') !== null) return [ok('programs', 0, 'setpriv is installed')];
-  return [
-    warning('programs', 0, 'setpriv is missing, so processes outlive a killed supervisor', 'Install util-linux.'),
-  ];
+  const setpriv = findProgram('setpriv');
+  if (setpriv !== null && !lacksDeathSignal(setpriv)) return [ok('programs', 0, 'setpriv is installed')];
+  const what = `setpriv is ${setpriv === null ? 'missing' : 'too old'}, so processes outlive a killed supervisor`;
+  return [warning('programs', 0, what, 'Install util-linux 2.33 or later, or run the node under systemd.')];
 }
 
 export const ENGINES_SQL = `SELECT CONCAT(table_schema, '.', table_name) AS name, ENGINE AS engine FROM information_schema.tables

@@ -2,6 +2,7 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Logger } from '../../base/ports.ts';
+import { lacksDeathSignal } from '../../base/system/run-command.ts';
 import { MARK } from '../pids/processes.ts';
 
 // This file starts the child processes of a supervisor or a manager.
@@ -28,9 +29,11 @@ export class Launcher {
   /** `dir` is the directory the processes belong to. */
   constructor(dir: string, log: Logger, setpriv: string | null = findProgram('setpriv')) {
     this.#dir = dir;
-    this.#setpriv = setpriv;
-    if (setpriv === null) {
-      log.warn('setpriv (util-linux) not found: processes would outlive a killed supervisor until its next start');
+    this.#setpriv = setpriv === null || lacksDeathSignal(setpriv) ? null : setpriv;
+    if (this.#setpriv === null) {
+      log.warn(
+        'setpriv (util-linux 2.33 or later) not found: processes would outlive a killed supervisor until its next start',
+      );
     }
   }
 
