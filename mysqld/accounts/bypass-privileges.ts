@@ -39,6 +39,8 @@ const COLUMN_OF = { SUPER: 'Super_priv', RELOAD: 'Reload_priv', 'REPLICATION SLA
 /** MySQL's own accounts and the cluster's keep their privileges. */
 export const SERVICE_USERS: readonly string[] = [
   ...['mysql.sys', 'mysql.session', 'mysql.infoschema'],
+  // Percona Server grants it REPLICATION SLAVE at each start without logging that, so a REVOKE makes the nodes differ.
+  'percona.telemetry',
   ...Object.values(INTERNAL_ACCOUNTS),
 ];
 

@@ -38,11 +38,12 @@ test('a new grant is revoked with advice, also from a role, and one that was not
   expect(await marked()).toEqual([]);
 });
 
-test('an account that the setting names keeps the privilege', async () => {
+test("an account that the setting names keeps the privilege, and so does Percona Server's own", async () => {
   await cluster.cli(['config', 'set', 'server.privileged_accounts=["root@%"]']);
-  await asRoot(`CREATE USER other; ${GRANT} root, other`);
+  const percona = "'percona.telemetry'@localhost";
+  await asRoot(`CREATE USER other, ${percona} ACCOUNT LOCK; ${GRANT} root, ${percona}, other`);
   await promisedWithin(30_000, 'the REVOKE', async () => !(await holds('other')));
-  expect(await holds('root')).toBe(true);
+  expect([await holds('root'), await holds(percona)]).toEqual([true, true]);
 });
 
 test('no planned change of master leaves unlogged writes behind, not even those of its own drain', async () => {
