@@ -79,7 +79,7 @@ describe('a running cluster', () => {
     }
     // Nobody is connected, nothing happened.
     const absent = ['phxsql_proxy_sessions', 'phxsql_proxy_cut_total', 'phxsql_events_total', 'phxsql_applier_error'];
-    absent.push(...METRIC_NAMES.filter((name) => /^phxsql_(consumer|log_hold|archive|backup)_/.test(name)));
+    absent.push(...METRIC_NAMES.filter((name) => /^phxsql_(consumer|log_hold|archive|backup|way_back)_/.test(name)));
     absent.push('phxsql_standby_following', 'phxsql_standby_lag_seconds');
     expect(METRIC_NAMES.filter((name) => !seen.has(name) && !absent.includes(name))).toEqual([]);
   });

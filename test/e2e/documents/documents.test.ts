@@ -185,6 +185,9 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
       "CREATE USER mover IDENTIFIED BY 'moves'",
       'GRANT REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN, SYSTEM_VARIABLES_ADMIN ON *.* TO mover',
       'GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, LOCK TABLES ON *.* TO mover',
+      'GRANT RELOAD, REPLICATION_SLAVE_ADMIN, SET_ANY_DEFINER, SYSTEM_USER ON *.* TO mover',
+      "CREATE USER root@'%' ACCOUNT LOCK",
+      "GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
     );
     await server.stop();
     const options =

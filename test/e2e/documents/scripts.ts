@@ -397,7 +397,14 @@ export const MOVING_IN: readonly Step[] = [
     phxsql cluster start --detach && phxsql member add && phxsql member add
     phxsql follow mysql://mover@old --password-file mover.password
     phxsql verify --source
+    phxsql promote --stop-source-writes --keep-source
+    phxsql way-back resume
+    phxsql swap
     phxsql promote --stop-source-writes`),
+  // The move back has ended the way back, and there is no second site. test/e2e/standby runs these to their end.
+  { command: 'phxsql way-back end', codes: [1] },
+  { command: 'phxsql swap phxsql://far1,far2,far3 --password-file far.secret', codes: [1, 2] },
+  { command: 'phxsql demote phxsql://far1,far2,far3 --password-file far.secret', codes: [1, 2] },
   // These are refused, because the cluster is no standby any more.
   { command: 'phxsql promote --when-read-only --timeout 600', codes: [1] },
   { command: 'phxsql promote --force', codes: [1] },

@@ -111,6 +111,9 @@ test('the status says why the old server has stopped, and a swap is refused unti
   await source.server.query('STOP REPLICA');
   await wayBackIs('stopped', 'its applier has stopped');
   expect((await statusOf(cluster)).warnings.join()).toContain('phxsql way-back resume');
+  const { http } = await cluster.master();
+  const metrics = async () => await (await fetch(`http://${http.host}:${http.port}/metrics`)).text();
+  await eventually('the metric', async () => /^phxsql_way_back_following\S* 0$/m.test(await metrics()));
   expect(await cluster.refused('swap')).toContain('its applier has stopped');
   await cluster.cli(['way-back', 'resume']);
   await wayBackIs('following');
