@@ -97,8 +97,8 @@ it(
 
 /** Such a seed costs as much as six others, so that world is not among those that the seed chooses. */
 const HISTORY_SEEDS = 60;
-const historyJobs = (): SeedJob[] =>
-  Array.from({ length: HISTORY_SEEDS }, (_, i) => ({ seed: i + 1, world: 'history' }));
+const historyJobs = (length = HISTORY_SEEDS): SeedJob[] =>
+  Array.from({ length }, (_, i) => ({ seed: i + 1, world: 'history' }));
 
 it(
   `in ${HISTORY_SEEDS} seeds with lost, returned and copied disks no histories mix, and the advice of the status helps`,
@@ -134,7 +134,8 @@ it.each(Object.keys(STORIES))(
   'without the rules of one history, the simulator finds a loss or a mix in the story: %s',
   async (story) => {
     const noticed = [];
-    for (const job of historyJobs().filter(({ seed }) => storyOf(seed) === story)) {
+    // A story shows its fault only in some schedules, so it gets as many seeds as its canary in canaries.ts.
+    for (const job of historyJobs(2 * HISTORY_SEEDS).filter(({ seed }) => storyOf(seed) === story)) {
       const { noticedBy } = await runSeed({ ...job, rulesOff: RULES_OF_HISTORY });
       noticed.push(noticedBy);
       if (noticedBy === 'together' || noticedBy === 'ledger') break;
