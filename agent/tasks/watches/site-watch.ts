@@ -1,6 +1,7 @@
 // Watches the source of a standby cluster for a change of roles, and for a change of its history.
 
 import { reasonOf } from '../../../base/errors.ts';
+import { diverge, type Lineage } from '../../../base/history/lineage.ts';
 import { encodeSourceHistory, ownSiteOf, type SiteFacts, sourceHistoryIn } from '../../../mysqld/site-facts.ts';
 import { historyFault, historyToRemember, nextSiteStep, type Obstacle } from '../../../mysqld/site-rules.ts';
 import { encodeSource, type Source, sourceIn, sourceName } from '../../../mysqld/standby-source.ts';
@@ -24,6 +25,8 @@ export class SiteWatch implements Task {
   readonly #asking: Interval;
   #rememberAt = Number.NEGATIVE_INFINITY;
   #waits: Obstacle | null = null;
+  /** An earlier answer of the source, whose transactions the standby does not have yet. */
+  #awaited: SiteFacts | null = null;
   /** The id of the source's history, or '' if the source has not answered the last question. */
   sourceId = '';
 
@@ -77,13 +80,22 @@ export class SiteWatch implements Task {
     if ('to' in step) await options.client.keepSource?.(asked, encodeSource(step.to), STORE_MS_MAX);
   }
 
+  /** A standby of a busy source never has the newest transaction, so it waits for those of one earlier answer. */
+  #reachedHistory(view: View, other: SiteFacts): Lineage | null {
+    if (!other.isCurrent) return null;
+    if (this.#awaited === null || diverge(this.#awaited.history, other.history)) this.#awaited = other;
+    const history = historyToRemember(ownSiteOf(view), this.#awaited);
+    if (history !== null) this.#awaited = null;
+    return history;
+  }
+
   async #hasSameHistory(view: View, source: Source, other: SiteFacts): Promise<boolean> {
     const { clock, options } = this.#context;
     if (source.kind !== 'phxsql' || source.demotion !== undefined) return true;
     const known = sourceHistoryIn(view);
     if (known?.fault) return false;
     const fault = known === null ? '' : historyFault(known.history, other);
-    const history = fault === '' ? historyToRemember(ownSiteOf(view), other) : (known?.history ?? null);
+    const history = fault === '' ? this.#reachedHistory(view, other) : (known?.history ?? null);
     const isNews = history !== null && history.index !== known?.history.index && clock.now() >= this.#rememberAt;
     if (history !== null && (fault !== '' || isNews)) {
       this.#rememberAt = clock.now() + REMEMBER_EVERY_MS;
