@@ -11,7 +11,7 @@ import { type Login, SourceSession } from '../../mysqld/host/connections/source-
 import type { Donor } from '../../mysqld/host/offline/copy-source.ts';
 import { encodeSource, type Source, sourceName } from '../../mysqld/standby-source.ts';
 import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
-import { binlogFaults, hasPrivilege, type SourceFacts } from './source-faults.ts';
+import { binlogFaults, grantee, hasPrivilege, type SourceFacts } from './source-faults.ts';
 import { parseSourceUrl, type SourceUrl } from './source-url.ts';
 
 const EQUAL_FOR_CLONE = ['character_set_server', 'collation_server', 'character_set_filesystem'];
@@ -149,7 +149,7 @@ async function factsOf(session: SourceSession): Promise<SourceFacts> {
   const [binlog] = [...(await status('SHOW BINARY LOG STATUS')), ...(await status('SHOW MASTER STATUS'))];
   return {
     variables,
-    account: account.replace(/^(.*)@(.*)$/, "'$1'@'$2'"),
+    account: grantee(account),
     grants,
     plugins,
     foreignTables: tables.map((row) => ({ name: String(row['name']), engine: String(row['engine']) })),

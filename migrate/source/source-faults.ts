@@ -26,14 +26,20 @@ export type SourceFacts = Readonly<{
 /** MySQL refuses a longer password for a replication channel. */
 const PASSWORD_BYTES_MAX = 32;
 
-const when = (isSo: boolean, what: string, todo: string): readonly Fault[] => (isSo ? [{ what, todo }] : []);
+export const when = (isSo: boolean, what: string, todo: string): readonly Fault[] => (isSo ? [{ what, todo }] : []);
 
 export function hasPrivilege({ grants }: Pick<SourceFacts, 'grants'>, privilege: string): boolean {
   const held = grants.flatMap((line) => /^GRANT (.*?) ON \*\.\* TO /.exec(line)?.[1]?.split(/, ?/) ?? []);
   return held.includes(privilege) || held.includes('ALL PRIVILEGES');
 }
 
-function privilegeFaults(facts: SourceFacts, needed: readonly string[]): readonly Fault[] {
+/** Takes the answer of CURRENT_USER(), and returns the account as GRANT names it. */
+export const grantee = (currentUser: string): string => currentUser.replace(/^(.*)@(.*)$/, "'$1'@'$2'");
+
+export function privilegeFaults(
+  facts: Pick<SourceFacts, 'account' | 'grants'>,
+  needed: readonly string[],
+): readonly Fault[] {
   const missing = needed.filter((privilege) => !hasPrivilege(facts, privilege)).join(', ');
   return when(missing !== '', `${facts.account} lacks ${missing}`, `GRANT ${missing} ON *.* TO ${facts.account}`);
 }

@@ -4,11 +4,12 @@ import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { isMysqldServerId } from '../../../base/server-ids.ts';
 import type { Security } from '../../../base/topology.ts';
-import { hasPrivilege } from '../../../migrate/source/source-faults.ts';
+import { grantee, privilegeFaults, when } from '../../../migrate/source/source-faults.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import { openSite } from '../../../mysqld/host/connections/site-session.ts';
 import type { SourceSession } from '../../../mysqld/host/connections/source-session.ts';
+import { faultsText } from '../../../mysqld/host/offline/copy-source.ts';
 import { EVENTS_SQL, RESET_SESSION, setEventState, statesToRestore } from '../../../mysqld/objects/event-states.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';
 import type { Source } from '../../../mysqld/standby-source.ts';
@@ -89,9 +90,7 @@ export class OldServer implements Disposable {
     const [version] = await this.#column('SELECT VERSION()');
     // These two are for enabling the events of other definers.
     const ofEvents = [/^8\.[01]\./.test(String(version)) ? 'SET_USER_ID' : 'SET_ANY_DEFINER', 'SYSTEM_USER'];
-    const missing = [...PRIVILEGES, ...ofEvents].filter((privilege) => !hasPrivilege({ grants }, privilege)).join(', ');
-    const name = String(account).replace(/^(.*)@(.*)$/, "'$1'@'$2'");
-    return missing === '' ? [] : [{ what: `${name} lacks ${missing}`, todo: `GRANT ${missing} ON *.* TO ${name}` }];
+    return privilegeFaults({ account: grantee(String(account)), grants }, [...PRIVILEGES, ...ofEvents]);
   }
 
   /** Returns what would make the server stop as a replica of the cluster, or silently leave changes out. */
@@ -102,7 +101,6 @@ export class OldServer implements Disposable {
       await this.#column(FILTERS_SQL).catch(() => []),
       await this.#column("SELECT 1 FROM mysql.user WHERE User = 'root' AND Host = '%'").catch(() => null),
     ];
-    const when = (isSo: boolean, what: string, todo: string): readonly Fault[] => (isSo ? [{ what, todo }] : []);
     return [
       ...when(
         isMysqldServerId(id),
@@ -191,9 +189,7 @@ export class OldServer implements Disposable {
 
 /** Lists all faults with their remedies, so that they can be fixed at once. @throws PhxError MYSQL_UNSUITABLE */
 export function requireNoFaults(refusal: string, faults: readonly Fault[], hint: string): void {
-  if (faults.length === 0) return;
-  const lines = faults.map(({ what, todo }) => `  - ${what}. Fix: ${todo}.`);
-  throw new PhxError('MYSQL_UNSUITABLE', [refusal, ...lines].join('\n'), { hint });
+  if (faults.length > 0) throw new PhxError('MYSQL_UNSUITABLE', faultsText(refusal, faults), { hint });
 }
 
 export const statementLines = (statements: readonly string[]): readonly string[] =>

@@ -147,6 +147,8 @@ async function prepare(options: CopyOptions, datadir: string): Promise<Adopted &
 
 /** Lists all faults with their remedies, so that they can be fixed at once. */
 export function cannotFollow(name: string, faults: readonly Fault[]): PhxError {
-  const lines = faults.map(({ what, todo }) => `  - ${what}. Fix: ${todo}.`);
-  return new PhxError('MYSQL_UNSUITABLE', [`Cannot follow ${name}:`, ...lines].join('\n'));
+  return new PhxError('MYSQL_UNSUITABLE', faultsText(`Cannot follow ${name}:`, faults));
 }
+
+export const faultsText = (refusal: string, faults: readonly Fault[]): string =>
+  [refusal, ...faults.map(({ what, todo }) => `  - ${what}. Fix: ${todo}.`)].join('\n');
