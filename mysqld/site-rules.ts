@@ -131,12 +131,14 @@ function afterDemotion(own: OwnSite, source: Source, demotion: Demotion, other: 
 export function historyToRemember(own: OwnSite, other: SiteFacts): Lineage | null {
   if (!other.isCurrent || !GtidSet.parse(other.executed).isSubsetOf(own.logged)) return null;
   const { history, lastTransaction: index } = other;
-  return { ...history, index, marks: history.marks.filter(({ instance }) => instance <= index).slice(-1) };
+  return { ...history, index, marks: history.marks.filter(({ instance }) => instance <= index) };
 }
 
 /** Two histories can use the same GTIDs. Returns '' unless the source has left the one that the standby has followed. */
 export function historyFault(remembered: Lineage, { history, isCurrent }: SiteFacts): string {
-  if (!isCurrent || !diverge(remembered, history)) return '';
+  // The oldest mark is the founding, or many changes of master ago. A node that is current cannot be behind that.
+  const isBeforeAllMarks = remembered.id === history.id && history.index < (remembered.marks[0]?.instance ?? 0);
+  if (!isCurrent || !(isBeforeAllMarks || diverge(remembered, history))) return '';
   return remembered.id === history.id
     ? `the source has gone back to an earlier state, and lacks transactions that this cluster has. ${KEEP_WRITES}`
     : 'the source is another cluster now, as after a restore. If it has all that this one has, accept it with `phxsql follow`';

@@ -96,7 +96,8 @@ export class SiteWatch implements Task {
     if (known?.fault) return false;
     const fault = known === null ? '' : historyFault(known.history, other);
     const history = fault === '' ? this.#reachedHistory(view, other) : (known?.history ?? null);
-    const isNews = history !== null && history.index !== known?.history.index && clock.now() >= this.#rememberAt;
+    // A source that has gone back looks like a node that lags until it leaves a mark, so the note only moves forward.
+    const isNews = history !== null && history.index > (known?.history.index ?? -1) && clock.now() >= this.#rememberAt;
     if (history !== null && (fault !== '' || isNews)) {
       this.#rememberAt = clock.now() + REMEMBER_EVERY_MS;
       const to = encodeSourceHistory({ of: source.sealedPassword, history, fault });
