@@ -6,7 +6,7 @@ import * as z from 'zod';
 import type { Lineage } from '../base/history/lineage.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { View } from '../proto/binlogsvr-types.ts';
-import { DemotionJson, type Source, sourceIn } from './standby-source.ts';
+import { DemotionJson, idOfSource, type Source, sourceIn } from './standby-source.ts';
 
 export const SITE_VARIABLE = 'phxsql_site';
 
@@ -94,7 +94,7 @@ function masterFactsOf({ agent, agentAlive, leaseRemainingMs, fullDisks = [] }: 
 }
 
 /**
- * What a standby remembers of its source's history. `of` is the source's sealed password, which is new with each
+ * What a standby remembers of its source's history. `of` is the source's id, which is new with each
  * `phxsql follow`. `fault` says why the standby has stopped following for good, or is ''.
  */
 const SourceHistoryJson = z.object({ of: z.string(), history: LineageJson, fault: z.string() });
@@ -107,5 +107,6 @@ export const encodeSourceHistory = (record: SourceHistory): string => JSON.strin
 export function sourceHistoryIn(view: Pick<View, 'source' | 'sites'>): SourceHistory | null {
   const text = view.sites?.sourceHistory ?? '';
   const record = text === '' ? null : SourceHistoryJson.parse(JSON.parse(text));
-  return record?.of === sourceIn(view)?.sealedPassword ? record : null;
+  const source = sourceIn(view);
+  return source !== null && record?.of === idOfSource(source) ? record : null;
 }

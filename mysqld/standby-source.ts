@@ -6,6 +6,7 @@
  *       ▲                                                                         │
  *       └── the other site is promoted ── demoted ◄────────phxsql demote──────────┘
  */
+import { hash } from 'node:crypto';
 import * as z from 'zod';
 import { addressText } from '../base/text/wording.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
@@ -26,6 +27,8 @@ const SourceJson = z.object({
   user: z.string(),
   /** It is encrypted with the cluster's secret (host/connections/sealed-password.ts). */
   sealedPassword: z.string(),
+  /** It is present once the password has been sealed again (see `idOfSource`). */
+  id: z.string().optional(),
   sslMode: z.enum(SSL_MODES),
   /** A file that exists on every node, or ''. */
   sslCa: z.string(),
@@ -65,6 +68,12 @@ export const WAY_BACK_HOLD = 'old-server';
 /** A master connects anew when this text changes. The result of a comparison is no reason for that. */
 export const withoutResults = (source: Source): string =>
   encodeSource({ ...source, verifiedAt: undefined, differedAt: undefined });
+
+/** Each `phxsql follow` gives a source a new id, because sealing is random. A new secret of the cluster does not. */
+export const idOfSource = ({ id, sealedPassword }: Source): string => id ?? hash('sha256', sealedPassword).slice(0, 16);
+
+export const encodeResealed = (source: Source, sealedPassword: string): string =>
+  encodeSource({ ...source, id: idOfSource(source), sealedPassword });
 
 export const skippedOf = ({ skipped = '' }: Source): GtidSet => GtidSet.parse(skipped);
 

@@ -13,6 +13,7 @@ import { EVENTS_SQL, type RunStatements, setEventStates, statesToLog } from '../
 import { sourceHistoryIn } from '../../mysqld/site-facts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import {
+  encodeResealed,
   encodeSource,
   type Source,
   skippedOf,
@@ -307,7 +308,7 @@ export class SourceFollower {
     const { password, isCurrent } = host.unseal(source.sealedPassword);
     if (!isCurrent) {
       // The cluster's secret is being replaced. The changed source is connected to at the next step.
-      const resealed = encodeSource({ ...source, sealedPassword: host.seal(password) });
+      const resealed = encodeResealed(source, host.seal(password));
       return accepted(await options.client.keepSource?.(this.#seen, resealed, STATEMENT_MS_MAX));
     }
     if (this.#channel === null) await this.#logDisabledEvents(signal);

@@ -3,7 +3,7 @@
 import { withDeadline } from '../../../base/async.ts';
 import type { SiteConnection } from '../../../mysqld/mysqld-server.ts';
 import type { SiteFacts } from '../../../mysqld/site-facts.ts';
-import { encodeSource, type Source, withoutResults } from '../../../mysqld/standby-source.ts';
+import { encodeResealed, type Source, withoutResults } from '../../../mysqld/standby-source.ts';
 import type { TaskContext } from '../../shared/context.ts';
 
 const ANSWER_MS_MAX = 3_000;
@@ -42,7 +42,7 @@ export class OtherSite {
     const { standby } = this.#context.server;
     try {
       const { password, isCurrent } = standby.unseal(site.sealedPassword);
-      return isCurrent ? null : encodeSource({ ...site, sealedPassword: standby.seal(password) });
+      return isCurrent ? null : encodeResealed(site, standby.seal(password));
     } catch {
       return null; // `ask` reports that no secret fits.
     }

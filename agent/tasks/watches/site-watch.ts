@@ -4,7 +4,7 @@ import { reasonOf } from '../../../base/errors.ts';
 import { diverge, type Lineage } from '../../../base/history/lineage.ts';
 import { encodeSourceHistory, ownSiteOf, type SiteFacts, sourceHistoryIn } from '../../../mysqld/site-facts.ts';
 import { historyFault, historyToRemember, nextSiteStep, type Obstacle } from '../../../mysqld/site-rules.ts';
-import { encodeSource, type Source, sourceIn, sourceName } from '../../../mysqld/standby-source.ts';
+import { encodeSource, idOfSource, type Source, sourceIn, sourceName } from '../../../mysqld/standby-source.ts';
 import type { Trouble } from '../../../mysqld/troubles.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { openEpoch, type TaskContext } from '../../shared/context.ts';
@@ -100,7 +100,7 @@ export class SiteWatch implements Task {
     const isNews = history !== null && history.index > (known?.history.index ?? -1) && clock.now() >= this.#rememberAt;
     if (history !== null && (fault !== '' || isNews)) {
       this.#rememberAt = clock.now() + REMEMBER_EVERY_MS;
-      const to = encodeSourceHistory({ of: source.sealedPassword, history, fault });
+      const to = encodeSourceHistory({ of: idOfSource(source), history, fault });
       const change = { name: 'sourceHistory', from: view.sites?.sourceHistory ?? '', to } as const;
       await options.client.keepSiteRecord?.(change, STORE_MS_MAX);
     }

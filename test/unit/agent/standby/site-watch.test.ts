@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { SiteWatch } from '../../../../agent/tasks/watches/site-watch.ts';
 import { Prng } from '../../../../base/prng.ts';
 import { sourceHistoryIn } from '../../../../mysqld/site-facts.ts';
-import { encodeSource } from '../../../../mysqld/standby-source.ts';
+import { encodeResealed, encodeSource, type Source, sourceIn } from '../../../../mysqld/standby-source.ts';
 import { SOURCE } from './source-case.ts';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
@@ -69,6 +69,20 @@ function factsOf(log: Value[]) {
     demotion: null,
   };
 }
+
+test('the note outlives a new secret of the cluster, but not `phxsql follow`', async () => {
+  const facts = factsOf([{ digest: 1 }, { isTransaction: true }]);
+  const { view, look } = standbyOf(async () => facts, 1000);
+  view.gtidSet = facts.executed;
+  const note = await look();
+  expect(note).not.toBeNull();
+  for (const sealed of ['second', 'third']) {
+    view.source = encodeResealed(sourceIn(view) as Source, sealed);
+    expect(sourceHistoryIn(view as never)).toEqual(note);
+  }
+  view.source = encodeSource({ ...SOURCE, kind: 'phxsql', promoting: false, sealedPassword: 'fourth' });
+  expect(sourceHistoryIn(view as never)).toBeNull();
+});
 
 test('a source that returns to any point is noticed at once, exactly if it has lost a transaction', async () => {
   for (let seed = 1; seed <= 300; seed += 1) {
