@@ -93,14 +93,20 @@ export class OldServer implements Disposable {
     return privilegeFaults({ account: grantee(String(account)), grants }, [...PRIVILEGES, ...ofEvents]);
   }
 
-  /** Returns what would make the server stop as a replica of the cluster, or silently leave changes out. */
-  async replicaFaults(): Promise<readonly Fault[]> {
+  /**
+   * Returns what would make the server stop as a replica of the cluster, or silently leave changes out. The account of a
+   * hosted server may be unable to read that, and `warn` then gets what its owner must check.
+   */
+  async replicaFaults(warn: (warning: string) => void): Promise<readonly Fault[]> {
     const [row] = await this.session.query('SELECT @@GLOBAL.server_id AS id, @@GLOBAL.replica_skip_errors AS skips');
     const id = Number(row?.['id']);
-    const [filters, roots] = [
-      await this.#column(FILTERS_SQL).catch(() => []),
-      await this.#column("SELECT 1 FROM mysql.user WHERE User = 'root' AND Host = '%'").catch(() => null),
-    ];
+    const read = (sql: string, expected: string): Promise<readonly unknown[] | null> =>
+      this.#column(sql).catch((error: unknown) => {
+        warn(`Make sure that the old server has ${expected}, because that could not be checked. ${reasonOf(error)}`);
+        return null;
+      });
+    const filters = (await read(FILTERS_SQL, 'no replication filter')) ?? [];
+    const roots = await read("SELECT 1 FROM mysql.user WHERE User = 'root' AND Host = '%'", "the account root@'%'");
     return [
       ...when(
         isMysqldServerId(id),

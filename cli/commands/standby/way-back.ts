@@ -39,7 +39,7 @@ const STEADY_MS = 600;
 const WRITABLE_AFTER_RESTART = 'It does not load persisted settings, so add super_read_only = ON to its options.';
 const HOSTED = 'For a hosted server, add --print-sql. The command then prints the statements that its owner must run.';
 
-export const noWayBack = (hint = '`phxsql promote --keep-source` sets one up.'): PhxError =>
+export const noWayBack = (hint = '`phxsql promote --stop-source-writes --keep-source` sets one up.'): PhxError =>
   new PhxError('MEMBER_REFUSED', 'Nothing was changed: the cluster keeps no old server as a way back.', { hint });
 
 export function requireLogVersion4({ view }: StandbyState, refusal: string): void {
@@ -68,7 +68,7 @@ export async function checkKeeping(standby: StandbyClient, flags: KeepFlags): Pr
       'the source is a replica of another server',
       'Point the standby at the primary with `phxsql follow`.',
     );
-  const faults = [...(flags.printSql ? [] : await server.privilegeFaults()), ...(await server.replicaFaults())];
+  const faults = [...(flags.printSql ? [] : await server.privilegeFaults()), ...(await server.replicaFaults(say))];
   requireNoFaults('Nothing was promoted, because the source could not follow the cluster:', faults, HOSTED);
   const own = logged.subtract(await server.session.gtids('executed'));
   const foreign = own.subtract(upkeep).subtract(GtidSet.parse(flags.harmless?.join(',') ?? ''));
