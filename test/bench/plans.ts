@@ -19,6 +19,12 @@ export const ROWS: readonly Run[] = [
   { rttMs: 20, workload: 'oltp_write_only', threads: 16 },
   { rttMs: 4, workload: 'oltp_insert', threads: 64, rate: 50 },
   { rttMs: 4, workload: 'oltp_insert', threads: 64, rate: 200 },
+  { rttMs: 4, workload: 'oltp_insert', threads: 1, slowFsync: true },
+  { rttMs: 4, workload: 'oltp_insert', threads: 64, rate: 50, slowFsync: true },
+  { rttMs: 4, workload: 'oltp_insert', threads: 64, rate: 200, slowFsync: true },
+  { rttMs: 4, workload: 'oltp_write_only', threads: 64, rate: 150, slowFsync: true },
+  { rttMs: 4, workload: 'oltp_insert', threads: 200, slowFsync: true },
+  { rttMs: 4, workload: 'oltp_write_only', threads: 32, slowFsync: true },
 ];
 export const ROW_NAMES: readonly string[] = [
   ...ROWS.map((_, i) => String(i + 1)),

@@ -32,7 +32,7 @@ const CPU_COLUMNS: Readonly<Record<string, RegExp>> = {
   'the rest': /^(supervisor|monitor)/,
 };
 
-const SHORT_PARTS = [machineText, stolenTimeText, speedTable, cpuTable, medianFaultTable];
+const SHORT_PARTS = [machineText, stolenTimeText, speedTable, tailTable, cpuTable, medianFaultTable];
 const ALL_PARTS = [
   machineText,
   stolenTimeText,
@@ -113,6 +113,20 @@ function speedTable(results: Results): string {
   ]);
   const titles = [...plan.rigs.map(titleOf), ...compared.map((rig) => `${titleOf(rig)} ÷ ${BASE}`)];
   return table(['round trip', 'mean latency or throughput', ...titles], rows);
+}
+
+function tailTable(results: Results): string {
+  const { plan } = results;
+  const p99 = (rig: string, run: Run): string => {
+    const figure = median(roundsOf(results, rig, run)?.p99Ms ?? []);
+    return Number.isNaN(figure) ? '' : `${millis(figure)} ms`;
+  };
+  const rows = shownRuns(results).map((run) => [
+    titleOfRoundTrip(plan, run.rttMs),
+    titleOfTask(run),
+    ...plan.rigs.map((rig) => p99(rig, run)),
+  ]);
+  return table(['round trip', 'p99 latency', ...plan.rigs.map(titleOf)], rows);
 }
 
 function cpuTable(results: Results): string {
@@ -229,7 +243,14 @@ function lossTable({ plan }: Results): string {
   return table(['set-up', 'when all nodes lose their power at once, it may lose'], rows);
 }
 
-const shownRuns = ({ plan }: Results): readonly Run[] => plan.runs.toSorted((a, b) => a.rttMs - b.rttMs);
+/** A run with a slow disk stands below the same run with the fast one. */
+function shownRuns({ plan: { runs } }: Results): readonly Run[] {
+  const place = (run: Run): number =>
+    runs.findIndex((other) => sameRun({ ...other, slowFsync: true }, { ...run, slowFsync: true }));
+  const isSlow = (run: Run): number => Number(run.slowFsync ?? false);
+  return runs.toSorted((a, b) => a.rttMs - b.rttMs || place(a) - place(b) || isSlow(a) - isSlow(b));
+}
+
 const shownTasks = (results: Results): readonly (Run | 'idle')[] =>
   results.plan.idle.length > 0 ? ['idle', ...shownRuns(results)] : shownRuns(results);
 const titleOfTask = (task: Run | 'idle'): string => (task === 'idle' ? 'one idle second' : titleOfRun(task));

@@ -277,6 +277,8 @@ describe('the report', () => {
     expect(tables).toContain('| one idle second | 90.0 |  |  | 40.0 |');
     expect(tables).toContain('| insert, 200 clients | 1,200/s |  |  |  |  |');
     expect(tables).toContain('| insert, 200 clients | 2.00 |  |  |  |');
+    expect(tables).toMatch(/p99 latency.*\| insert, 200 clients \| 9.22 ms \|/s);
+    expect(tables).toMatch(/\| insert, one client \|.*\n\| 4 ms \| insert, one client, slow fsync \|/);
     expect(tables).toContain("master's mysqld | 420 |");
     expect(tables).not.toMatch(/release|switchover|999|3000 a second/);
     expect(readFileSync(join(root, 'docs/latency.svg'), 'utf8')).toContain('PhxSQL, 3000 a second: 7 ms');
