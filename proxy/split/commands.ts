@@ -169,7 +169,7 @@ export class Commands implements CommandSession {
     const sessionId = isSessionId(id) ? id : await sessionIdOf(servers, id);
     if (sessionId === null)
       return runner.run(statement, 'results', { ...job, sql: () => Buffer.from(`KILL ${what} ${id}`) });
-    const refusal = await killSession(servers, what, sessionId);
+    const refusal = await killSession(servers, what, { id: sessionId, given: id });
     // As in MySQL, a session that kills itself hears that its KILL was interrupted.
     const self = sessionId === servers.identity.sessionId;
     const err = self ? INTERRUPTED : refusal;

@@ -45,15 +45,23 @@ type Result = 'killed' | 'spared' | 'absent' | 'unreachable' | Buffer;
 type Choice = (backend: BackendSession, threadId: number) => Promise<boolean>;
 type KillOn = (target: Backend, choose?: Choice) => Promise<Result>;
 
+/** `id` is the port's id of a session, and `given` is the id by which the killer has named it. */
+export type Victim = Readonly<{ id: number; given: number }>;
+
 /** Kills a client's statement or connection. Returns the ERR packet for the killer, or null for OK. */
-export async function killSession(killer: Killer, what: 'QUERY' | 'CONNECTION', id: number): Promise<Buffer | null> {
+export async function killSession(
+  killer: Killer,
+  what: 'QUERY' | 'CONNECTION',
+  victim: Victim,
+): Promise<Buffer | null> {
+  const { id, given } = victim;
   const { master, replicas } = killer.killTargets;
   const scope = master === null ? 'all' : await scopeOf(killer, master, id);
   if (scope === 'ambiguous') {
-    const message = `Unknown thread id: ${id} (several sessions have this id, so none was killed)`;
+    const message = `Unknown thread id: ${given} (several sessions have this id, so none was killed)`;
     return encodeErr({ errno: NO_SUCH_THREAD, sqlState: 'HY000', message });
   }
-  const on: KillOn = (target, choose) => killOn(killer, target, what, id, scope, choose);
+  const on: KillOn = (target, choose) => killOn(killer, target, what, victim, scope, choose);
   const masters = master === null ? [] : [master];
   const onAll = (targets: readonly Backend[]): Promise<Result[]> => Promise.all(targets.map((target) => on(target)));
   // A session that loses its replica repeats its read elsewhere, unless it has lost its master first.
@@ -64,7 +72,7 @@ export async function killSession(killer: Killer, what: 'QUERY' | 'CONNECTION', 
   const refusal = results.find((result) => Buffer.isBuffer(result));
   if (refusal !== undefined) return refusal;
   if (results.includes('killed')) return null;
-  return encodeErr({ errno: NO_SUCH_THREAD, sqlState: 'HY000', message: `Unknown thread id: ${id}` });
+  return encodeErr({ errno: NO_SUCH_THREAD, sqlState: 'HY000', message: `Unknown thread id: ${given}` });
 }
 
 /**
@@ -119,7 +127,7 @@ async function killOn(
   killer: Killer,
   target: Backend,
   what: string,
-  id: number,
+  { id, given }: Victim,
   scope: Scope,
   choose?: Choice,
 ): Promise<Result> {
@@ -140,7 +148,7 @@ async function killOn(
     // A server that does not know the account runs none of its statements. One that is full may well do so.
     if (threadId === null) return TOO_MANY_CONNECTIONS.has(error.errno) ? error.err : 'unreachable';
     // The message is in the killer's character_set_results.
-    const message = error.err.toString('latin1', MESSAGE_AT).replace(String(threadId), String(id));
+    const message = error.err.toString('latin1', MESSAGE_AT).replace(String(threadId), String(given));
     return Buffer.concat([error.err.subarray(0, MESSAGE_AT), Buffer.from(message, 'latin1')]);
   }
 }

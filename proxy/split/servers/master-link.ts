@@ -181,9 +181,8 @@ export class MasterLink implements DrainedLink {
   lostInUse(session: BackendSession): void {
     if (this.session !== session) return;
     const { epoch, wasClosedByServer } = session.connection;
-    const { inTransaction, earlySavepoint } = this.#parts.client;
-    // A transaction that was killed must not be taken for one that was lost in a failover.
-    this.#state = wasClosedByServer && (inTransaction || earlySavepoint) ? { kind: 'closed', epoch } : { kind: 'none' };
+    // A session that was killed must not be taken for one that was lost in a failover.
+    this.#state = wasClosedByServer ? { kind: 'closed', epoch } : { kind: 'none' };
     this.#on.forget(session);
     this.drain.advance();
   }
@@ -217,8 +216,7 @@ export class MasterLink implements DrainedLink {
     } catch (error) {
       if (!(error instanceof SessionOver)) return;
       this.#on.over(error.message, null);
-      // A read that still runs on the replica belongs to the killed session.
-      this.#parts.replica.session?.connection.fail(error.message);
+      await this.#parts.replica.endRead(error.message);
     }
   }
 

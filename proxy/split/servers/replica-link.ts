@@ -138,6 +138,17 @@ export class ReplicaLink {
     session.connection.close();
   }
 
+  /** Ends the read of a session that was killed on the master. mysqld would not notice a closed connection. */
+  async endRead(reason: string): Promise<void> {
+    const { session } = this;
+    if (session === null) return;
+    const { busy, greeting } = session.connection;
+    const kill = (other: BackendSession): Promise<unknown> => other.query(`KILL ${greeting.connectionId}`);
+    // The read may end by itself meanwhile, or the replica may be gone.
+    if (busy) await this.#opener.visit(session.target, kill).catch(() => {});
+    session.connection.fail(reason);
+  }
+
   get hasCursor(): boolean {
     return this.session?.lost === null && this.#on.isPendingOn(this.session);
   }

@@ -34,6 +34,9 @@ describe.runIf(FULL)('KILL through the proxy', () => {
       CREATE USER stranger@'%' IDENTIFIED BY 's'; GRANT SELECT ON d.* TO plain@'%', stranger@'%'`);
     await servers.both(`CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON mysql.user TO phxsql_proxy;
       GRANT SELECT ON performance_schema.session_connect_attrs TO phxsql_proxy`);
+    await servers.both(
+      'CREATE TABLE d.digits (n INT); INSERT d.digits VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)',
+    );
     await servers.replica.query('SET GLOBAL super_read_only = 0');
     await using proxy = await servers.proxy();
     locker = await dial(proxy, { port: servers.replica.port });
@@ -205,6 +208,43 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     await killer.query(`KILL CONNECTION ${idle.threadId}`);
     await expect(who(idle)).rejects.toThrow();
     await killer.end();
+  });
+
+  it("a KILL at the master's own port ends the session's read on the replica too", async () => {
+    await using proxy = await servers.proxy();
+    const victim = (await dial(proxy, plain)).on('error', () => {});
+    const id = await who(victim, 'SELECT CONNECTION_ID() AS name');
+    // Unlike a wait for a lock, this does not end when the client is gone.
+    const busy = `SELECT SUM(a.n + h.n) FROM ${[...'abcdefghijk'].map((name) => `digits ${name}`).join()}`;
+    const killed = victim.query(busy).catch((error) => error);
+    await running(servers.replica, 1, busy);
+    await servers.master.query(`KILL ${id}`);
+    expect(await killed).toMatchObject({ errno: 1053 });
+    await running(servers.replica, 0, busy);
+  });
+
+  it('a read that is killed on the master is not repeated there', async () => {
+    await using proxy = await servers.proxy();
+    const victim = (await dial(proxy, plain)).on('error', () => {});
+    const id = await who(victim, 'SELECT CONNECTION_ID() AS name');
+    const masterLocker = await dial(proxy, { port: servers.master.port });
+    onTestFinished(() => masterLocker.destroy());
+    await masterLocker.query('LOCK TABLES blocked WRITE');
+    const killed = victim.query(`/*phxsql:master*/ ${BLOCKED_READ}`).catch((error) => error);
+    await running(servers.master, 1, `%${BLOCKED_READ}`);
+    await servers.master.query(`KILL ${id}`);
+    await masterLocker.query('UNLOCK TABLES');
+    expect(await killed).toMatchObject({ errno: 1053 });
+    await expect(who(victim)).rejects.toThrow();
+  });
+
+  it('a refusal names the id that the killer has given', async () => {
+    await using proxy = await servers.proxy({ ownPasswords: () => ['own'] });
+    const [victim, stranger] = [await dial(proxy, plain), await dial(proxy, { user: 'stranger', password: 's' })];
+    const id = await who(victim, 'SELECT CONNECTION_ID() AS name');
+    const denied = { errno: 1095, message: `You are not owner of thread ${id}` };
+    await expect(stranger.query(`KILL QUERY ${id}`)).rejects.toMatchObject(denied);
+    for (const connection of [victim, stranger]) await connection.end();
   });
 
   it('another account cannot end the read', async () => {

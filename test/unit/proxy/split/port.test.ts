@@ -156,9 +156,15 @@ describe('a session whose server is lost', () => {
   });
 
   it('does not try a read on every server if the read crashes them', async () => {
+    let epoch = 1;
     const deadly = (sql: string, socket: Socket): null | undefined => {
       if (sql !== MASTER_READ) return undefined;
-      setImmediate(() => socket.resetAndDestroy());
+      // A master that closes a connection and goes on in its epoch has killed the session.
+      setImmediate(() => {
+        socket.resetAndDestroy();
+        epoch += 1;
+        proxy.master(1, first.port, epoch);
+      });
       return null;
     };
     await using first = await FakeMysqld.start('first', deadly);
