@@ -44,8 +44,31 @@ export function atLeast(version: MysqlVersion, wanted: MysqlVersion): boolean {
   return true;
 }
 
+/** Compares two versions such as `8.4.2`. It returns false if either cannot be read. */
+export function isOlder(version: string, than: string): boolean {
+  const [ours, theirs] = [parseMysqlVersion(version), parseMysqlVersion(than)];
+  return ours !== null && theirs !== null && !atLeast(ours, theirs);
+}
+
 /** The release series that the test suite has been run with, oldest first. */
 export const TESTED_MYSQL_SERIES: readonly string[] = ['8.0', '8.4', '9.7'];
+
+/** The newest release of each tested series that is known to this release of PhxSQL. */
+const NEWEST_KNOWN: readonly MysqlVersion[] = [
+  [8, 0, 46],
+  [8, 4, 13],
+  [9, 7, 4],
+];
+/** A series needs about a year for this many patch releases. */
+const PATCHES_FAR_BEHIND = 5;
+
+/** A warning for a MySQL version that is far behind its series, or null for any other. */
+export function farBehindWarning(version: string): string | null {
+  const [major, minor, patch = 0] = parseMysqlVersion(version) ?? [];
+  const newest = NEWEST_KNOWN.find((known) => known[0] === major && known[1] === minor);
+  if (newest === undefined || newest[2] - patch < PATCHES_FAR_BEHIND) return null;
+  return `MySQL ${version} is far behind its series, and lacks the security fixes of the releases up to ${newest.join('.')}.`;
+}
 
 /** A warning for a MySQL version of a series that we have not tested, or null for a tested one. */
 export function untestedSeriesWarning(version: string): string | null {

@@ -36,6 +36,7 @@ import type { NodeConfig } from '../../node/config/config.ts';
 import { requireNoFaults } from '../../node/config/mysqld/validate.ts';
 import { checkMysqldSettings } from '../../node/install/config-check.ts';
 import { findMysqld } from '../../node/install/mysql-provision.ts';
+import { olderThanDataWarning } from '../../node/install/series-guard.ts';
 import { NEW_NODE_BYTES } from '../../node/process/host-checks.ts';
 import { firstNode } from '../commands/cluster/init.ts';
 import { say } from '../output.ts';
@@ -112,6 +113,8 @@ async function prepareData(config: NodeConfig): Promise<void> {
   const [datadir, settings, install] = [MYSQL_VOLUME, config.mysqld, await imageMysqld()];
   requireNoFaults(await checkMysqldSettings([config], async () => install), say);
   const node = firstNode(NODE_DIR, install, config.security.clusterSecret, settings, config.server.partialRevokes);
+  const older = olderThanDataWarning(datadir, install.version);
+  if (older !== null) say(`warning: ${older}`);
   say(`Adopting the data in ${datadir}.`);
   await writeDurably(ADOPTION_MARK, 'This data came from the mysql image, so no failed set-up may delete it.\n');
   // If the server was killed, only its own binlog can decide about its last commits.

@@ -1,14 +1,15 @@
-// Keeps a newer MySQL series from upgrading a node's data for good if objects would become unreadable.
+// Keeps a newer MySQL series from upgrading a node's data for good if objects would become unreadable, and warns of a
+// MySQL that is older than the data.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { isOlder, type MysqlInstall } from '../../base/mysql-install.ts';
 import type { Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { countOf } from '../../base/text/wording.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
-import { seriesOfFile } from '../../mysqld/host/files/file-header.ts';
+import { seriesOfFile, versionOfFile } from '../../mysqld/host/files/file-header.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { bannerOf, judgeVersion } from './mysqld-probe.ts';
@@ -40,6 +41,20 @@ export async function requireUnchangedSeries(install: MysqlInstall): Promise<voi
       hint: `Install MySQL ${seriesOf(install.version)} again. To upgrade instead, run \`phxsql node restart\`, or stop and start a cluster on one machine.`,
     },
   );
+}
+
+/**
+ * A warning if a newer MySQL than `version` has last opened the data in `datadir`, and otherwise null. It is no refusal,
+ * because a node votes even while its mysqld cannot start.
+ */
+export function olderThanDataWarning(datadir: string, version: string): string | null {
+  const last = versionOfFile(join(datadir, 'mysql.ibd'));
+  if (last === null || !isOlder(version, last)) return null;
+  const outcome =
+    seriesOf(version) === seriesOf(last)
+      ? 'It lacks the fixes since then, and MySQL may refuse the downgrade.'
+      : 'MySQL cannot open the data of a newer series.';
+  return `MySQL ${version} is older than ${last}, which last opened the data. ${outcome} Install MySQL ${last} or a later ${seriesOf(last)}, or use an image that has it.`;
 }
 
 /** mysqld must not be running. @throws PhxError MYSQL_UNSUITABLE, and then the data is unchanged */

@@ -4,7 +4,7 @@ import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { PhxError } from '../../base/errors.ts';
-import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { farBehindWarning, type MysqlInstall } from '../../base/mysql-install.ts';
 import type { Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { readText } from '../../base/system/text-file.ts';
@@ -22,7 +22,7 @@ import { keepStartedFile } from '../config/started-file.ts';
 import { checkMysqldSettings } from '../install/config-check.ts';
 import { findMysqld, recordedMysqld } from '../install/mysql-provision.ts';
 import { bannerOf, takesProxyHeaders } from '../install/mysqld-probe.ts';
-import { requireSafeUpgrade } from '../install/series-guard.ts';
+import { olderThanDataWarning, requireSafeUpgrade } from '../install/series-guard.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../node-dir.ts';
 import type { RestartScope } from '../process/apply-request.ts';
 import { checkMounts, checkOwnName } from '../process/host-checks.ts';
@@ -56,7 +56,11 @@ export async function checkSetup(config: NodeConfig, log: Logger): Promise<NodeS
 
 /** mysqld must have stopped. @throws PhxError if a newer MySQL series must not upgrade the data */
 export async function checkSeries({ config, install }: NodeSetup, log: Logger): Promise<void> {
-  if (install !== null) await requireSafeUpgrade(config, install, log);
+  if (install === null) return;
+  const { datadir } = nodePaths(config.dataDir);
+  for (const warning of [olderThanDataWarning(datadir, install.version), farBehindWarning(install.version)])
+    if (warning !== null) log.warn(warning);
+  await requireSafeUpgrade(config, install, log);
 }
 
 /** Writes the files that the node's processes read when they start. */

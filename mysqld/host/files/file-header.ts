@@ -16,11 +16,17 @@ export function pageSizeOf(file: string): string | undefined {
 /** FIL_PAGE_SRV_VERSION in the first page of a tablespace, such as 80402. An upgrade sets it in mysql.ibd. */
 const SERVER_VERSION_OFFSET = 8;
 
-/** Returns the MySQL series that a file's header states, such as `8.4`, or null if it states none. */
-export function seriesOfFile(file: string): string | null {
+/** Returns the MySQL version that a file's header states, such as `8.4.2`, or null if it states none. */
+export function versionOfFile(file: string): string | null {
   const page = readHead(file, SERVER_VERSION_OFFSET + 4);
   const version = page.length < SERVER_VERSION_OFFSET + 4 ? 0 : page.readUInt32BE(SERVER_VERSION_OFFSET);
-  return version < 80_000 ? null : `${Math.floor(version / 10_000)}.${Math.floor(version / 100) % 100}`;
+  if (version < 80_000) return null;
+  return [Math.floor(version / 10_000), Math.floor(version / 100) % 100, version % 100].join('.');
+}
+
+/** Returns the MySQL series that a file's header states, such as `8.4`, or null if it states none. */
+export function seriesOfFile(file: string): string | null {
+  return versionOfFile(file)?.split('.', 2).join('.') ?? null;
 }
 
 /** The result is empty if the file cannot be read. */
