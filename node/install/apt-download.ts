@@ -90,6 +90,8 @@ export class AptDownload {
     const wanted = new Map<string, number>();
     for (const match of plan.stdout.matchAll(/^'[^']*' (\S+\.deb) (\d+)/gm))
       wanted.set(match[1] as string, Number(match[2]));
+    for (const [name = '', version = ''] of [...wanted.keys()].map((file) => file.split('_')))
+      if (names.includes(name)) this.#progress(`Debian has ${name} ${decodeURIComponent(version)}`);
     const before = new Set(await readdir(archives));
     const bytes = [...wanted].reduce((sum, [name, size]) => sum + (before.has(name) ? 0 : size), 0);
     this.#progress(`downloading ${wanted.size} packages, ${Math.ceil(bytes / 1e6)} MB to go`);

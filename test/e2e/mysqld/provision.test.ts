@@ -46,6 +46,9 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
     expect(one?.source).toBe('cache');
     await answers(one as MysqlInstall);
     expect(lines.filter((line) => /^downloading \d+ packages, \d+ MB/.test(line))).toHaveLength(1);
+    const named = lines.findIndex((line) => line.startsWith(`Debian has mysql-server-core ${one?.version}-`));
+    expect(lines.slice(0, named).filter((line) => /^download(ing|ed) \d/.test(line))).toEqual([]);
+    expect(named).toBeGreaterThan(0);
     expect(lines).toContain('another process is downloading MySQL into the same cache; waiting for it');
     expect(lines.join('\n')).not.toContain('WARNING');
     expect(readdirSync(cacheDir).filter((name) => name !== 'lock')).toEqual([
