@@ -5,9 +5,11 @@ ARG BASE=debian:sid-slim
 FROM mambaorg/micromamba:2 AS micromamba
 
 FROM ${BASE} AS system
-# A newer series upgrades the data for good, so the build installs this one or fails. It comes from Debian if Debian has
-# it, and otherwise from conda-forge, in the next stage.
+# A newer series upgrades the data for good, so the build installs this one or fails. Without a tarball, it comes from
+# Debian if Debian has it, and otherwise from conda-forge, in the next stage.
 ARG MYSQL_SERIES=9.7
+# The name of one of Oracle's archives for generic Linux, in the root of the checkout.
+ARG MYSQL_TARBALL=
 # A Debian mirror to use instead of the one in the base image.
 ARG APT_MIRROR=
 RUN set -eu; \
@@ -17,11 +19,15 @@ RUN set -eu; \
     fi; \
     apt-get -o Acquire::Check-Valid-Until=false -o Acquire::Languages=none update; \
     mysql=; \
-    if apt-cache policy mysql-server-core | grep -Fq "Candidate: $MYSQL_SERIES."; then \
+    if [ -n "$MYSQL_TARBALL" ]; then \
+      mysql='libaio1t64 libncurses6 libnuma1'; \
+    elif apt-cache policy mysql-server-core | grep -Fq "Candidate: $MYSQL_SERIES."; then \
       mysql='mysql-server-core mysql-client-core'; \
     fi; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       bzip2 ca-certificates sudo tini tzdata util-linux xz-utils zstd $mysql; \
+    # Oracle's mysqld asks for this library by the name that it has outside Debian.
+    [ -z "$MYSQL_TARBALL" ] || ln -sf libaio.so.1t64 "$(dirname /usr/lib/*/libaio.so.1t64)/libaio.so.1"; \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/apt /var/log/dpkg.log; \
     # Remove 90 MB of tools that a node does not use. The usual clients and mysql_tzinfo_to_sql stay.
     cd /usr/bin; rm -f myisam* mysql_config_editor mysql_migrate_keyring mysql_secure_installation \
@@ -29,11 +35,14 @@ RUN set -eu; \
     groupadd --gid 3306 phxsql; \
     useradd --uid 3306 --gid phxsql --home-dir /var/lib/phxsql --no-create-home --shell /usr/sbin/nologin phxsql
 
-# /runtime receives what the image takes from conda-forge.
+# /runtime receives what the image takes from conda-forge and from the tarball.
 FROM system AS tools
 COPY --from=micromamba /bin/micromamba /usr/local/bin/
 ARG MYSQL_SERIES=9.7
+ARG MYSQL_TARBALL=
 ARG NODE_VERSION=24.16.0
+# COPY needs a file even if there is no tarball.
+COPY ${MYSQL_TARBALL:-LICENSE} /tmp/mysql.tar
 RUN set -eu; \
     create() { micromamba create --yes --quiet --root-prefix /tmp/conda --override-channels --channel conda-forge --prefix "$@"; }; \
     create /opt/node "nodejs==$NODE_VERSION"; \
@@ -42,23 +51,34 @@ RUN set -eu; \
     cp $(ldd /opt/node/bin/node | grep -o '/opt/node/[^ ]*') /runtime/node/lib; \
     # This build has no start-up snapshot, which would cost each process a fifth of a second (node/entry.ts).
     /runtime/node/bin/node --snapshot-blob=/runtime/node/bin/node.snapshot --build-snapshot node:generate_default_snapshot; \
-    if ! command -v mysqld; then \
-      create /opt/mysql "mysql-server=$MYSQL_SERIES" "mysql-client=$MYSQL_SERIES"; \
-      rm -rf /opt/mysql/include /opt/mysql/lib/*.a; mv /opt/mysql /runtime; \
+    if [ -n "$MYSQL_TARBALL" ]; then \
+      mkdir /opt/mysql; tar -xf /tmp/mysql.tar -C /opt/mysql --strip-components=1 --no-same-owner; \
+      [ -x /opt/mysql/bin/mysqld ] || { echo "$MYSQL_TARBALL has no bin/mysqld. Take the archive for generic Linux." >&2; exit 1; }; \
+      rm -rf /opt/mysql/bin/mysqld-debug /opt/mysql/lib/plugin/debug; \
+    elif ! command -v mysqld; then \
+      create /opt/mysql "mysql-server=$MYSQL_SERIES" "mysql-client=$MYSQL_SERIES" || { \
+        echo "Debian has no MySQL $MYSQL_SERIES, and conda-forge did not provide it. Keep the series if you have data," \
+          "and name Oracle's archive of it in PHXSQL_MYSQL_TARBALL (docs/DOCKER.md)." >&2; exit 1; }; \
+    fi; \
+    if [ -d /opt/mysql ]; then \
+      rm -rf /opt/mysql/include /opt/mysql/lib/*.a; mv /opt/mysql /runtime; ln -s /runtime/mysql /opt/mysql; \
     fi; \
     for found in $(find /tmp/conda -path '*/info/licenses'); do \
       cp -r "$found" "/runtime/licences/$(basename "${found%/info/licenses}")"; \
     done; \
-    rm -rf /tmp/conda /opt/node/include
+    rm -rf /tmp/conda /tmp/mysql.tar /opt/node/include
 
 FROM tools AS build
-ENV PATH=/opt/node/bin:$PATH NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt
+ENV PATH=/opt/node/bin:$PATH:/opt/mysql/bin NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt
 WORKDIR /src
 COPY package.json package-lock.json ./
 # Of the development tools, the build needs only esbuild. The versions are those of the lock file.
 RUN npm pkg set --json 'devDependencies={"esbuild":"*"}' && npm ci --ignore-scripts --no-audit --no-fund && \
     rm -rf ~/.npm /tmp/* node_modules/@*/*/dist-types
 COPY . .
+ARG MYSQL_SERIES=9.7
+ARG MYSQL_TARBALL=
+RUN node deploy/image-mysql.ts "$(command -v mysqld)" "$MYSQL_SERIES" "$MYSQL_TARBALL"
 RUN node --eval "require('./deploy/app-files.ts').buildApp('/app')" && chmod -R a+rX /app && chmod -R 0755 deploy/container
 
 FROM system

@@ -41,6 +41,7 @@ services:
       dockerfile: deploy/Dockerfile
       args:
         MYSQL_SERIES: ${PHXSQL_MYSQL_SERIES:-9.7}
+        MYSQL_TARBALL: ${PHXSQL_MYSQL_TARBALL:-}
         APT_MIRROR: ${APT_MIRROR:-}
     environment:
       PHXSQL_COMPOSE: setup

@@ -138,7 +138,7 @@ describe('the compose files', () => {
   test('the nodes of both files have the same settings, and Compose builds the series that the Dockerfile does', () => {
     expect(parse(read('compose.five.yaml'))['x-node']).toEqual(parse(read('compose.yaml'))['x-node']);
     const series = `${read('Dockerfile')}${read('compose.yaml')}`.match(/(?<=MYSQL_SERIES(=|:-))[\d.]+/g);
-    expect(series).toEqual(['9.7', '9.7', '9.7']);
+    expect(series).toEqual(['9.7', '9.7', '9.7', '9.7']);
   });
 
   test('set-up makes keys for all of them, and no node sees it', () => {
