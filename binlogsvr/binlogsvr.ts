@@ -7,7 +7,7 @@ import { STORE_START_BYTES } from '../base/disk-budget.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import { directoryId } from '../base/system/directory-id.ts';
-import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
+import { freeDiskBytes, hasFreeDisk, requireFreeDisk } from '../base/system/disk-space.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
 import type { NodeStatus, View } from '../proto/binlogsvr-types.ts';
 import { SERVER_OPTIONS } from '../proto/rpc-channel.ts';
@@ -198,7 +198,7 @@ async function openStore(
     ...(onMigration === undefined ? {} : { onMigration }),
   };
   await mkdir(storeOptions.dir, { recursive: true, mode: 0o700 });
-  if ((await freeDiskBytes(storeOptions.dir)) < STORE_START_BYTES) await releaseBallast(storeOptions.dir);
+  if (!(await hasFreeDisk(storeOptions.dir, STORE_START_BYTES))) await releaseBallast(storeOptions.dir);
   await requireFreeDisk(storeOptions.dir, STORE_START_BYTES, 'the store');
   let reason: string;
   try {

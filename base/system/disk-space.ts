@@ -2,8 +2,12 @@
 import { readdir, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PhxError } from '../errors.ts';
+import { runCommand } from './run-command.ts';
 
 const MIB = 1024 * 1024;
+/** btrfs counts a deleted file as free only at its next commit, up to 30 s later. XFS frees it in the background. */
+const FREEING_LATE: ReadonlySet<number> = new Set([0x9123683e, 0x58465342]);
+const SYNC_MS_MAX = 30_000;
 
 /**
  * Returns the unit in which statfs counts blocks. `bsize` is only the best size for I/O, which is 256 times as large in a
@@ -18,16 +22,26 @@ export async function diskSpace(path: string): Promise<Readonly<{ freeBytes: num
   return { freeBytes: stats.bavail * blockBytesOf(stats), sizeBytes: stats.blocks * blockBytesOf(stats) };
 }
 
-/** Returns the bytes that an unprivileged user can still write at `path`, or at its nearest existing parent. */
-export async function freeDiskBytes(path: string): Promise<number> {
+/**
+ * Returns the bytes that an unprivileged user can still write at `path`, or at its nearest existing parent. An answer
+ * below `wantedBytes` includes the space of files that were just deleted.
+ */
+export async function freeDiskBytes(path: string, wantedBytes = 0): Promise<number> {
   for (let at = path; ; at = dirname(at)) {
     try {
+      const { freeBytes } = await diskSpace(at);
+      if (freeBytes >= wantedBytes || !FREEING_LATE.has((await statfs(at)).type)) return freeBytes;
+      // If this fails, the answer is only too low.
+      await runCommand(['sync', '--file-system', '--', at], { timeoutMs: SYNC_MS_MAX }).catch(() => {});
       return (await diskSpace(at)).freeBytes;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || dirname(at) === at) throw error;
     }
   }
 }
+
+export const hasFreeDisk = async (path: string, wantedBytes: number): Promise<boolean> =>
+  (await freeDiskBytes(path, wantedBytes)) >= wantedBytes;
 
 /** Returns one path on each of a node's disks: its data_dir, and its log store if that is on another file system. */
 export async function disksUnder(dataDir: string): Promise<readonly string[]> {
@@ -40,7 +54,7 @@ export async function disksUnder(dataDir: string): Promise<readonly string[]> {
  * Throws DISK_TOO_SMALL unless `neededBytes` are free at `path`, which need not exist. `purpose` follows "needed for".
  */
 export async function requireFreeDisk(path: string, neededBytes: number, purpose: string): Promise<void> {
-  const free = await freeDiskBytes(path);
+  const free = await freeDiskBytes(path, neededBytes);
   if (free >= neededBytes) return;
   throw new PhxError(
     'DISK_TOO_SMALL',

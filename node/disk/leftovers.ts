@@ -4,7 +4,7 @@ import { glob, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MYSQLD_START_BYTES, RESERVE_BYTES_MAX, STORE_START_BYTES } from '../../base/disk-budget.ts';
 import { PhxError } from '../../base/errors.ts';
-import { freeDiskBytes, isOnSameDisk } from '../../base/system/disk-space.ts';
+import { hasFreeDisk, isOnSameDisk } from '../../base/system/disk-space.ts';
 import { exists } from '../../base/system/durable-file.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { releaseBallast } from '../../binlogsvr/store/ballast.ts';
@@ -41,9 +41,9 @@ async function makeRoomToStart(dataDir: string): Promise<void> {
   if (supervisor !== null || mysqld !== null) return;
   const paths = nodePaths(dataDir);
   const store = join(dataDir, 'store');
-  if ((await freeDiskBytes(dataDir)) < RESERVE_BYTES_MAX) await deleteLeftovers(dataDir);
-  if ((await freeDiskBytes(store)) < MYSQLD_START_BYTES) await releaseBallast(store);
+  if (!(await hasFreeDisk(dataDir, RESERVE_BYTES_MAX))) await deleteLeftovers(dataDir);
+  if (!(await hasFreeDisk(store, MYSQLD_START_BYTES))) await releaseBallast(store);
   await deleteMysqldFilesIfFull(paths);
-  const isStuck = (await freeDiskBytes(store)) < STORE_START_BYTES;
+  const isStuck = !(await hasFreeDisk(store, STORE_START_BYTES));
   if (isStuck && (await isOnSameDisk(store, paths.datadir))) await deleteSpareFiles(paths);
 }

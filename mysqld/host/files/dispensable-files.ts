@@ -2,7 +2,7 @@
 import { glob, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { MYSQLD_START_BYTES, RESERVE_BYTES_MAX } from '../../../base/disk-budget.ts';
-import { freeDiskBytes } from '../../../base/system/disk-space.ts';
+import { hasFreeDisk } from '../../../base/system/disk-space.ts';
 import { readBinlogIndex } from './binlog-files.ts';
 import type { NodePaths } from './node-paths.ts';
 
@@ -15,13 +15,13 @@ const MADE_AT_START = ['ibtmp1', '[#]innodb_temp/*.ibt', '[#]innodb_redo/*_tmp']
  * (agent/recovery/deleted-binlog.ts), and always begins a new relay log.
  */
 export async function deleteMysqldFilesIfFull({ datadir, binlogIndex, relayIndex, tmpDir }: NodePaths): Promise<void> {
-  if ((await freeDiskBytes(datadir)) >= RESERVE_BYTES_MAX) return;
+  if (await hasFreeDisk(datadir, RESERVE_BYTES_MAX)) return;
   const remove = (name: string): Promise<void> => rm(join(datadir, name), { force: true });
   const binlogs = await namesIn(binlogIndex);
   // After somebody has deleted files, mysqld may have used a name twice.
   for (const name of new Set(binlogs).difference(new Set(binlogs.slice(-BINLOGS_KEPT)))) await remove(name);
   for await (const name of glob('*', { cwd: tmpDir })) await rm(join(tmpDir, name), { recursive: true, force: true });
-  if ((await freeDiskBytes(datadir)) >= 2 * MYSQLD_START_BYTES) return;
+  if (await hasFreeDisk(datadir, 2 * MYSQLD_START_BYTES)) return;
   for (const name of await namesIn(relayIndex)) await remove(name);
 }
 
