@@ -15,6 +15,11 @@ export type Command = Readonly<{
   env?: NodeJS.ProcessEnv;
   /** Open files that a supervised child inherits, as descriptors 4 and up. */
   inherits?: readonly number[];
+  /**
+   * Keeps the program from gaining the capabilities of its file. With one, as the mysqld of Fedora and RHEL has, its own
+   * user could neither see its open files and its environment, nor change its priority.
+   */
+  isUnprivileged?: boolean;
 }>;
 
 /**
@@ -25,12 +30,14 @@ export type Command = Readonly<{
 export class Launcher {
   readonly #dir: string;
   readonly #setpriv: string | null;
+  readonly #deathSignal: readonly string[];
 
   /** `dir` is the directory the processes belong to. */
   constructor(dir: string, log: Logger, setpriv: string | null = findProgram('setpriv')) {
     this.#dir = dir;
-    this.#setpriv = setpriv === null || lacksDeathSignal(setpriv) ? null : setpriv;
-    if (this.#setpriv === null) {
+    this.#setpriv = setpriv;
+    this.#deathSignal = setpriv === null || lacksDeathSignal(setpriv) ? [] : ['--pdeathsig', 'KILL'];
+    if (this.#deathSignal.length === 0) {
       log.warn(
         'setpriv (util-linux 2.33 or later) not found: processes would outlive a killed supervisor until its next start',
       );
@@ -38,7 +45,8 @@ export class Launcher {
   }
 
   spawn(command: Command, stdio: StdioOptions): ChildProcess {
-    const guard = this.#setpriv === null ? [] : [this.#setpriv, '--pdeathsig', 'KILL', '--'];
+    const flags = [...this.#deathSignal, ...(command.isUnprivileged ? ['--no-new-privs'] : [])];
+    const guard = this.#setpriv === null || flags.length === 0 ? [] : [this.#setpriv, ...flags, '--'];
     const [file = command.file, ...args] = [...guard, command.file, ...command.args];
     const env = { ...(command.env ?? process.env), [MARK]: this.#dir };
     return spawn(file, args, {

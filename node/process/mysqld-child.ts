@@ -75,6 +75,7 @@ export class MysqldChild {
           args: request.args,
           cwd: request.cwd,
           env: mysqldEnv({ ...process.env, PHXSQL_ROOT_PASSWORD: '' }),
+          isUnprivileged: true,
         }),
         ['ignore', output, output],
       );

@@ -16,3 +16,9 @@ test('a setpriv without --pdeathsig gets a warning, and the command still runs',
   expect([status, warnings]).toEqual([7, [expect.stringContaining('2.33')]]);
   expect(lacksDeathSignal('setpriv')).toBe(false);
 });
+
+test('an unprivileged command cannot gain the capabilities of its file', async () => {
+  const launcher = new Launcher(tmpdir(), { warn: () => {} } as never);
+  const command = { file: 'grep', args: ['-q', '^NoNewPrivs:.1', '/proc/self/status'], isUnprivileged: true };
+  expect(await once(launcher.spawn(command, 'ignore'), 'exit')).toEqual([0, null]);
+});
