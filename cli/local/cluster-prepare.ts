@@ -6,6 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { requireUnhindered } from '../../mysqld/host/files/confinement.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { ignoredInput } from '../../node/config/ignored-input.ts';
@@ -73,6 +74,7 @@ export async function prepareCluster(
     await checkDisk(dir, cluster.nodes.length - used, used);
     await checkPorts(portsOf(cluster.nodes), progress);
     const install = await provision(progress);
+    await requireUnhindered(install, { folder: dir });
     if (settings !== null) {
       const nodeDirs = cluster.nodes.map(({ id }) => nodeDirOf(dir, id));
       requireNoFaults(await checkSettings(settings, install, nodeDirs), progress);

@@ -8,6 +8,7 @@ import { farBehindWarning, type MysqlInstall } from '../../base/mysql-install.ts
 import type { Logger } from '../../base/ports.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
 import { readText } from '../../base/system/text-file.ts';
+import { requireUnhindered } from '../../mysqld/host/files/confinement.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { dropCacheWithoutLog } from '../config/cluster-wide.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -25,7 +26,7 @@ import { bannerOf, takesProxyHeaders } from '../install/mysqld-probe.ts';
 import { olderThanDataWarning, requireSafeUpgrade } from '../install/series-guard.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../node-dir.ts';
 import type { RestartScope } from '../process/apply-request.ts';
-import { checkMounts, checkOwnName } from '../process/host-checks.ts';
+import { checkMounts, checkOwnName, checkSockets } from '../process/host-checks.ts';
 
 /** Everything that a node's processes are started with. */
 export type NodeSetup = Readonly<{
@@ -38,7 +39,7 @@ export type NodeSetup = Readonly<{
   tokenTimes: readonly (number | undefined)[];
 }>;
 
-/** Changes nothing in the node's directory, so it may run beside the node. @throws PhxError */
+/** Leaves nothing changed in the node's directory, so it may run beside the node. @throws PhxError */
 export async function checkSetup(config: NodeConfig, log: Logger): Promise<NodeSetup> {
   const tokenTimes = [config.http.tokenFile, config.http.readTokenFile]
     .filter((file) => file !== null)
@@ -47,8 +48,11 @@ export async function checkSetup(config: NodeConfig, log: Logger): Promise<NodeS
   for (const warning of ignoredInput(config)) log.warn(warning);
   if (config.join?.kind === 'witness') return { ...read, install: null };
   checkMounts(config.dataDir);
+  await checkSockets(nodePaths(config.dataDir).socket);
   await checkOwnName({ host: config.self.host, listen: config.listen });
   const install = await chooseMysql(config, log);
+  const { tls } = config.security;
+  await requireUnhindered(install, { folder: config.dataDir, files: tls?.mysql ? [tls.mysqlCa, tls.mysql] : [] });
   if (config.proxy.sendsHeader) await requireProxyHeaders(install);
   await refuseHopelessSettings(config, install, log);
   return { ...read, install };

@@ -1,8 +1,9 @@
 import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
-import { createServer } from 'node:net';
-import { join } from 'node:path';
+import { rm } from 'node:fs/promises';
+import { createServer, type ListenOptions } from 'node:net';
+import { dirname, join } from 'node:path';
 import { delay } from '../../base/async.ts';
 import { STORE_START_BYTES } from '../../base/disk-budget.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -64,7 +65,7 @@ export async function checkPorts(
 }
 
 async function lookAt({ node, what, host, port }: WantedPort): Promise<TakenPort | null> {
-  const code = await tryListen(host, port);
+  const code = await tryListen({ host, port });
   if (code === null) return null;
   const at = `${host}:${port} (${what} of node ${node})`;
   if (code !== 'EADDRINUSE') return { text: `${at} cannot be used: ${code}`, passing: false };
@@ -95,6 +96,25 @@ export function checkMounts(dataDir: string, mountinfo = readFileSync('/proc/sel
   if (!points.includes(datadir) || existsSync(join(datadir, 'mysql.ibd'))) return;
   throw new PhxError('CONFIG_INVALID', `Cannot start the node: ${datadir} is a mount point`, {
     hint: `Mount that disk at ${dataDir} or above it. Only the log store may have a disk of its own, at ${join(dataDir, 'store')}.`,
+  });
+}
+
+/** These are the ways in which file systems say that they have no sockets. */
+const NO_SOCKETS: ReadonlySet<string | null> = new Set(['ENOTSUP', 'EPERM', 'EINVAL', 'EIO']);
+
+/**
+ * Refuses a folder that cannot hold mysqld's socket, like some that Windows or macOS shares with a container.
+ *
+ * @throws PhxError CONFIG_INVALID
+ */
+export async function checkSockets(socket: string, listen = tryListen): Promise<void> {
+  // The name is no longer than that of mysqld's socket, so it fits the kernel's limit too.
+  const path = join(dirname(socket), 'probe.sock');
+  await rm(path, { force: true }).catch(() => {}); // A node that was killed here may have left it.
+  const code = await listen({ path });
+  if (!NO_SOCKETS.has(code)) return;
+  throw new PhxError('CONFIG_INVALID', `Cannot start the node: ${dirname(socket)} cannot hold a socket (${code})`, {
+    hint: 'Keep the data on a file system of Linux. With Docker, mount a named volume instead of a shared folder.',
   });
 }
 
@@ -137,12 +157,12 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
   });
 }
 
-/** The error code if the port cannot be bound, else null. */
-function tryListen(host: string, port: number): Promise<string | null> {
+/** The error code if the address cannot be bound, else null. */
+function tryListen(address: ListenOptions): Promise<string | null> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? 'unknown'));
-    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(null)));
+    server.listen({ ...address, exclusive: true }, () => server.close(() => resolve(null)));
   });
 }
 

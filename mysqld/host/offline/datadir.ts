@@ -14,6 +14,7 @@ import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings
 import { mysqldEnv } from '../../mysqld-command.ts';
 import { checkUserSettings, type UserSettings } from '../../settings/my-cnf.ts';
 import { sqlText } from '../../sql-text.ts';
+import { requireUnhindered } from '../files/confinement.ts';
 import { complaintsIn, KILLED_HINT } from './mysqld-complaint.ts';
 
 /** A fresh data directory is about 100 MB, the redo log and the first binlog files come on top. */
@@ -122,6 +123,7 @@ function templateName(options: InitialiseOptions): string {
 async function createFresh(options: InitialiseOptions, target: string): Promise<void> {
   const { install, log, signal } = options;
   const startedAt = performance.now();
+  await requireUnhindered(install, { folder: dirname(target) });
   await mkdir(target, { mode: 0o700 });
   // It lies outside the data directory, which must be empty. It holds passwords while mysqld runs.
   const work = await mkdtemp(join(dirname(target), `.${basename(target)}-`));

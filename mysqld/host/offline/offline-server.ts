@@ -13,6 +13,7 @@ import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { type CommandResult, dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
 import type { Row } from '../../mysqld-admin.ts';
 import { mysqldEnv } from '../../mysqld-command.ts';
+import { requireUnhindered } from '../files/confinement.ts';
 import { complaintsIn, KILLED_HINT } from './mysqld-complaint.ts';
 
 /** Crash recovery of a large server takes minutes; one that was stopped in order opens in seconds. */
@@ -109,7 +110,10 @@ export class OfflineServer implements AsyncDisposable {
       for (;;) {
         const connection = await connectToMysql(login).catch(() => null);
         if (connection !== null) return new OfflineServer(work, login, connection, ended, abort);
-        if (result !== null) throw refused(datadir, result);
+        if (result !== null) {
+          for (const folder of [datadir, work]) await requireUnhindered(install, { folder });
+          throw refused(datadir, result);
+        }
         if (clock.now() > deadline) throw new PhxError('TIMEOUT', `open ${datadir}: mysqld does not answer`);
         await delay(clock, POLL_MS);
       }

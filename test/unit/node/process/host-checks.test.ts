@@ -1,9 +1,16 @@
-import { mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, readdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
-import { checkMounts, checkOwnName, checkPorts, isListenedOn } from '../../../../node/process/host-checks.ts';
+import {
+  checkMounts,
+  checkOwnName,
+  checkPorts,
+  checkSockets,
+  isListenedOn,
+} from '../../../../node/process/host-checks.ts';
 import { Arena } from './fake/events.ts';
 
 test('a port that only an outgoing connection holds is waited for, a listener is refused at once', async () => {
@@ -60,4 +67,17 @@ test('a node that listens on one address is refused if its host name resolves to
   await start('0.0.0.0', '127.0.1.1');
   await start('127.0.0.1', '127.0.0.1');
   await checkOwnName({ host: 'db1', listen: '10.0.0.1' }, () => Promise.reject(new Error('ENOTFOUND')));
+});
+
+test('a folder that cannot hold a socket is refused, but a full disk is not', async () => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-socket-'));
+  const socket = join(dir.path, 'mysqld.sock');
+  writeFileSync(join(dir.path, 'probe.sock'), '');
+  await checkSockets(socket);
+  expect(readdirSync(dir.path)).toEqual([]);
+  await checkSockets(socket, async () => 'ENOSPC');
+  await expect(checkSockets(socket, async () => 'ENOTSUP')).rejects.toMatchObject({
+    message: expect.stringContaining(`${dir.path} cannot hold a socket`),
+    hint: expect.stringContaining('named volume'),
+  });
 });
