@@ -22,6 +22,9 @@ contents:
   - { src: ../lib/phxsql/bin/phxsql, dst: /usr/bin/phxsql, type: symlink }
   - { src: phxsql@.service, dst: /usr/lib/systemd/system/phxsql@.service }
   - { src: package/logrotate, dst: /etc/logrotate.d/phxsql, type: config|noreplace, file_info: { mode: 0644 } }
+  - { dst: /usr/share/phxsql, type: dir, file_info: { mode: 0755 } }
+  - { src: package/apparmor.rules, dst: /usr/share/phxsql/apparmor.rules, packager: deb, file_info: { mode: 0644 } }
+  - { src: package/phxsql.cil, dst: /usr/share/phxsql/phxsql.cil, packager: rpm, file_info: { mode: 0644 } }
   - { src: share/bash-completion/completions/phxsql, dst: /usr/share/bash-completion/completions/phxsql }
   - { src: share/fish/vendor_completions.d/phxsql.fish, dst: /usr/share/fish/vendor_completions.d/phxsql.fish }
   - { src: share/man/man1/phxsql.1.gz, dst: /usr/share/man/man1/phxsql.1.gz }
