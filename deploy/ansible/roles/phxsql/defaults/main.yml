@@ -1,5 +1,5 @@
 # These two paths are on the machine that runs Ansible. A relative one begins in the current directory.
-# The .deb that `npm run package` has built.
+# The .deb or the .rpm that `npm run package` has built.
 phxsql_package: ""
 # The directory that `phxsql init --hosts` has written.
 phxsql_files: prod

@@ -6,9 +6,9 @@
     - name: Check the paths
       ansible.builtin.assert:
         that:
-          - phxsql_package_path is match('.*[.]deb$') and phxsql_package_path is file
+          - phxsql_package_path is match('.*[.](deb|rpm)$') and phxsql_package_path is file
           - (phxsql_files_path ~ '/cluster.json') is file
-        fail_msg: Set phxsql_package to the .deb, and phxsql_files to the directory of `phxsql init --hosts`.
+        fail_msg: Set phxsql_package to the .deb or the .rpm, and phxsql_files to the directory of `phxsql init --hosts`.
         quiet: true
 
     - name: Check that the files include this host
@@ -25,7 +25,7 @@
     - name: Check that no copied unit hides that of the package
       ansible.builtin.assert:
         that: phxsql_unit.status.FragmentPath | default('') is not match('/etc/')
-        fail_msg: This host was not installed from the .deb. docs/UPGRADE.md says how to change to it.
+        fail_msg: This host was not installed from a package. docs/UPGRADE.md says how to change to it.
         quiet: true
 
     - name: Note the node's id and whether it runs

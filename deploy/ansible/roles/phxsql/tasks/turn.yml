@@ -14,11 +14,13 @@
       register: phxsql_shown
       changed_when: false
 
-    # Unlike a handler, this also finds what an interrupted run has left to do.
+    # Unlike a handler, this also finds what an interrupted run has left to do. The systemd of RHEL 8 lacks
+    # --timestamp, and gives whole seconds.
     - name: Find the files that have changed since the node started
       ansible.builtin.shell: >-
         find /usr/lib/phxsql/package.json
-        -newerct "$(systemctl show --value --property ExecMainStartTimestamp --timestamp us+utc phxsql@node)" &&
+        -newerct "$(systemctl show --value --property ExecMainStartTimestamp --timestamp us+utc phxsql@node ||
+        TZ=UTC systemctl show --value --property ExecMainStartTimestamp phxsql@node)" &&
         { cmp -s {{ phxsql_config }} {{ phxsql_applied | quote }} || echo {{ phxsql_config }}; }
       vars:
         phxsql_data_dir: "{{ ((phxsql_shown.stdout | from_json)[0].settings | selectattr('name', '==', 'data_dir') | first).value }}"
