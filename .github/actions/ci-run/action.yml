@@ -10,6 +10,13 @@ inputs:
 runs:
   using: composite
   steps:
+    # The runner has a MySQL of its own, which does not run. Its AppArmor profile attaches by path, so it would also
+    # confine /usr/sbin/mysqld in the privileged container below, and in the containers that the tests start there.
+    - shell: bash
+      run: |
+        if sudo grep -qs '^/usr/sbin/mysqld ' /sys/kernel/security/apparmor/profiles; then
+          sudo apparmor_parser --remove /etc/apparmor.d/usr.sbin.mysqld
+        fi
     # The tests create network namespaces and start their own Docker daemon, so the container is privileged.
     # A job's `container` would get the runner's daemon, whose published ports the tests could not reach on loopback.
     - shell: bash
