@@ -1,6 +1,6 @@
 // Provides a disk that tests can fill up.
 
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   closeSync,
   cpSync,
@@ -20,7 +20,7 @@ const CHUNK = Buffer.alloc(1024 * 1024);
 const FILLER = '.filler';
 const TRIES_MAX = 5;
 
-/** A separate file system that can really be full. It is a tmpfs, so it needs root. */
+/** A separate file system that can really be full. Mounting it needs root. */
 export class SmallDisk implements Disposable {
   readonly path: string;
 
@@ -51,6 +51,20 @@ export class SmallDisk implements Disposable {
       encoding: 'utf8',
     });
     if (status !== 0) throw new Error(`mount a small disk at ${path}: ${stderr}`);
+    return new SmallDisk(path);
+  }
+
+  /** Mounts a new file system of this type at `path`. Its image has no name, and goes when it is unmounted. */
+  static format(path: string, type: string, mebibytes: number): SmallDisk {
+    const image = `${path}.img`;
+    mkdirSync(path, { recursive: true });
+    try {
+      execFileSync('truncate', ['--size', `${mebibytes}M`, image]);
+      execFileSync(`mkfs.${type}`, ['-q', image]);
+      execFileSync('mount', ['-t', type, '-o', 'loop', image, path]);
+    } finally {
+      rmSync(image, { force: true });
+    }
     return new SmallDisk(path);
   }
 
