@@ -19,9 +19,12 @@ const VALUES_HASH = 'phxsql/values';
 export async function checkValues(release: Release, request: Request, isNew: boolean): Promise<void> {
   const text = podConfig(release, 1, 'member');
   const anyFile = (): string => 'x'.repeat(SECRET_LENGTH_MIN);
-  const { mysqld } = parseNodeConfig(text, 'settings', { secret: anyFile, readFile: anyFile });
+  const { mysqld, server } = parseNodeConfig(text, 'settings', { secret: anyFile, readFile: anyFile });
   if (!request.skipChecks)
-    requireNoFaults(await validateWithMysqld(await findMysqld({ env: process.env, progress: say }), mysqld), say);
+    requireNoFaults(
+      await validateWithMysqld(await findMysqld({ env: process.env, progress: say }), mysqld, server.components),
+      say,
+    );
   if (!isNew) return;
   const { from, ...stop } = request.restore;
   if (from !== '') parseTargetUrl(from);

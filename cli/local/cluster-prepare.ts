@@ -124,7 +124,7 @@ async function checkSettings(
 ): Promise<Verdict> {
   const { path, text } = given;
   const { mysqld, ignored } = withoutOldUnsafe(given.mysqld, nodeDirs[0] as string);
-  const { faults, warnings } = await validateWithMysqld(install, mysqld);
+  const { faults, warnings } = await validateWithMysqld(install, mysqld, given.server.components);
   const fixed = nodeDirs.flatMap((nodeDir) =>
     fixedSettingFaults(mysqld, nodePaths(nodeDir).datadir, readSettingsRecord(nodeDir).good?.settings ?? null),
   );

@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { PhxError } from '../../base/errors.ts';
 import { writeAtomically } from '../../base/system/durable-file.ts';
+import type { ServerSettings } from '../../mysqld/objects/server-objects.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { nodeConfigOf } from '../../node/config/config.ts';
 import { parseLenientToml, type Settings } from '../../node/config/input/lenient-toml.ts';
@@ -20,7 +21,7 @@ const NOT_SHARED: ReadonlySet<string> = new Set([
 /** A one-machine cluster keeps them in its directory, for nodes that are added later. */
 export const SETTINGS_FILE = 'settings.toml';
 
-export type SharedSettings = SettingsFile & Readonly<{ path: string; mysqld: UserSettings; partialRevokes: boolean }>;
+export type SharedSettings = SettingsFile & Readonly<{ path: string; mysqld: UserSettings; server: ServerSettings }>;
 
 /** A file whose name ends in .cnf is read as a my.cnf. @throws PhxError CONFIG_INVALID with every fault found */
 export function readGivenSettings(path: string): SharedSettings {
@@ -36,7 +37,7 @@ export function readGivenSettings(path: string): SharedSettings {
   const anyNode = { cluster: 'any', node: 1, nodes: [{ id: 1, host: 'localhost' }], data_dir: '.', secret_file: 's' };
   const files = { secret: () => 's'.repeat(SECRET_LENGTH_MIN), readFile: () => '' };
   const { mysqld, server } = nodeConfigOf({ ...anyNode, ...file.settings }, path, files, file.text);
-  return { ...file, path, mysqld, partialRevokes: server.partialRevokes };
+  return { ...file, path, mysqld, server };
 }
 
 /** Empty if the cluster in `dir` was created without any. */

@@ -33,7 +33,7 @@ export async function checkMysqldSettings(
   const judged = new Map<string, Verdict>();
   const withMysql = configs.filter((config) => config.join?.kind !== 'witness');
   for (const config of withMysql) {
-    const { file, dataDir } = config;
+    const { file, dataDir, server } = config;
     const { mysqld, ignored } = withoutOldUnsafe(config.mysqld, dataDir);
     warnings.push(...ignored.map((warning) => `${file}: ${warning}`));
     const { good } = readSettingsRecord(dataDir);
@@ -42,8 +42,8 @@ export async function checkMysqldSettings(
       const install = await installOf(config);
       const served = good?.mysqlVersion === install.version ? good.settings : {};
       if (Object.entries(mysqld).some(([name, value]) => !isDeepStrictEqual(served[name], value))) {
-        const key = JSON.stringify([install.command, mysqld]);
-        const verdict = judged.get(key) ?? (await validateWithMysqld(install, mysqld));
+        const key = JSON.stringify([install.command, mysqld, server.components]);
+        const verdict = judged.get(key) ?? (await validateWithMysqld(install, mysqld, server.components));
         judged.set(key, verdict);
         found.push(...verdict.faults);
         warnings.push(...verdict.warnings.map((warning) => `${file}: ${warning}`));

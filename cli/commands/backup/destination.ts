@@ -96,7 +96,7 @@ async function inDirectory(flags: DestinationFlags, action: Action): Promise<Des
     const inherited = unusualSettings(data.inheritedSettings ?? {}).filter(([name]) => !chosen.includes(name));
     const needed = { ...Object.fromEntries(inherited), ...settingsNeeded(data.fixedSettings, given?.mysqld ?? {}) };
     warnOfDiffering(data, { ...given?.mysqld, ...needed });
-    if (given !== null) requireNoFaults(await validateWithMysqld(install, given.mysqld), say);
+    if (given !== null) requireNoFaults(await validateWithMysqld(install, given.mysqld, given.server.components), say);
     return removingAfterFailure(wanted, async () => {
       const dir = absoluteDir(wanted);
       await using _lock = await DirLock.take(dir, () => managerOf(dir)?.pid ?? null);

@@ -191,7 +191,11 @@ async function validate(
   // The nodes ignore unsafe values that an earlier release has stored, so only those in this change count.
   const layers = [withoutUnsafe(config.mysqld), withoutUnsafe(mysqldOptionsOf(values)), mysqldOptionsOf(set)];
   const options = mergeOptions(layers.flatMap((layer) => Object.entries(layer)));
-  const { faults, warnings } = await validateWithMysqld(await mysqlOfNode(config, say), options);
+  const { faults, warnings } = await validateWithMysqld(
+    await mysqlOfNode(config, say),
+    options,
+    config.server.components,
+  );
   const isAboutChange = (text: string): boolean =>
     Object.keys(mysqldOptionsOf(set)).some((option) => text.split(':')[0]?.endsWith(variableName(option)));
   requireNoFaults({ faults, warnings: warnings.filter(isAboutChange) }, say);

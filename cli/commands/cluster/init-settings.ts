@@ -12,7 +12,7 @@ export async function usableSettings(file: string | undefined, install: MysqlIns
   if (file === undefined) return {};
   try {
     const given = readGivenSettings(file);
-    const { faults, warnings } = await validateWithMysqld(install, given.mysqld);
+    const { faults, warnings } = await validateWithMysqld(install, given.mysqld, given.server.components);
     requireNoFaults({ faults, warnings: [...given.warnings, ...warnings] }, say);
     return given.settings;
   } catch (error) {

@@ -106,7 +106,7 @@ async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
     if (hasSettings) writeSettings(dir, shared);
     const settings = hasSettings ? readGivenSettings(join(dir, SETTINGS_FILE)) : null;
     const adopted = await data.provide(
-      firstNode(nodeDirOf(dir, 1), install, secret, settings?.mysqld ?? {}, settings?.partialRevokes),
+      firstNode(nodeDirOf(dir, 1), install, secret, settings?.mysqld ?? {}, settings?.server.partialRevokes),
     );
     await provideAuthority(caDirOf(dir), cluster.name, systemClock.wall());
     await provideClusterCertificates(dir, cluster, systemClock.wall());

@@ -106,7 +106,7 @@ async function tryUpgrade(config: NodeConfig, old: MysqlInstall, next: MysqlInst
   const like = await likenessOf(config, live);
   const definitions = await readDefinitions(live, await userSchemas(live));
   const accounts = await readAccounts(live);
-  const settings = await validateWithMysqld(next, like.mysqld);
+  const settings = await validateWithMysqld(next, like.mysqld, like.server.components);
   const [faults, warnings] = [[...settings.faults], [...settings.warnings]];
 
   say(`Loading them into a scratch server of MySQL ${old.version}.`);

@@ -27,7 +27,12 @@ const LOG_LINE = /\[(ERROR|Warning)\] \[MY-\d+\] \[\w+\] (?:\S*mysqld: )?(.*)$/;
 /** mysqld only warns about a switch that it cannot read, and turns it off. */
 const BAD_SWITCH = /boolean value .* not recognized/;
 
-export async function validateWithMysqld(install: MysqlInstall, settings: UserSettings): Promise<Verdict> {
+/** `components` are those that the node installs. mysqld does not know their variables here, so it cannot judge them. */
+export async function validateWithMysqld(
+  install: MysqlInstall,
+  settings: UserSettings,
+  components: readonly string[] = [],
+): Promise<Verdict> {
   if (Object.keys(settings).length === 0) return { faults: [], warnings: [] };
   const unsafe = unsafeSettings(settings).map(
     ({ name, reason }) => `mysqld.${name}: may not have the value ${settings[name]} (${reason})`,
@@ -37,7 +42,7 @@ export async function validateWithMysqld(install: MysqlInstall, settings: UserSe
   const run = (tried: UserSettings, mode = ['--validate-config']): Promise<Said> =>
     runMysqld(install, work.path, tried, mode);
   const whole = await run(settings);
-  if (whole.error === null) return { faults: [], warnings: warningsAbout(settings, whole.warnings) };
+  if (whole.error === null) return { faults: [], warnings: warningsAbout(settings, whole.warnings, components) };
   const bare = await run({});
   if (bare.error !== null) {
     return { faults: [], warnings: [`mysqld: not validated, because mysqld fails even without it: ${bare.error}`] };
@@ -106,7 +111,11 @@ async function runMysqld(
 }
 
 /** Only the warnings that name one of the user's settings: a value that mysqld adjusts, or a deprecated name. */
-function warningsAbout(settings: UserSettings, warnings: readonly string[]): readonly string[] {
+function warningsAbout(
+  settings: UserSettings,
+  warnings: readonly string[],
+  components: readonly string[],
+): readonly string[] {
   return Object.keys(settings).flatMap((name) => {
     const variable = variableName(name);
     const said = warnings.find((text) =>
@@ -117,6 +126,7 @@ function warningsAbout(settings: UserSettings, warnings: readonly string[]): rea
     );
     if (said === undefined) return [];
     const isUnknown = said.startsWith('unknown ');
+    if (isUnknown && components.some((component) => variable.startsWith(`${component}.`))) return [];
     return [`mysqld.${name}: ${isUnknown ? 'has no effect until its component or plugin is installed' : said}`];
   });
 }

@@ -36,6 +36,12 @@ test('mysqld accepts the usual contents of a my.cnf, and tells what it adjusts',
   });
 });
 
+test('the variable of a component that the node installs gets no warning', async () => {
+  const settings = { 'loose_validate_password.policy': 'LOW', 'loose_other.policy': 'LOW' };
+  const { warnings } = await validateWithMysqld(install, settings, ['validate_password']);
+  expect(warnings).toEqual([expect.stringMatching(/other.policy: has no effect until/)]);
+});
+
 test("every bad setting is named, with mysqld's reason, and no good one is blamed", async () => {
   const { faults } = await validateWithMysqld(install, {
     collation_server: 'latin1_swedish_ci',
