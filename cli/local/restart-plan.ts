@@ -35,6 +35,20 @@ export function restartRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>
   return `without node ${node} only ${up} of ${voters.length} voters are left, which is no majority${rest}`;
 }
 
+/**
+ * The other voters whose MySQL must be back before `node` may go, so that a majority keeps serving. They vote long before
+ * that. A node that does not serve takes nothing away, and a cluster without a master needs help that must not wait.
+ */
+export function awaitedRecoveries(looked: Looked, node: number): readonly number[] {
+  const { status, replies } = looked;
+  const voters = status.nodes.filter(({ kind, state }) => kind !== 'learner' && state !== 'removed');
+  const others = voters.filter(({ id }) => id !== node);
+  if (status.master === null || others.length === voters.length || !isServing(looked, node)) return [];
+  if (others.filter(({ id }) => isServing(looked, id)).length * 2 > voters.length) return [];
+  if (restartRefusal(node, replies) !== null) return [];
+  return others.filter(({ state }) => state === 'recovering').map(({ id }) => id);
+}
+
 /** Returns '' if the node does not answer, or has no MySQL. */
 export function mysqlVersionOf(node: number, replies: ReadonlyMap<NodeId, Reply>): string {
   const reply = replies.get(node as NodeId);

@@ -27,13 +27,14 @@ import type { OperationTurn } from '../../../node/status/operation-turn.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';
-import type { ClusterClient } from '../../cluster-client.ts';
+import type { ClusterClient, Polled } from '../../cluster-client.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { killedField, warnIfKilled } from '../../local/killed-servers.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
 import { type StartedNode, startNode, watchStartErrors } from '../../local/node-start.ts';
 import {
   agreementRefusal,
+  awaitedRecoveries,
   awaitingRestart,
   isServing,
   mysqlVersionOf,
@@ -217,7 +218,7 @@ async function restart(
   flags: RestartOptions,
 ): Promise<void> {
   const { source } = cluster;
-  const looked = await cluster.poll(ASK_MS_MAX);
+  const looked = await pollAfterRecoveries(cluster, node, 'restart', flags);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null) throw new PhxError('MEMBER_REFUSED', `Cannot restart node ${node}: ${refusal}`);
   const objection = flags.force ? null : upgradeRefusal(node, looked.replies);
@@ -256,6 +257,26 @@ async function restart(
     );
   }
   throw new PhxError(failure.code, lines.join('\n'), { hint: LEFT_HINT });
+}
+
+/** Waits for the nodes that must recover before `node` may go. @throws PhxError MEMBER_REFUSED */
+export async function pollAfterRecoveries(
+  cluster: ClusterClient,
+  node: number,
+  what: 'restart' | 'stop',
+  { force, timeout }: Pick<RestartOptions, 'force' | 'timeout'>,
+): Promise<Polled> {
+  const awaited = (polled: Polled): readonly number[] => (force ? [] : awaitedRecoveries(polled, node));
+  const poll = (): Promise<Polled> => cluster.poll(ASK_MS_MAX);
+  const first = await poll();
+  if (awaited(first).length === 0) return first;
+  say(`Waiting up to ${durationText(timeout * 1000)} for the recovery of ${list(awaited(first))}.`);
+  const last = await cluster.until(poll, (polled) => awaited(polled).length === 0, timeout * 1000);
+  const why = awaited(last).map((id) => notBack(last, id));
+  if (why.length === 0) return last;
+  throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, because ${why.join(', and ')}`, {
+    hint: `Try again later. \`phxsql node ${what} ${node} --force\` goes on, but a failover may then have to wait for that recovery.`,
+  });
 }
 
 type Failure = Readonly<{ code: ErrorCode; message: string; onlyLags: boolean }>;

@@ -14,7 +14,7 @@ import { askNodeToStop, startNode } from '../../local/node-start.ts';
 import { notBack, restartRefusal } from '../../local/restart-plan.ts';
 import { lockMembers, requireManager } from '../../member/one-machine.ts';
 import { report } from '../../output.ts';
-import { requireAgreement, until, untilStopped } from './node-restart.ts';
+import { pollAfterRecoveries, requireAgreement, until, untilStopped } from './node-restart.ts';
 import { makeWay } from './switchover.ts';
 
 export type NodeStopOptions = Readonly<{
@@ -54,7 +54,7 @@ export async function stopNode(
     );
   }
   await using turn = await cluster.takeTurn(`stop of node ${node}`);
-  const looked = await cluster.poll(ASK_MS_MAX);
+  const looked = await pollAfterRecoveries(cluster, node, 'stop', flags);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null && !flags.force) {
     throw new PhxError('MEMBER_REFUSED', `Cannot stop node ${node}: ${refusal}`, {

@@ -65,7 +65,8 @@ export function addRestartCommand(node: Command): void {
 It refuses if the other nodes would not be a majority. Whatever runs a node (phxsql cluster start, systemd) starts it
 again, with the version that is installed by then. If you interrupt it, the current node comes back by itself and the
 rest are left alone. With --new-data it returns when the clone is done, so give a long --timeout. A node keeps its data
-if no other node has that data.
+if no other node has that data. If a majority would serve only with a node that is still recovering, it waits for that
+node first, unless --force is given.
 
 Examples:
   phxsql node restart 2
@@ -91,7 +92,7 @@ export function addStartStopCommands(node: Command): void {
       'after',
       `
 The node stays stopped until phxsql node start or phxsql cluster start. If a service manager runs the node, stop the
-service instead, because the manager would start the node again.
+service instead, because the manager would start the node again. Like a restart, it waits for a node that is recovering.
 
 Examples:
   phxsql node stop 3
