@@ -62,14 +62,17 @@ const EXITS_WITH_130 = /^(node restart|config apply|backup create|backup verify|
 const abort = new AbortController();
 /** How long the running command may take to call its work off. It is 0 while it has nothing to call off. */
 let limitMs = 0;
+let firstWords = 'Stopping.';
 let end = (_isFinished: boolean): void => {};
 
 /**
  * From now on, Ctrl-C, SIGTERM and a closed terminal interrupt the command `name`, if it is one that changes something.
- * A process that goes on after the command must dispose of the result.
+ * `where` holds the flags that name its cluster. A process that goes on after the command must dispose of the result.
  */
-export function handleInterruption(name: string, isDryRun: boolean): Disposable | null {
-  const leaves = isDryRun ? 'Nothing was changed.' : LEFT_BEHIND.get(name);
+export function handleInterruption(name: string, isDryRun: boolean, where = ''): Disposable | null {
+  const leaves = isDryRun
+    ? 'Nothing was changed.'
+    : LEFT_BEHIND.get(name)?.replace(/`phxsql [^`]+/g, (command) => command + where);
   if (leaves === undefined) return null;
   const interrupt = (signal: string): void => {
     end = (isFinished) => {
@@ -82,7 +85,7 @@ export function handleInterruption(name: string, isDryRun: boolean): Disposable 
     for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
     if (process.stderr.isTTY) process.stderr.write('\r\x1b[K');
     if (limitMs === 0) end(false);
-    say('Stopping. Press Ctrl-C again to end at once.');
+    say(`${firstWords} Press Ctrl-C again to end at once.`);
     if (limitMs !== Infinity) setTimeout(end, limitMs, false);
     abort.abort(new Interrupted());
   };
@@ -92,22 +95,37 @@ export function handleInterruption(name: string, isDryRun: boolean): Disposable 
 
 /**
  * Runs work that has something to call off or to dispose of. After an interruption it gets `ms` to do so, and if it then
- * throws, the process ends. Outside such work, an interruption ends the process at once.
+ * throws, the process ends. Before such work, an interruption ends the process at once. After it the command may still
+ * report its result, so it must be the command's last work.
  */
 export async function interruptibly<T>(ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   limitMs = ms;
   try {
     return await work(abort.signal);
   } catch (error) {
+    limitMs = 0;
     end(false);
     throw error;
-  } finally {
-    limitMs = 0;
   }
 }
 
+/** While `isOn`, an interruption waits. It ends the process when this is called without. */
+export function postponeInterruption(isOn: boolean): void {
+  limitMs = isOn ? Infinity : 0;
+  if (!isOn) end(false);
+}
+
+/** From here on the work cannot be called off safely, so only a second Ctrl-C ends the command before it has finished. */
+export function goOnToTheEnd(): void {
+  abort.signal.throwIfAborted();
+  limitMs = Infinity;
+  firstWords = 'It is too late to call the command off, so it goes on to its end.';
+}
+
 /** A command that has finished in spite of an interruption still tells its caller of it. */
+export const endIfInterrupted = (): void => end(true);
+
 export function exitWith(status: number): never {
-  end(true);
+  endIfInterrupted();
   process.exit(status);
 }

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { shellWord } from '../base/text/wording.ts';
 import { DRAIN_MS_MAX } from '../base/timing.ts';
 import { parseDuration } from '../node/config/input/units.ts';
 
@@ -67,3 +68,9 @@ export const drainOption = (): Option =>
     '--drain <duration>',
     'how long open transactions may take, in seconds or with a unit (default: [proxy] drain_ms, which is 1s)',
   ).argParser(drainTime);
+
+/** Returns the flags that name the cluster, with a leading space, for the commands that a message suggests. */
+export function whereFlag({ dir, config }: Readonly<{ dir: string; config?: string }>): string {
+  if (config !== undefined) return config === process.env.PHXSQL_CONFIG ? '' : ` --config ${shellWord(config)}`;
+  return dir === DEFAULT_DIR ? '' : ` --dir ${shellWord(dir)}`;
+}

@@ -29,12 +29,13 @@ import { addShardsCommands } from './commands/shards/program-shards.ts';
 import { addStandbyCommands } from './commands/standby/program-standby.ts';
 import { takeDefaultConfig } from './default-config.ts';
 import { recordGivenFlags, warnOfIgnoredFlags } from './ignored-flags.ts';
-import { handleInterruption } from './interruption.ts';
+import { endIfInterrupted, handleInterruption } from './interruption.ts';
 import { onCluster } from './on-cluster.ts';
 import { setVerbose } from './output.ts';
 import { addTimeouts, addYesFlags, nameOf, noteIfChanging } from './program-common.ts';
 import { addCompletionCommand } from './program-completion.ts';
-import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
+import { DEFAULT_DIR, integer, portOffset, whereFlag } from './program-flags.ts';
+import type { Where } from './status-source.ts';
 
 /**
  * Declares the commands and their flags. Each action loads its code when it is called, so that `status` does not load
@@ -85,13 +86,19 @@ Colours are used only on a terminal. NO_COLOR turns them off.
     );
   program.hook('preAction', async (_, command) => {
     takeDefaultConfig(command);
-    const { verbose, json, dryRun, detach } = command.optsWithGlobals<Record<string, true | undefined>>();
+    const flags = command.optsWithGlobals<
+      Partial<Where> & Partial<Record<'verbose' | 'json' | 'dryRun' | 'detach', true>>
+    >();
+    const { verbose, json, dryRun, detach } = flags;
     setVerbose(verbose === true || json === true);
     warnOfIgnoredFlags(command);
+    const name = nameOf(command);
     // A cluster in the foreground takes Ctrl-C as the order to stop.
-    if (nameOf(command) !== 'cluster start' || detach) handleInterruption(nameOf(command), dryRun === true);
+    if (name !== 'cluster start' || detach)
+      handleInterruption(name, dryRun === true, whereFlag({ dir: DEFAULT_DIR, ...flags }));
     await noteIfChanging(command);
   });
+  program.hook('postAction', endIfInterrupted);
   addClusterCommands(program);
   addNodeCommand(program);
   addStatusCommand(program, 'status');

@@ -1,7 +1,7 @@
 import type { NodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import { systemClock } from '../base/system/system-clock.ts';
-import { nodeList, sentence, shellWord } from '../base/text/wording.ts';
+import { nodeList, sentence } from '../base/text/wording.ts';
 import { readNodeConfig } from '../node/config/config.ts';
 import type { Reply } from '../node/status/reply.ts';
 import type { StatusSource } from '../node/status/status-collector.ts';
@@ -9,7 +9,6 @@ import { certificateAdvice, whyUnknown } from '../node/status/unasked.ts';
 import { ownCertificateFault } from '../proto/tls-files.ts';
 import { absoluteDir, existingCluster, statusSourceOf } from './local/cluster-dir.ts';
 import { say } from './output.ts';
-import { DEFAULT_DIR } from './program-flags.ts';
 
 // This file finds the cluster that a command is about, and the nodes to ask.
 
@@ -18,12 +17,6 @@ export type Where = Readonly<{ dir: string; config?: string; timeout?: number }>
 
 /** How long a command without a timeout waits for nodes that are slow to answer. */
 const PATIENCE_SECONDS = 15;
-
-/** Returns those flags again, with a leading space, for the commands that a message suggests. */
-export function whereFlag({ dir, config }: Where): string {
-  if (config !== undefined) return config === process.env.PHXSQL_CONFIG ? '' : ` --config ${shellWord(config)}`;
-  return dir === DEFAULT_DIR ? '' : ` --dir ${shellWord(dir)}`;
-}
 
 /** Returns the nodes to ask: those of a cluster on this machine, or those that a configuration lists. */
 export function sourceOf(flags: Where): StatusSource {

@@ -4,7 +4,8 @@ import type { LogOfNode } from '../../../backup/archive/archive-log.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { clusterAt } from '../../cluster-client.ts';
-import { type Where, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import type { Where } from '../../status-source.ts';
 
 const ASK_MS = 5000;
 

@@ -8,7 +8,7 @@ import { restoreNode } from '../../../backup/restore/restore.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
 import { report, say } from '../../output.ts';
-import { whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';
 import { destinationOf } from './destination.ts';
 import { watching } from './watched.ts';

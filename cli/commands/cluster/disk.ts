@@ -7,7 +7,8 @@ import { verdictOf } from '../../../node/status/verdict.ts';
 import type { DiskReport } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, worded } from '../../output.ts';
-import { type Where, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import type { Where } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { isAtTerminal, isConfirmed } from '../node/long-statements.ts';
 

@@ -8,7 +8,7 @@ import { RESUME_COMMAND } from '../../../mysqld/objects/paused-events.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
 import { report, say } from '../../output.ts';
-import { whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
 import { destinationOf } from '../backup/destination.ts';
 import { watching } from '../backup/watched.ts';
 import type { NodeFlags } from './init.ts';

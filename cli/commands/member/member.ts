@@ -32,7 +32,8 @@ import {
 import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../member/reach.ts';
 import { memberIn, type Seen } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
-import { requireKnown, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import { requireKnown } from '../../status-source.ts';
 import { confirmLongStatements } from '../node/long-statements.ts';
 
 /** The `phxsql member`, `learner` and `maintenance` commands. */

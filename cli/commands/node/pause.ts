@@ -8,8 +8,9 @@ import type { Pause, PauseRequest } from '../../../proto/binlogsvr-types.ts';
 import { ACCEPTED, type ClusterClient, notYet, viewsIn } from '../../cluster-client.ts';
 import { operator } from '../../operator.ts';
 import { print, printJson } from '../../output.ts';
+import { whereFlag } from '../../program-flags.ts';
 import { chooseProposer } from '../../proposer.ts';
-import { type Where, whereFlag } from '../../status-source.ts';
+import type { Where } from '../../status-source.ts';
 
 export type PauseOptions = Where & Readonly<{ for?: number; timeout: number; json?: true }>;
 

@@ -8,7 +8,8 @@ import { type ClusterStatus, membersIn, type NodeState } from '../../../node/sta
 import type { MemberStatus, NodeStatus } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { report, say, worded } from '../../output.ts';
-import { requireNode, type Where, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import { requireNode, type Where } from '../../status-source.ts';
 import { confirmLongStatements } from './long-statements.ts';
 
 export type RepairOptions = Where & Readonly<{ from: number; json?: true; yes?: true }>;

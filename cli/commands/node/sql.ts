@@ -17,7 +17,8 @@ import { problemsOf, problemText, verdictOf } from '../../../node/status/verdict
 import { namesCount } from '../../../proto/tls-files.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { absoluteDir, mysqlInstallFileOf, passwordFileOf } from '../../local/cluster-dir.ts';
-import { requireNode, type Where, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import { requireNode, type Where } from '../../status-source.ts';
 
 // `phxsql sql`: finds a port and a password, and starts the MySQL client with them.
 

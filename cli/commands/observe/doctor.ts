@@ -28,7 +28,8 @@ import { judgeSessionSettings } from '../../doctor/session-settings.ts';
 import { judgeSubstitutions } from '../../doctor/substituted-engines.ts';
 import { logsOf } from '../../node-logs.ts';
 import { type Paint, paintFor, print, printJson, worded } from '../../output.ts';
-import { type Where, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import type { Where } from '../../status-source.ts';
 
 export type DoctorOptions = Where & Readonly<{ json?: true; all?: true }>;
 

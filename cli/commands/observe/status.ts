@@ -7,7 +7,7 @@ import { isCallerTooBusy } from '../../../node/status/unasked.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { paintFor, print, printJson, say, worded } from '../../output.ts';
-import { whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
 import { statusText } from '../../status-text.ts';
 
 // `phxsql status`: polls the nodes and prints the state of the cluster.

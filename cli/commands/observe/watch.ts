@@ -1,7 +1,8 @@
 import { delay } from '../../../base/async.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { LiveView } from '../../live-view.ts';
-import { type Where, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import type { Where } from '../../status-source.ts';
 
 export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 

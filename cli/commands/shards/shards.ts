@@ -13,7 +13,8 @@ import { type ClusterStatus, takesWrites } from '../../../node/status/status.ts'
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { print, printJson, report, say } from '../../output.ts';
-import { sourceOf, whereFlag } from '../../status-source.ts';
+import { whereFlag } from '../../program-flags.ts';
+import { sourceOf } from '../../status-source.ts';
 import { engineFiles, type ShardPorts } from './shardingsphere.ts';
 import { readShardsFile, type Shard, type ShardsFile } from './shards-file.ts';
 import { type ShardStatus, shardsText } from './shards-text.ts';

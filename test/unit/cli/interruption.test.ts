@@ -41,7 +41,7 @@ describe('an interrupted process', () => {
   async function interrupt(name: string, code: string, signal: NodeJS.Signals = 'SIGINT', again = false) {
     const module = new URL('../../../cli/interruption.ts', import.meta.url).href;
     const script = `import { once } from 'node:events';
-      import { exitWith, handleInterruption, interruptibly } from '${module}';
+      import { endIfInterrupted, exitWith, goOnToTheEnd, handleInterruption, interruptibly, postponeInterruption } from '${module}';
       setInterval(() => {}, 1e6);
       const handling = handleInterruption('${name}', false);
       ${code}`;
@@ -79,6 +79,25 @@ describe('an interrupted process', () => {
   ])('ends %s if its work hangs', async (_, ms, again) => {
     const code = running(ms, 'await new Promise(() => {});');
     expect(await interrupt('repair', code, 'SIGINT', again)).toEqual([`${STOPPING}${LAST}`, 'SIGINT']);
+  });
+
+  const UNTIL_HEARD = `const heard = once(process, 'SIGINT'); console.log('ready'); await heard;`;
+
+  it('says that it goes on if it is too late to call it off', async () => {
+    const code = `goOnToTheEnd(); ${UNTIL_HEARD} console.error('done'); endIfInterrupted();`;
+    const said = expect.stringMatching(/^It is too late .* goes on to its end\. .*\ndone\n$/);
+    expect(await interrupt('init', code)).toEqual([said, 130]);
+  });
+
+  it('ends after the steps that belong together', async () => {
+    const code = `postponeInterruption(true); ${UNTIL_HEARD} console.error('granted'); postponeInterruption(false);`;
+    expect(await interrupt('repair', code)).toEqual([`${STOPPING}granted\n${LAST}`, 'SIGINT']);
+  });
+
+  it('names the cluster in the commands that it suggests', async () => {
+    const code = `handling[Symbol.dispose](); handleInterruption('node restart', false, ' --dir $&'); console.log('ready');`;
+    const [said] = await interrupt('node restart', code);
+    expect(said).toMatch(/`phxsql status --dir \$&` .* `phxsql node start --dir \$&`/);
   });
 
   it('leaves the signal to the node that a pod runs after its restore', async () => {
