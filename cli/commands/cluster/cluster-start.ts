@@ -1,12 +1,13 @@
 /** `phxsql cluster start`: creates or resumes a cluster on this machine, in the foreground or in the background. */
 import { spawn } from 'node:child_process';
-import { closeSync, mkdirSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf, shellWord } from '../../../base/text/wording.ts';
+import { adoptedFileOf } from '../../../mysqld/host/files/adopted-file.ts';
 import { programArgs } from '../../../node/entry.ts';
 import { openLog } from '../../../node/files.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
@@ -21,6 +22,7 @@ import { LiveView } from '../../live-view.ts';
 import {
   type Cluster,
   mysqlInstallFileOf,
+  nodeDirOf,
   passwordFileOf,
   statusSourceOf,
   writeCluster,
@@ -104,7 +106,7 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
       }
       if (!announced && isReady(status)) {
         announced = true;
-        view.say(howToConnect(dir, cluster, 'Ctrl-C'));
+        view.say(await howToConnect(dir, cluster, 'Ctrl-C'));
       }
       view.show(status);
       await delay(systemClock, POLL_MS);
@@ -161,7 +163,7 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
       });
   });
   manager.unref();
-  say(howToConnect(dir, cluster, `phxsql cluster stop --dir ${shellWord(dir)}`));
+  say(await howToConnect(dir, cluster, `phxsql cluster stop --dir ${shellWord(dir)}`));
   const text = json ? `${JSON.stringify(status, null, 2)}\n` : '';
   await new Promise<void>((resolve) => process.stdout.write(text, () => resolve()));
   process.exit(0);
@@ -210,12 +212,27 @@ async function waitReady(
 const nodeLine = (node: NodeState): string =>
   oneLine(`node ${node.id} ${node.state}${node.reason === '' ? '' : ` (${node.reason})`}`);
 
-function howToConnect(dir: string, cluster: Cluster, stop: string): string {
+/** Data that comes from another server brings its own root, whose password the directory does not know. */
+async function hasOtherPassword(dir: string): Promise<boolean> {
+  if (!existsSync(adoptedFileOf(nodeDirOf(dir, 1)))) return false;
+  const { isWrongPassword, openRootSession } = await import('../node/root-session.ts');
+  try {
+    using _session = await openRootSession({ dir });
+    return false;
+  } catch (error) {
+    return isWrongPassword(error);
+  }
+}
+
+async function howToConnect(dir: string, cluster: Cluster, stop: string): Promise<string> {
+  const file = passwordFileOf(dir);
+  const isOther = await hasOtherPassword(dir);
   const first = cluster.nodes[0];
+  const client = `mysql -h ${first?.host} -P ${first?.rw} -u root`;
   const ports = (what: 'rw' | 'ro' | 'split'): string => cluster.nodes.flatMap((node) => node[what] ?? []).join(', ');
   return [
     'The cluster is up.',
-    `  connect          MYSQL_PWD=$(cat ${shellWord(passwordFileOf(dir))}) mysql -h ${first?.host} -P ${first?.rw} -u root`,
+    `  connect          ${isOther ? `${client} -p` : `MYSQL_PWD=$(cat ${shellWord(file)}) ${client}`}`,
     `  read-write       ports ${ports('rw')}: each leads to the master`,
     `  read-only        ports ${ports('ro')}: each leads to a replica`,
     ...(ports('split') === ''
@@ -223,7 +240,7 @@ function howToConnect(dir: string, cluster: Cluster, stop: string): string {
       : [
           `  statement-aware  ports ${ports('split')}: reads go to a replica that has your writes, the rest to the master`,
         ]),
-    `  root's password  in ${passwordFileOf(dir)}`,
+    `  root's password  ${isOther ? `as where the data came from; write it into ${file} for phxsql sql` : `in ${file}`}`,
     `  stop             ${stop}`,
   ].join('\n');
 }
