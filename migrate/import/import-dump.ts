@@ -33,6 +33,8 @@ export type ImportOptions = Readonly<{
   /** Starts a scratch server that is like the cluster, or returns why there is none. */
   startTrialServer: () => Promise<TrialServer | string>;
   onProgress: (phase: 'checking' | 'loading') => void;
+  /** It is told before each statement whether a repeated import could finish the work if this one ended there. */
+  onStatement?: (isRepeatable: boolean) => void;
 }>;
 
 type Setting = ImportOptions & Readonly<{ existing: Existing; statementBytesMax: number }>;
@@ -62,6 +64,8 @@ export async function importDump(dump: Dump, cluster: ByteSession, options: Impo
     for (const sql of [...openingOf(options), ...dropping(checked?.drops ?? [])]) await cluster.run(sql);
     for await (const statement of statementsIn(dump, planner, setting)) {
       const sql = planner.plan(statement);
+      // The next import would keep an account that exists, and leave out its grants.
+      options.onStatement?.(!planner.isAboutAccounts);
       const drops = planner.drops.splice(0);
       if (checked === null) for (const drop of dropping(drops)) await run(drop, statement.line);
       if (sql !== null) await run(sql.toString('latin1'), statement.line);
@@ -70,6 +74,7 @@ export async function importDump(dump: Dump, cluster: ByteSession, options: Impo
     planner.end();
     // A dump may have turned autocommit off.
     await cluster.run('COMMIT');
+    options.onStatement?.(true);
     await createAccounts(cluster, accountsOf(planner, setting, report), planner.grantTables.charset, report);
     return report;
   };

@@ -63,6 +63,8 @@ export class Planner {
   readonly definers = new Map<string, readonly [user: string, host: string]>();
   readonly origin = new Origin();
   readonly accounts: AccountStatements;
+  /** The last planned statement creates or changes an account. */
+  isAboutAccounts = false;
   /** These statements must run before those that have been planned so far. */
   readonly drops: string[] = [];
   /** The object that the last statement was about, for messages. It is '' if there was none. */
@@ -133,6 +135,7 @@ export class Planner {
     const words = head.map(({ key }) => key).join(' ');
     this.subject = '';
     if (head.length === 0) return null;
+    this.isAboutAccounts = ACCOUNT_STATEMENT.test(words);
     if (!STATEMENT_START.test(words)) {
       const start = JSON.stringify(sql.toString('utf8', 0, 40).split('\n')[0]);
       throw new PhxError('CONFIG_INVALID', `Line ${line} is not a statement of a dump. It begins with ${start}.`, {
@@ -140,7 +143,7 @@ export class Planner {
       });
     }
     if (SERVER_COMMAND.test(words)) return this.#leaveOut(words.replace(/^(\w+( \w+)?).*/s, '$1'));
-    if (ACCOUNT_STATEMENT.test(words)) return this.accounts.plan(sql, this.mode);
+    if (this.isAboutAccounts) return this.accounts.plan(sql, this.mode);
     if (words === 'START TRANSACTION' && this.origin.tool === 'phpMyAdmin') this.#open.add('transaction');
     if (words === 'COMMIT') this.#open.delete('transaction');
     if (/^SET\b/.test(words)) return this.#set(sql);

@@ -7,19 +7,18 @@ import { DumpFile } from '../../../migrate/import/dump-file.ts';
 import { checkDump, type ImportOptions, importDump } from '../../../migrate/import/import-dump.ts';
 import type { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { seriesOf } from '../../../mysql/series.ts';
-import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { mysqlFileOfNode } from '../../../node/node-dir.ts';
+import { postponeInterruption } from '../../interruption.ts';
 import { localConfig } from '../../local/local-config.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
-import { openRootSession } from '../node/root-session.ts';
+import { isWrongPassword, openRootSession } from '../node/root-session.ts';
 
 export type ImportFlags = Where &
   Readonly<{ database?: string; replace?: true; dryRun?: true; passwordFile?: string; json?: true }> &
   Readonly<{ collation?: readonly (readonly [from: string, to: string])[]; force?: true }>;
 
-const ER_ACCESS_DENIED = 1045;
 const TERMINAL_EVERY_MS = 250;
 const LOG_EVERY_MS = 10_000;
 const CLEAR_LINE = '\r\x1b[K';
@@ -34,6 +33,7 @@ export async function runImport(file: string, flags: ImportFlags): Promise<void>
     force: flags.force === true,
     startTrialServer: () => startTrialServer(flags, cluster),
     onProgress: progressOf(dump),
+    onStatement: (isRepeatable) => postponeInterruption(!isRepeatable),
   };
   const work =
     flags.dryRun || cluster === null ? checkDump(dump, cluster, options) : importDump(dump, cluster, options);
@@ -48,7 +48,7 @@ export async function runImport(file: string, flags: ImportFlags): Promise<void>
 
 /** A wrong password would stop the import, so it fails the dry run too. */
 function asNewCluster(error: unknown): null {
-  if (!(error instanceof PhxError) || sqlErrno(error.cause) === ER_ACCESS_DENIED) throw error;
+  if (!(error instanceof PhxError) || isWrongPassword(error)) throw error;
   say(`warning: the dump is checked for a new cluster, because none could be asked. ${error.message}`);
   return null;
 }
