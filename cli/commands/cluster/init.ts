@@ -1,15 +1,15 @@
 /** `phxsql init --adopt`: makes an existing MySQL server the first node of a cluster. `--follow` does so with a copy. */
 
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/text/wording.ts';
 import { keptCopyOf } from '../../../migrate/proof/kept-copy.ts';
-import type { Adopted } from '../../../mysqld/host/files/adopted-file.ts';
+import { type Adopted, adoptedFileOf } from '../../../mysqld/host/files/adopted-file.ts';
 import { type AdoptOptions, adoptDatadir } from '../../../mysqld/host/offline/adopt-datadir.ts';
 import { copyDirOf } from '../../../mysqld/host/offline/copy-source.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
@@ -23,6 +23,7 @@ import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf } from '../../../node/pki/paths.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
 import { checkPorts, portsOf } from '../../../node/process/host-checks.ts';
+import { goOnToTheEnd, interruptibly } from '../../interruption.ts';
 import { provideClusterCertificates } from '../../local/cluster-certificates.ts';
 import {
   absoluteDir,
@@ -59,15 +60,21 @@ export type FirstData = Readonly<{
   summary: (adopted: Adopted) => string;
 }>;
 
-/** The server keeps its data directory, so no dump is needed. */
+/** The server keeps its data directory, so no dump is needed. Ctrl-C must not leave that as a crash would. */
 export function init(flags: InitOptions): Promise<void> {
   const binlogIndex = flags.binlogIndex === undefined ? null : resolve(flags.binlogIndex);
-  return initFirstNode(flags, {
-    action: `adopt ${flags.datadir}`,
-    provide: (node) => adoptDatadir({ ...node, datadir: absoluteDir(flags.datadir), binlogIndex }),
-    summary: ({ gtidSet, serverUuid, version }) =>
-      `adopted MySQL ${version}, server ${serverUuid}; the cluster begins with ${gtidSet}`,
-  });
+  const datadir = absoluteDir(flags.datadir);
+  return interruptibly(Infinity, (signal) =>
+    initFirstNode(flags, {
+      action: `adopt ${flags.datadir}`,
+      provide: (node) => {
+        signal.throwIfAborted();
+        return adoptDatadir({ ...node, datadir, binlogIndex, beforeFirstChange: goOnToTheEnd });
+      },
+      summary: ({ gtidSet, serverUuid, version }) =>
+        `adopted MySQL ${version}, server ${serverUuid}; the cluster begins with ${gtidSet}`,
+    }),
+  );
 }
 
 export async function initFirstNode(flags: NodeFlags, data: FirstData): Promise<void> {
@@ -78,9 +85,10 @@ export async function initFirstNode(flags: NodeFlags, data: FirstData): Promise<
 /** Adopts the server into the directory of a one-machine cluster. */
 async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
   const isNew = !existsSync(flags.dir);
-  const adoptedBefore = join(nodeDirOf(absoluteDir(flags.dir), 1), 'adopted.json');
-  const keptCopy = keptCopyOf(dirname(adoptedBefore));
-  const wasInterrupted = [adoptedBefore, keptCopy, copyDirOf(dirname(adoptedBefore))].some(existsSync);
+  const nodeDir = nodeDirOf(absoluteDir(flags.dir), 1);
+  const [adoptedBefore, keptCopy] = [adoptedFileOf(nodeDir), keptCopyOf(nodeDir)];
+  const isEmpty = existsSync(nodeDir) && readdirSync(nodeDir).length === 0;
+  const wasInterrupted = isEmpty || [adoptedBefore, keptCopy, copyDirOf(nodeDir)].some(existsSync);
   const begun = wasInterrupted ? new Set([...BEGUN, 'node-1']) : BEGUN;
   if (readCluster(absoluteDir(flags.dir), begun) !== null) {
     throw new PhxError(
@@ -120,7 +128,7 @@ async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
   } catch (error) {
     // A refused adoption leaves nothing behind. An interrupted one continues at the next attempt.
     if (isNew && ![adoptedBefore, keptCopy].some(existsSync)) rmSync(dir, { recursive: true, force: true });
-    // An empty node directory would keep the next attempt from using DIR.
+    // An empty node directory would keep `cluster start` from using DIR.
     else await rmdir(nodeDirOf(dir, 1)).catch(() => {});
     throw error;
   }

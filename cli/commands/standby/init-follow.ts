@@ -18,6 +18,7 @@ import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import type { Adopted } from '../../../mysqld/host/files/adopted-file.ts';
 import { cannotFollow, copySource } from '../../../mysqld/host/offline/copy-source.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
+import { goOnToTheEnd } from '../../interruption.ts';
 import { say } from '../../output.ts';
 import { showingProgress } from '../backup/watched.ts';
 import { type FirstNode, initFirstNode, type NodeFlags } from '../cluster/init.ts';
@@ -90,6 +91,7 @@ async function copy(
   return await copySource({
     ...node,
     donor: source.donor,
+    beforeFirstChange: goOnToTheEnd,
     source: source.encode(node.clusterSecret, isLogical ? providerTables(source.facts) : undefined),
     ...(isLogical ? { copyInto: (datadir) => provenCopy(source, node, datadir, acceptDifferences === true) } : {}),
     check: async (copied) => {

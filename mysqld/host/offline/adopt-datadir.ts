@@ -31,7 +31,7 @@ import { type Adopted, type AdoptedFile, adoptedFileOf, type Index } from '../fi
 import { readBinlogFile, readBinlogIndex } from '../files/binlog-files.ts';
 import { nodePaths } from '../files/node-paths.ts';
 import { lockHolders } from '../mysqld-process.ts';
-import { type DatadirAccount, initialiseArgs, internalAccountStatements } from './datadir.ts';
+import { type DatadirAccount, identifiedAs, initialiseArgs, internalAccountStatements } from './datadir.ts';
 import { OfflineServer } from './offline-server.ts';
 
 /** The name of the binlog that mysqld writes during the adoption. It is removed afterwards. */
@@ -51,6 +51,8 @@ export type AdoptOptions = Readonly<{
   settings: UserSettings;
   /** The cluster is to run with partial_revokes ON even if the server has no partial revoke. */
   partialRevokes?: boolean;
+  /** It is called when the checks have passed, and may throw to call the work off. */
+  beforeFirstChange?: () => void;
   clock: Clock;
   say: (line: string) => void;
 }>;
@@ -254,6 +256,7 @@ export async function changeAccounts(
   options: Omit<AdoptOptions, 'datadir' | 'binlogIndex'>,
 ): Promise<Adopted> {
   const { agentAccount, syncAccount, install, say } = options;
+  options.beforeFirstChange?.();
   await server.query('FLUSH PRIVILEGES');
   const [found] = await server.query(`SELECT ${HAS_PARTIAL_REVOKES} AS restricted`);
   if (options.partialRevokes === true || Number(found?.['restricted']) === 1) {
@@ -269,11 +272,8 @@ export async function changeAccounts(
     );
   }
   for (const statement of internalAccountStatements(options)) await server.query(statement);
-  for (const { user, password } of [agentAccount, syncAccount]) {
-    await server.query(
-      `ALTER USER ${sqlText(user)}@'localhost' IDENTIFIED WITH caching_sha2_password BY ${sqlText(password)}`,
-    );
-  }
+  for (const account of [agentAccount, syncAccount])
+    await server.query(`ALTER USER ${sqlText(account.user)}@'localhost' ${identifiedAs(account)}`);
   for (const { grantee, taken, statements } of await findRevocations((sql) => server.query(sql))) {
     say(`revoking from ${grantee} the privileges that could bypass the log: ${taken.join(', ')}`);
     for (const statement of statements) {

@@ -11,6 +11,7 @@ import { exists, syncDirectory } from '../../../base/system/durable-file.ts';
 import { FileLock } from '../../../base/system/file-lock.ts';
 import { dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
 import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings.ts';
+import { hashUnder } from '../../accounts/service-accounts.ts';
 import { mysqldEnv } from '../../mysqld-command.ts';
 import { checkUserSettings, type UserSettings } from '../../settings/my-cnf.ts';
 import { sqlText } from '../../sql-text.ts';
@@ -176,6 +177,10 @@ function accountStatements(options: InitialiseOptions): readonly string[] {
   return [...internalAccountStatements(options), `DROP USER IF EXISTS 'root'@'localhost'`].map((each) => `${each};`);
 }
 
+/** The password is given as a hash, because the password policy of an adopted server may refuse it. */
+export const identifiedAs = ({ user, password }: DatadirAccount): string =>
+  `IDENTIFIED WITH caching_sha2_password AS ${sqlText(hashUnder(password, user, password))}`;
+
 /** Creates the accounts of the agent and of sync, unless they exist. */
 export function internalAccountStatements({
   agentAccount,
@@ -183,7 +188,7 @@ export function internalAccountStatements({
 }: Pick<InitialiseOptions, 'agentAccount' | 'syncAccount'>): readonly string[] {
   const account = ({ user }: DatadirAccount): string => `${sqlText(user)}@'localhost'`;
   const create = (who: DatadirAccount): string =>
-    `CREATE USER IF NOT EXISTS ${account(who)} IDENTIFIED WITH caching_sha2_password BY ${sqlText(who.password)} PASSWORD EXPIRE NEVER`;
+    `CREATE USER IF NOT EXISTS ${account(who)} ${identifiedAs(who)} PASSWORD EXPIRE NEVER`;
   return [
     create(agentAccount),
     `GRANT ALL PRIVILEGES ON *.* TO ${account(agentAccount)} WITH GRANT OPTION`,
