@@ -1,13 +1,12 @@
 /** An empty, private MySQL server that treats DDL as a node does. It is thrown away afterwards. */
 import { randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { scratchFolder } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { TemporaryFolder } from '../../base/system/temporary-folder.ts';
 import { restoreRoot } from '../../mysqld/accounts/accounts.ts';
 import { initialiseArgs, initialiseDatadir } from '../../mysqld/host/offline/datadir.ts';
 import { OfflineServer } from '../../mysqld/host/offline/offline-server.ts';
@@ -42,28 +41,26 @@ export async function likenessOf(config: NodeConfig | null, live: ByteSession | 
 }
 
 export class TrialServer implements AsyncDisposable {
-  readonly #home: string;
+  readonly #home = new TemporaryFolder(join(scratchFolder(), 'phxsql-trial-'));
   readonly #like: Likeness;
   readonly #account = { user: INTERNAL_ACCOUNTS.agent, password: `Aa1-${randomBytes(16).toString('hex')}` };
   #server: OfflineServer | null = null;
   /** The components that the running mysqld could not install, each with MySQL's error. */
   missingComponents: readonly string[] = [];
 
-  private constructor(home: string, like: Likeness) {
-    this.#home = home;
+  private constructor(like: Likeness) {
     this.#like = like;
-    process.once('exit', this.#remove);
   }
 
   /** @throws PhxError MYSQL_UNSUITABLE, DISK_TOO_SMALL */
   static async start(install: MysqlInstall, like: Likeness): Promise<TrialServer> {
-    const trial = new TrialServer(await mkdtemp(join(scratchFolder(), 'phxsql-trial-')), like);
+    const trial = new TrialServer(like);
     try {
       const accounts = {
         agentAccount: trial.#account,
         syncAccount: { ...trial.#account, user: INTERNAL_ACCOUNTS.sync },
       };
-      const datadir = join(trial.#home, 'data');
+      const datadir = join(trial.#home.path, 'data');
       await initialiseDatadir({
         install,
         datadir,
@@ -92,7 +89,7 @@ export class TrialServer implements AsyncDisposable {
       ...ddlArgs(settings),
       ...initialiseArgs(settings),
     ];
-    const datadir = join(this.#home, 'data');
+    const datadir = join(this.#home.path, 'data');
     this.#server = await OfflineServer.start({ install, datadir, args, clock: systemClock, account: this.#account });
     this.missingComponents = await installComponents(this.query, server, install.version);
   }
@@ -124,12 +121,8 @@ export class TrialServer implements AsyncDisposable {
     return await ByteSession.open('the scratch server', { ...this.#server?.login, user: 'root' });
   }
 
-  /** mysqld dies with this process. */
-  readonly #remove = (): void => rmSync(this.#home, { recursive: true, force: true, maxRetries: 3 });
-
   async [Symbol.asyncDispose](): Promise<void> {
-    process.off('exit', this.#remove);
     await this.#server?.kill();
-    this.#remove();
+    this.#home.remove();
   }
 }

@@ -1,7 +1,7 @@
 // Runs a private mysqld on a data directory that no node is using.
 
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
@@ -11,6 +11,7 @@ import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { type CommandResult, dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
+import { TemporaryFolder } from '../../../base/system/temporary-folder.ts';
 import type { Row } from '../../mysqld-admin.ts';
 import { mysqldEnv } from '../../mysqld-command.ts';
 import { requireUnhindered } from '../files/confinement.ts';
@@ -41,7 +42,7 @@ export type Login = Readonly<{ socketPath: string; user: string; password?: stri
  * the grant tables until FLUSH PRIVILEGES. It dies with this process, and `stop` shuts it down cleanly.
  */
 export class OfflineServer implements AsyncDisposable {
-  readonly #work: string;
+  readonly #work: TemporaryFolder;
   readonly login: Login;
   readonly #connection: Connection;
   readonly #ended: Promise<CommandResult>;
@@ -49,7 +50,7 @@ export class OfflineServer implements AsyncDisposable {
   #stopped = false;
 
   private constructor(
-    work: string,
+    work: TemporaryFolder,
     login: Login,
     connection: Connection,
     ended: Promise<CommandResult>,
@@ -71,9 +72,9 @@ export class OfflineServer implements AsyncDisposable {
     withGrantTables = false,
     account,
   }: OfflineServerOptions): Promise<OfflineServer> {
-    const work = await mkdtemp(join(tmpdir(), 'phxsql-offline-'));
-    const socket = join(work, 's');
-    const initFile = join(work, 'init.sql');
+    const work = new TemporaryFolder(join(tmpdir(), 'phxsql-offline-'));
+    const socket = join(work.path, 's');
+    const initFile = join(work.path, 'init.sql');
     const login = {
       socketPath: socket,
       ...(withGrantTables ? await writeAccount(initFile) : (account ?? { user: 'root' })),
@@ -86,7 +87,7 @@ export class OfflineServer implements AsyncDisposable {
       ...(process.getuid?.() === 0 ? ['--user=root'] : []),
       `--datadir=${datadir}`,
       `--socket=${socket}`,
-      `--pid-file=${join(work, 'pid')}`,
+      `--pid-file=${join(work.path, 'pid')}`,
       '--skip-networking',
       ...(account === undefined ? [withGrantTables ? `--init-file=${initFile}` : '--skip-grant-tables'] : []),
       '--secure-file-priv=NULL',
@@ -111,7 +112,7 @@ export class OfflineServer implements AsyncDisposable {
         const connection = await connectToMysql(login).catch(() => null);
         if (connection !== null) return new OfflineServer(work, login, connection, ended, abort);
         if (result !== null) {
-          for (const folder of [datadir, work]) await requireUnhindered(install, { folder });
+          for (const folder of [datadir, work.path]) await requireUnhindered(install, { folder });
           throw refused(datadir, result);
         }
         if (clock.now() > deadline) throw new PhxError('TIMEOUT', `open ${datadir}: mysqld does not answer`);
@@ -120,7 +121,7 @@ export class OfflineServer implements AsyncDisposable {
     } catch (error) {
       abort.abort();
       await ended.catch(() => {});
-      await rm(work, { recursive: true, force: true });
+      work.remove();
       throw error;
     }
   }
@@ -146,7 +147,7 @@ export class OfflineServer implements AsyncDisposable {
     await this.#connection.query('SHUTDOWN');
     this.#connection.destroy();
     const { code, signal, stderr } = await this.#ended;
-    await rm(this.#work, { recursive: true, force: true });
+    this.#work.remove();
     if (code !== 0) {
       throw new PhxError(
         'MYSQL_UNSUITABLE',
@@ -166,7 +167,7 @@ export class OfflineServer implements AsyncDisposable {
     this.#connection.destroy();
     this.#abort.abort();
     await this.#ended.catch((error: unknown) => reasonOf(error));
-    await rm(this.#work, { recursive: true, force: true });
+    this.#work.remove();
   }
 }
 

@@ -1,10 +1,11 @@
 /** Has mysqld judge a [mysqld] section with --validate-config. A run takes about 25 ms and touches no data. */
-import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
+import { TemporaryFolder } from '../../../base/system/temporary-folder.ts';
 import { mysqldCommand, mysqldEnv } from '../../../mysqld/mysqld-command.ts';
 import { renderMyCnf, type UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { nearest } from '../nearest.ts';
@@ -38,7 +39,7 @@ export async function validateWithMysqld(
     ({ name, reason }) => `mysqld.${name}: may not have the value ${settings[name]} (${reason})`,
   );
   if (unsafe.length > 0) return { faults: unsafe, warnings: [] };
-  await using work = await mkdtempDisposable(join(tmpdir(), 'phxsql-validate-'));
+  using work = new TemporaryFolder(join(tmpdir(), 'phxsql-validate-'));
   const run = (tried: UserSettings, mode = ['--validate-config']): Promise<Said> =>
     runMysqld(install, work.path, tried, mode);
   const whole = await run(settings);
