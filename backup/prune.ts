@@ -22,13 +22,16 @@ export type Pruned = Readonly<{
   warnings: readonly string[];
 }>;
 
-/** A run that was interrupted leaves no backup that looks complete and is not, and the next run finishes its work. */
+/**
+ * A run that was killed leaves no backup that looks complete and is not. The rest of such a backup looks like one that is
+ * being written, and so may stay for a day. That is why `signal` ends the run only between two backups.
+ */
 export async function pruneBackups(
   target: Target,
   key: BackupKey | null,
-  options: Retention & Readonly<{ dryRun?: boolean | undefined }>,
+  options: Retention & Readonly<{ dryRun?: boolean | undefined; signal?: AbortSignal }>,
 ): Promise<Pruned> {
-  const { dryRun = false } = options;
+  const { dryRun = false, signal } = options;
   const { entries, complete } = await listBackups(target);
   const newer = entries.find(({ state }) => state === 'newer-format');
   if (newer !== undefined) {
@@ -44,12 +47,14 @@ export async function pruneBackups(
   const kept = complete.filter(({ id }) => !expired.some((entry) => entry.id === id));
   if (!dryRun) {
     for (const { id, objects } of expired) {
+      signal?.throwIfAborted();
       await target.remove([folderOf(id) + MANIFEST]);
       await target.remove(objects.map(({ name }) => name));
     }
     // Other programs may use the same bucket or directory.
     for (const folder of [BACKUPS, ARCHIVE_FOLDER]) await target.removeUnfinished(folder, now - ABANDONED_AFTER_MS);
   }
+  signal?.throwIfAborted();
   const gtidSets = kept.map(({ gtidSet }) => gtidSet);
   const archive =
     kept.length === 0 ? { files: 0, bytes: 0 } : await pruneArchive({ target, key }, gtidSets, { dryRun });

@@ -68,6 +68,8 @@ export async function cloneData(
   const work = new AdminConnection(login, systemClock);
   const watch = new AdminConnection(login, systemClock);
   const ask: Query = async (sql) => (await watch.run([sql], STATEMENT_MS_MAX))[0] ?? [];
+  const ended = new AbortController();
+  let isCloning = false;
   let before: Row | undefined;
   let giveRoomBack = async (): Promise<void> => {};
   try {
@@ -83,7 +85,9 @@ export async function cloneData(
     const unlogged = unloggedSettingsIn(await ask(UNLOGGED_SETTINGS_SQL));
     await ask(`SET GLOBAL clone_max_data_bandwidth = ${Math.ceil(maxMiBPerS)}`);
     signal?.throwIfAborted();
-    await follow(runClone(work, options), ask, dataBytes, options);
+    isCloning = true;
+    const clone = runClone(work, options, ended.signal).finally(() => (isCloning = false));
+    await follow(clone, ask, dataBytes, options);
     const settings = {
       lower_case_table_names: String(before?.['names']),
       innodb_page_size: String(before?.['page']),
@@ -91,7 +95,8 @@ export async function cloneData(
     };
     return { settings, needsKeyring: encrypted.length > 0, ...replaySettingsOf(unlogged) };
   } catch (error) {
-    await endCopies(ask).catch(() => {});
+    ended.abort();
+    await endCopies(ask, () => isCloning).catch(() => {});
     if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;
     // The cause is left out, because it holds the statement and so the password.
     throw new PhxError('MYSQL_DOWN', `Cannot copy the data of node ${source.donor.node}: ${reasonOf(error)}`, {
@@ -109,14 +114,19 @@ export async function cloneData(
   }
 }
 
-async function runClone(work: AdminConnection, { source, datadir }: CloneOptions): Promise<void> {
+/** It begins no statement after `ended`, because a CLONE that nobody kills would leave its copy behind. */
+async function runClone(work: AdminConnection, { source, datadir }: CloneOptions, ended: AbortSignal): Promise<void> {
   const { donor } = source;
   if (donor.node === source.self.id) {
     await work.run([`CLONE LOCAL DATA DIRECTORY = ${sqlText(datadir)}`], CLONE_MS_MAX);
     return;
   }
   const login = await loginAtDonor(donor, source.security);
-  await cloneInstance(login, (sql, isTheCopy) => work.run([sql], isTheCopy ? CLONE_MS_MAX : STATEMENT_MS_MAX), datadir);
+  const run = async (sql: string, isTheCopy: boolean): Promise<void> => {
+    ended.throwIfAborted();
+    await work.run([sql], isTheCopy ? CLONE_MS_MAX : STATEMENT_MS_MAX);
+  };
+  await cloneInstance(login, run, datadir);
 }
 
 /** Reports the progress until `clone` ends. Throws if it has to be ended. */
@@ -137,10 +147,10 @@ async function follow(clone: Promise<void>, ask: Query, dataBytes: number, optio
   }
 }
 
-/** A CLONE goes on after its client has gone, so it has to be killed. */
-async function endCopies(ask: Query): Promise<void> {
+/** A CLONE goes on after its client has gone, so it has to be killed. Our own may not have reached mysqld yet. */
+async function endCopies(ask: Query, isCloning = () => false): Promise<void> {
   const deadline = systemClock.now() + STATEMENT_MS_MAX;
-  for (let copies = await ask(COPIES_SQL); copies.length > 0; copies = await ask(COPIES_SQL)) {
+  for (let copies = await ask(COPIES_SQL); copies.length > 0 || isCloning(); copies = await ask(COPIES_SQL)) {
     if (systemClock.now() > deadline) throw new PhxError('TIMEOUT', 'The CLONE of an earlier backup does not end.');
     // The session may have ended by itself meanwhile.
     for (const { id } of copies) await ask(`KILL ${Number(id)}`).catch(() => {});

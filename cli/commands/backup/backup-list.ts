@@ -4,6 +4,7 @@ import { type BackupEntry, listBackups } from '../../../backup/catalog.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { clockWarnings } from '../../../backup/wrong-clock.ts';
 import { countOf, sizeText, timeText } from '../../../base/text/wording.ts';
+import { interruptibly } from '../../interruption.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';
@@ -35,7 +36,9 @@ function rowOf({ id, state, manifest }: BackupEntry): readonly string[] {
 
 export async function backupPrune(flags: PruneFlags): Promise<void> {
   using chosen = await openChosenTarget(flags, 'from');
-  const pruned = await pruneBackups(chosen.target, chosen.key, flags);
+  const pruned = await interruptibly(Infinity, (signal) =>
+    pruneBackups(chosen.target, chosen.key, { ...flags, signal }),
+  );
   const { removed, kept, archiveFiles, bytes, warnings } = pruned;
   for (const warning of warnings) say(warning);
   const what = `${countOf(removed.length, 'backup')} and ${countOf(archiveFiles, 'file')} of the archive`;
