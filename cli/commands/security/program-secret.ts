@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-import type { SecretOptions } from './secret.ts';
 
 /** Declares the `phxsql secret` command and its help. */
 export function addSecretCommands(program: Command): void {
@@ -28,5 +28,5 @@ Example:
   phxsql secret rotate
 `,
     )
-    .action(async (flags: SecretOptions) => (await import('./secret.ts')).rotateSecret(flags));
+    .action(onCluster(async () => (await import('./secret.ts')).rotateSecret));
 }

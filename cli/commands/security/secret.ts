@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
@@ -10,18 +9,11 @@ import { AdminConnection } from '../../../mysqld/host/connections/admin-connecti
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { parseSecret, readSecret } from '../../../node/config/secret-file.ts';
-import { ENTRY } from '../../../node/entry.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
-import {
-  absoluteDir,
-  configFileOf,
-  existingCluster,
-  nodeDirOf,
-  secretFileOf,
-  statusSourceOf,
-} from '../../local/cluster-dir.ts';
+import type { ClusterClient } from '../../cluster-client.ts';
+import { absoluteDir, configFileOf, existingCluster, nodeDirOf, secretFileOf } from '../../local/cluster-dir.ts';
 import { report, say } from '../../output.ts';
 import { isReady, statusLine } from '../../status-text.ts';
+import { restartNodes } from '../node/node-restart.ts';
 
 // `phxsql secret rotate`: replaces the secret of a running cluster.
 
@@ -39,7 +31,10 @@ const EXECUTED_MS_MAX = 60_000;
  *
  * DIR/cluster.secret.next holds the new secret until the end, so an interrupted rotation resumes with the same one.
  */
-export async function rotateSecret({ dir: where, timeout, json }: SecretOptions): Promise<void> {
+export async function rotateSecret(
+  client: ClusterClient,
+  { dir: where, timeout, json }: SecretOptions,
+): Promise<number> {
   const dir = absoluteDir(where);
   const cluster = existingCluster(dir);
   const file = secretFileOf(dir);
@@ -47,34 +42,42 @@ export async function rotateSecret({ dir: where, timeout, json }: SecretOptions)
   const witness = new Set(
     cluster.nodes.filter(({ id }) => readNodeConfig(configFileOf(dir, id)).join?.kind === 'witness'),
   );
-  await requireHealthy(dir);
+  await requireHealthy(client, existsSync(nextFile) ? timeout * 1000 : 0);
   if (!existsSync(nextFile)) writeAtomically(nextFile, `${randomBytes(32).toString('hex')}\n`, 'durable');
   const next = readSecret(nextFile).trim();
   const { clusterSecret, otherSecrets = [] } = parseSecret(readSecret(file), file);
   const old = [clusterSecret, ...otherSecrets].filter((secret) => secret !== next);
-  const step = (lines: readonly string[], what: string): void => {
+  const step = async (lines: readonly string[], what: string): Promise<void> => {
+    client.signal.throwIfAborted();
     say(what);
     writeAtomically(file, `${lines.join('\n')}\n`, 'durable');
-    restartAll(dir, timeout);
+    client.reopen();
+    await restartNodes(client, undefined, { all: true, dir, timeout }).catch((error: unknown) => {
+      if (!(error instanceof PhxError)) throw error;
+      throw new PhxError(error.code, `replace the secret: the nodes were not all restarted: ${error.message}`, {
+        hint: 'Check `phxsql status`, then run `phxsql secret rotate` again. It resumes the rotation.',
+      });
+    });
   };
   // If an earlier run got past this step, some nodes already use the new secret, and all of them accept it.
   if (clusterSecret !== next)
-    step([...old, next], 'Step 1 of 3: restarting each node so that it also accepts the new secret.');
-  if (old.length > 0) step([next, ...old], 'Step 2 of 3: restarting each node so that it uses the new secret.');
-  for (const node of cluster.nodes) if (!witness.has(node)) await waitForPassword(dir, node.id, next);
-  step([next], 'Step 3 of 3: restarting each node so that it refuses the old secret.');
+    await step([...old, next], 'Step 1 of 3: restarting each node so that it also accepts the new secret.');
+  if (old.length > 0) await step([next, ...old], 'Step 2 of 3: restarting each node so that it uses the new secret.');
+  for (const node of cluster.nodes)
+    if (!witness.has(node)) await client.unlessInterrupted(() => waitForPassword(dir, node.id, next));
+  await step([next], 'Step 3 of 3: restarting each node so that it refuses the old secret.');
   rmSync(nextFile);
   await report(
     json,
     { file },
     'The secret was replaced. Replicas and CDC clients on the dump port need the new password of phxsql_repl, which `phxsql account replica show` prints. A standby cluster needs `phxsql follow`, and a way back needs `phxsql way-back resume`.',
   );
+  return 0;
 }
 
-async function requireHealthy(dir: string): Promise<void> {
-  const collector = new StatusCollector(statusSourceOf(dir, existingCluster(dir)), systemClock);
-  const status = await collector.collect(STATUS_MS_MAX);
-  await collector.close();
+/** It waits up to `waitMs` for a node that an interrupted rotation has left restarting. */
+async function requireHealthy(client: ClusterClient, waitMs: number): Promise<void> {
+  const status = await client.until(() => client.status(STATUS_MS_MAX), isReady, waitMs, POLL_MS);
   if (status.voters.total < 3) {
     throw new PhxError('MEMBER_REFUSED', 'replace the secret: the nodes restart in turn, which needs three voters', {
       hint: 'Add nodes with `phxsql member add` first.',
@@ -84,19 +87,6 @@ async function requireHealthy(dir: string): Promise<void> {
   throw new PhxError('UNAVAILABLE', `replace the secret: not all nodes are healthy: ${statusLine(status)}`, {
     hint: 'A node that is down would miss the new secret. Bring all nodes back first.',
   });
-}
-
-function restartAll(dir: string, timeout: number): void {
-  const args = [ENTRY, 'node', 'restart', '--all', '--dir', dir, '--timeout', String(timeout)];
-  const { status, error } = spawnSync(process.execPath, args, { stdio: 'inherit' });
-  if (status === 0) return;
-  throw new PhxError(
-    'UNAVAILABLE',
-    `replace the secret: the nodes were not all restarted${error ? `: ${error.message}` : ''}`,
-    {
-      hint: 'Check `phxsql status`, then run `phxsql secret rotate` again. It resumes the rotation.',
-    },
-  );
 }
 
 /** Waits until the agent's account in the node's MySQL has the password that follows from `secret`. */

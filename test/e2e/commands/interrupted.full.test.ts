@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { type ClusterClient, clusterAt } from '../../../cli/cluster-client.ts';
@@ -103,6 +103,21 @@ test('the commands for accounts and events can be interrupted at each step, and 
     for (; await hasStep(at, (client) => command(client, flags)); at += 1) await cluster.cli(['sql', '-e', 'DO 1']);
     expect(at).toBeGreaterThan(1);
   }
+});
+
+test('a rotation of the secret begins no further restart, and continues with the same secret', async () => {
+  const file = join(cluster.dir, 'cluster.secret');
+  const secrets = new Set<string>();
+  for (const step of [1, 2, 3]) {
+    const { said, end } = await interrupted(['secret', 'rotate'], `Step ${step} of 3`);
+    expect(said.slice(said.indexOf(`Step ${step} of 3`))).not.toContain('back after');
+    expect(said).toContain('Repeat the command to continue.');
+    expect(end).toBe('SIGINT');
+    secrets.add(readFileSync(`${file}.next`, 'utf8'));
+  }
+  await cluster.cli(['secret', 'rotate'], 300_000);
+  expect([...secrets]).toEqual([readFileSync(file, 'utf8')]);
+  await cluster.healthy();
 });
 
 test('a repeated member add continues with the same node', async () => {
