@@ -44,9 +44,11 @@ export class GivenSource {
   /** @throws PhxError CONFIG_INVALID, MYSQL_AUTH, MYSQL_DOWN */
   static async examine(text: string, passwordFile: string): Promise<GivenSource> {
     const url = parseSourceUrl(text);
-    const { copies, reads } = loginsOf(url, passwordFile);
-    using sql = await SourceSession.open(url.sqlAddresses, copies).catch(withHint(url));
-    using binlog = await SourceSession.open(url.addresses, reads).catch(withHint(url));
+    const logins = loginsOf(url, passwordFile);
+    const [copies, sql] = await logIn(url.sqlAddresses, logins.copies).catch(withHint(url));
+    using _sql = sql;
+    const [reads, binlog] = await logIn(url.addresses, logins.reads).catch(withHint(url));
+    using _binlog = binlog;
     const facts = await factsOf(sql);
     const { variables, plugins } = facts;
     // A read-write port leads to the master. A replica's copy could have gaps in its GTIDs.
@@ -104,21 +106,36 @@ export class GivenSource {
 }
 
 /** The secret of a PhxSQL source is used for deriving two passwords, and is not kept. */
-function loginsOf(url: SourceUrl, passwordFile: string): Readonly<Record<'copies' | 'reads', Login>> {
+function loginsOf(url: SourceUrl, passwordFile: string): Readonly<Record<'copies' | 'reads', readonly Login[]>> {
   const { user, sslMode, sslCa } = url;
   const text = readSecret(passwordFile);
   if (url.kind === 'mysql') {
     const login = { user, password: parsePassword(text, passwordFile), sslMode, sslCa };
-    return { copies: login, reads: login };
+    return { copies: [login], reads: [login] };
   }
-  const { clusterSecret } = parseSecret(text, passwordFile, true);
-  const as = (account: 'clone' | 'replica'): Login => ({
-    user: INTERNAL_ACCOUNTS[account],
-    password: internalPassword(clusterSecret, account),
-    sslMode,
-    sslCa,
-  });
+  const { clusterSecret, otherSecrets = [] } = parseSecret(text, passwordFile, true);
+  const as = (account: 'clone' | 'replica'): readonly Login[] =>
+    [clusterSecret, ...otherSecrets].map((secret) => ({
+      user: INTERNAL_ACCOUNTS[account],
+      password: internalPassword(secret, account),
+      sslMode,
+      sslCa,
+    }));
   return { copies: as('clone'), reads: as('replica') };
+}
+
+/** While the source's secret is being replaced, an account may have the password from either secret. */
+async function logIn(
+  addresses: SourceUrl['sqlAddresses'],
+  logins: readonly Login[],
+): Promise<readonly [Login, SourceSession]> {
+  const [login, ...others] = logins as readonly [Login, ...Login[]];
+  try {
+    return [login, await SourceSession.open(addresses, login)];
+  } catch (error) {
+    if (others.length === 0 || !(error instanceof PhxError) || error.code !== 'MYSQL_AUTH') throw error;
+    return await logIn(addresses, others);
+  }
 }
 
 function withHint({ kind }: SourceUrl): (error: unknown) => never {
