@@ -51,6 +51,8 @@ export class TestCluster implements AsyncDisposable {
   #env: NodeJS.ProcessEnv;
   #program = program();
   readonly offset: number;
+  /** With this, `connect` and `sql` use TLS, without checking the certificate. */
+  usesTls = false;
   /** The status collector and the files it was made from. It is replaced when nodes are added or removed. */
   #collector: { readonly written: string; readonly asks: StatusCollector } | null = null;
   #destroying: Promise<void> | null = null;
@@ -243,6 +245,7 @@ export class TestCluster implements AsyncDisposable {
       port: at.port,
       ...user,
       connectTimeout: 15_000,
+      ...(this.usesTls ? { ssl: { rejectUnauthorized: false } } : {}),
       multipleStatements: true,
       ...(database === undefined ? {} : { database }),
     });

@@ -1,5 +1,4 @@
 /** Every command runs once on a cluster that requires TLS, has a password policy, and is halfway through a rotation of its secret. */
-import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,28 +9,10 @@ import { buildProgram } from '../../../cli/program.ts';
 import { nameOf } from '../../../cli/program-common.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
+import { CONFIG, ELSEWHERE, startInRotation, typeOn } from './hardened.ts';
 
-const CONFIG = `
-[chaos]
-allow = true
-[server]
-components = ["validate_password"]
-[mysqld]
-require_secure_transport = "ON"
-password_history = 3
-password_require_current = "ON"
-default_password_lifetime = 90
-"loose_validate_password.policy" = "MEDIUM"
-"loose_validate_password.length" = 16
-`;
-/** A command that goes on after a refused login reports it in such words. */
-const REFUSAL = /insecure transport|Access denied|policy requirements|cannot tell whether|could not be checked/i;
-/** These commands never log in to the MySQL of a running cluster, or need a cluster in another state. */
-const NOT_RUN = [
-  ...['completion', 'config example', 'shards config', 'watch'],
-  ...['init', 'follow', 'promote', 'force-quorum', 'keep-history', 'skip-transaction'],
-  ...['swap', 'demote', 'way-back resume', 'way-back end'],
-];
+/** These commands never log in to the MySQL of a running cluster. */
+const NOT_RUN = ['completion', 'config example', 'shards config', 'watch'];
 
 const leavesOf = (command: Command): Command[] =>
   command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
@@ -41,36 +22,25 @@ describe.runIf(FULL)('a hardened cluster', () => {
   let home: string;
   const commands = leavesOf(buildProgram()).map(nameOf);
   const typed: string[] = ['cluster start', 'cluster stop', 'cluster destroy'];
-  const secretFile = (): string => join(cluster.dir, 'cluster.secret');
   const file = (name: string, text: string): string => {
     writeFileSync(join(home, name), text, { mode: 0o600 });
     return join(home, name);
   };
   const replica = async (): Promise<number> => (await cluster.replicas())[0]!.id;
 
-  /** Runs each line, which must succeed without a refused login. */
   async function type(...lines: readonly (string | readonly string[])[]): Promise<void> {
     for (const line of lines) {
       const words = typeof line === 'string' ? line.split(' ') : line;
       typed.push(words.join(' '));
-      const isAboutCluster = !words.includes('--dir') && !words.includes('--config') && words[0] !== 'shards';
-      const { code, text } = await cluster.exit(isAboutCluster ? [...words, '--dir', cluster.dir] : words, true);
-      expect.soft(code, `${words.join(' ')}\n${text}`).toBe(0);
-      expect.soft(text, words.join(' ')).not.toMatch(REFUSAL);
+      await typeOn(cluster, words);
     }
   }
 
   beforeAll(async () => {
     home = mkdtempSync(join(tmpdir(), 'phx-hardened-'));
     cluster = await TestCluster.start({ config: CONFIG, longLease: true });
-    // This is the start of step 2 of `secret rotate`: commands use the new secret, and MySQL has the old passwords.
-    const [old, next] = [readFileSync(secretFile(), 'utf8'), `${randomBytes(32).toString('hex')}\n`];
-    writeFileSync(`${secretFile()}.next`, next, { mode: 0o600 });
     await cluster.cli(['cluster', 'stop']);
-    writeFileSync(secretFile(), old + next);
-    await cluster.resume();
-    await cluster.healthy();
-    writeFileSync(secretFile(), next + old);
+    await startInRotation(cluster);
   });
   afterAll(async () => {
     await cluster?.destroy();
@@ -140,6 +110,6 @@ describe.runIf(FULL)('a hardened cluster', () => {
 
   test('has run all commands', () => {
     const isTyped = (name: string): boolean => typed.some((line) => `${line} `.startsWith(`${name} `));
-    expect(commands.filter((name) => !isTyped(name)).sort()).toEqual(NOT_RUN.toSorted());
+    expect(commands.filter((name) => !isTyped(name)).sort()).toEqual([...NOT_RUN, ...ELSEWHERE].sort());
   });
 });
