@@ -250,17 +250,22 @@ const COMMANDS: Readonly<Record<string, Run>> = {
   },
   'member set': (cluster, flags) => member.memberSet(cluster, 3, { ...flags, election: 'never' }),
   'maintenance on': (cluster, flags) => member.setMaintenance(cluster, 3, flags, true),
+  'maintenance off': (cluster, flags) => member.setMaintenance(cluster, 3, flags, false),
+  'learner remove': (cluster, flags) => member.learnerRemove(cluster, 3, flags),
   pause: (cluster, flags) => setPause(cluster, flags, true),
   resume: (cluster, flags) => setPause(cluster, flags, false),
   'config unset': (cluster, flags) => unsetSettings(cluster, ['log.keep_hours'], flags),
   'log level': (cluster, flags) => setLogLevel(cluster, 'debug', flags),
   'upgrade finalize': (cluster, flags) => finalizeUpgrade(cluster, flags),
   'disk drop': (cluster, flags) => dropTables(cluster, ['a.b'], { ...flags, yes: true }, 'drop'),
+  'disk truncate': (cluster, flags) => dropTables(cluster, ['a.b'], { ...flags, yes: true }, 'truncate'),
 };
 
 /** The trouble that a command is there to end. */
 const NEEDS: Readonly<Record<string, Partial<World>>> = {
   'skip-transaction': { isBlocked: true },
+  'maintenance off': { members: [memberOf(1), memberOf(2), { ...memberOf(3), maintenance: true }] },
+  'learner remove': { members: [memberOf(1), memberOf(2), memberOf(3, 'learner')] },
   'force-quorum': { lost: [2, 3], hasMajority: false },
 };
 
