@@ -3,7 +3,7 @@
 import childProcess from 'node:child_process';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { Client } from '@grpc/grpc-js';
+import { Channel } from '@grpc/grpc-js';
 import mysql from 'mysql2';
 
 const at = Number(process.env['PHXSQL_TEST_STEP']);
@@ -42,7 +42,7 @@ watch(fs.promises, 'rename', renaming);
 watch(fs.promises, 'rm', (path: string, how?: fs.RmOptions) => (how?.recursive ? null : `the removal of ${path}`));
 watch(childProcess, 'spawn', (file: string) => `the start of ${file}`);
 watch(process, 'kill', (pid: number, signal: unknown) => (pid > 0 && signal ? `the signal ${signal}` : null));
-watch(Client.prototype, 'makeUnaryRequest', (path: string) => (/Status$/.test(path) ? null : `the call ${path}`));
+watch(Channel.prototype, 'createCall', (path: string) => (/\/(Status|Ask)$/.test(path) ? null : `the call ${path}`));
 // The connections of a pool and those of the promise API share this base class.
 watch(Object.getPrototypeOf(mysql.Connection.prototype), 'query', (query: string | { sql: string }) => {
   const sql = typeof query === 'string' ? query : query.sql;
