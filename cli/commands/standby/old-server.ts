@@ -118,7 +118,7 @@ export class OldServer implements Disposable {
       ...when(
         roots?.length === 0,
         "it lacks root@'%', so it would stop at a view that the cluster's root creates",
-        "SET sql_log_bin = 0; CREATE USER root@'%' ACCOUNT LOCK; GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
+        "SET sql_log_bin = 0; CREATE USER root@'%' IDENTIFIED BY RANDOM PASSWORD ACCOUNT LOCK; GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
       ),
     ];
   }
