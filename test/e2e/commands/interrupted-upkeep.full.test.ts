@@ -65,7 +65,6 @@ test.each([
   'account wildcards enable --yes',
   'account replica set',
   'account cdc hold reader',
-  'account cdc release reader',
   'config set log.keep_hours=7',
   'disk free',
   'verify',
@@ -75,6 +74,18 @@ test.each([
     if (isLeft) expect(said).toMatch(/Repeat the command to continue|safe to repeat/);
   }
   await cluster.healthy();
+});
+
+test('account cdc release ends the hold when it is repeated, or says that there is none', async () => {
+  const hold = () => cluster.cli(['account', 'cdc', 'hold', 'reader']);
+  const line = 'account cdc release reader';
+  await hold();
+  for await (const { said, isLeft } of atEachStep(line)) {
+    const again = isLeft ? await cluster.exit([...line.split(' '), '--dir', cluster.dir]) : null;
+    if (again?.code) expect(again.text).toContain('The log is not held for reader');
+    await expect.poll(async () => (await cluster.status()).holds, { message: said }).toEqual([]);
+    await hold();
+  }
 });
 
 test('ca issue writes all its files when it is repeated', async () => {
