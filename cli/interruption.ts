@@ -14,7 +14,7 @@ const ROWS: readonly Row[] = [
   ['switchover', '`phxsql status` shows which node is the master.'],
   [
     'node restart, config apply',
-    'A node that is restarting goes on. If `phxsql status` then shows it as down, run `phxsql node start`.',
+    'A node that is restarting goes on. If it is still down after a minute, `phxsql status` names the command that starts it.',
   ],
   [
     'node stop, node start, cluster stop, cluster start',

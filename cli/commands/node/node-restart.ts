@@ -45,6 +45,7 @@ import {
   upgradeRefusal,
 } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
+import { whereFlag } from '../../program-flags.ts';
 import { awaitPoolReload } from '../../warm/pool-reload.ts';
 import { isAtTerminal } from './long-statements.ts';
 import { keepsContainerAlive } from './restart-in-place.ts';
@@ -154,7 +155,7 @@ async function check(
   for (const node of wanted) {
     if (!known.includes(node))
       throw new PhxError('CONFIG_INVALID', `There is no node ${node}: the cluster has nodes ${known.join(', ')}.`);
-    supervisorOf(source, node);
+    supervisorOf(source, node, flags);
     requireAgreement(node, flags, replies);
     const { file, mysqld, dataDir } = readConfigOfNode(fileOf(node, flags));
     const fixed = fixedSettingFaults(
@@ -195,7 +196,7 @@ export function requireAgreement(
   });
 }
 
-function supervisorOf(source: StatusSource, node: number): ProcessId {
+function supervisorOf(source: StatusSource, node: number, flags: RestartOptions): ProcessId {
   const dir = source.nodeDirs.get(node as NodeId);
   if (dir === undefined) {
     throw new PhxError('CONFIG_INVALID', `Cannot restart node ${node}: it does not run on this machine.`, {
@@ -206,7 +207,7 @@ function supervisorOf(source: StatusSource, node: number): ProcessId {
   const id = pid === null ? null : identify(pid);
   if (id === null)
     throw new PhxError('UNAVAILABLE', `Cannot restart node ${node}: it is not running.`, {
-      hint: `Start it with \`phxsql node start ${node}\`.`,
+      hint: `Start it with \`phxsql node start ${node}${whereFlag(flags)}\`.`,
     });
   return id;
 }
@@ -231,7 +232,7 @@ async function restart(
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
   const lastGood = flags.appliesConfig && wasGood ? readStartedFile(dataDir) : null;
-  const unit = unitOf(supervisorOf(source, node).pid);
+  const unit = unitOf(supervisorOf(source, node, flags).pid);
   const stopAndStart = (): Promise<Failure | null> => bounce(cluster, node, { dataDir, unit }, flags);
   const failure = await turn.stopping(async () => {
     if (flags.newData) await markForReclone(source, node);

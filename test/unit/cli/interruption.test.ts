@@ -95,9 +95,9 @@ describe('an interrupted process', () => {
   });
 
   it('names the cluster in the commands that it suggests', async () => {
-    const code = `handling[Symbol.dispose](); handleInterruption('node restart', false, ' --dir $&'); console.log('ready');`;
-    const [said] = await interrupt('node restart', code);
-    expect(said).toMatch(/`phxsql status --dir \$&` .* `phxsql node start --dir \$&`/);
+    const code = `handling[Symbol.dispose](); handleInterruption('force-quorum', false, ' --dir $&'); console.log('ready');`;
+    const [said] = await interrupt('force-quorum', code);
+    expect(said).toMatch(/`phxsql status --dir \$&` .* `phxsql member remove --dir \$&`/);
   });
 
   it('leaves the signal to the node that a pod runs after its restore', async () => {
