@@ -278,6 +278,9 @@ async function isCutShort(run: Run, world: World, cluster: ClusterClient): Promi
   );
 }
 
+/** Each step writes and syncs a cluster's directory, which is slow while other tests keep the disk busy. */
+vi.setConfig({ testTimeout: 300_000 });
+
 it.each(Object.entries(COMMANDS))('%s can be interrupted at each step, and repeated', async (name, run) => {
   const create = async () => Object.assign(await World.create(), NEEDS[name]);
   const undisturbed = await create();
