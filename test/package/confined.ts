@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { ROOT, run } from '../../deploy/app-files.ts';
 import { findProgram } from '../../node/process/launcher.ts';
 import { eventually } from '../support/wait.ts';
+import { stepsWith } from './steps.ts';
 import { installDebian, VirtualHost } from './virtual-host.ts';
 
 const CONFIG = '--config /etc/phxsql/node.toml';
@@ -37,18 +38,8 @@ process.once('SIGINT', async () => {
   process.exit(130);
 });
 
-async function step(title: string, body: () => Promise<void>): Promise<void> {
-  const began = performance.now();
-  console.log(`… ${title}`);
-  try {
-    await body();
-  } catch (error) {
-    const logs = 'journalctl -n 30 -u phxsql@node; dmesg | grep DENIED | tail -20; tail /var/lib/phxsql/log/*.log';
-    console.log((await host.attempt(`set +e; ${logs}`).catch(() => null))?.output ?? 'The logs cannot be read.');
-    throw error;
-  }
-  console.log(`ok (${Math.round((performance.now() - began) / 1000)} s)`);
-}
+const LOGS = 'journalctl -n 30 -u phxsql@node; dmesg | grep DENIED | tail -20; tail /var/lib/phxsql/log/*.log';
+const step = stepsWith(async () => (await host.attempt(`set +e; ${LOGS}`)).output);
 
 const sql = (statements: string): Promise<string> =>
   host.run(

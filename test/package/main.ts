@@ -16,6 +16,7 @@ import { version } from '../../node/entry.ts';
 import type { ClusterStatus } from '../../node/status/status.ts';
 import { eventually } from '../support/wait.ts';
 import { Containers, HOST_MEMORY_GIB } from './containers.ts';
+import { stepsWith } from './steps.ts';
 
 const HOSTS = ['db1', 'db2', 'db3'];
 const ADMIN = 'admin';
@@ -31,19 +32,7 @@ process.once('SIGINT', async () => {
   process.exit(130);
 });
 
-async function step(title: string, body: () => Promise<void>): Promise<void> {
-  const began = performance.now();
-  console.log(`… ${title}`);
-  try {
-    await body();
-  } catch (error) {
-    // The hosts are removed next, and their logs with them.
-    const events = await hosts.attempt('db1', `phxsql events ${CONFIG}`).catch(() => null);
-    console.log(events?.output ?? 'The events cannot be read.');
-    throw error;
-  }
-  console.log(`ok (${Math.round((performance.now() - began) / 1000)} s)`);
-}
+const step = stepsWith(async () => (await hosts.attempt('db1', `phxsql events ${CONFIG}`)).output);
 
 const onAll = (command: string): Promise<string[]> => Promise.all(HOSTS.map((host) => hosts.run(host, command)));
 const supervisors = (): Promise<string[]> => onAll('systemctl show --value --property MainPID phxsql@node');
