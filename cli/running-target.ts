@@ -1,10 +1,9 @@
-import { type ExecFileException, execFile } from 'node:child_process';
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import type { NodeId } from '../base/brands.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/messages/ipc.ts';
+import { runCommand } from '../base/system/run-command.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import type { Electorate, NodeFacts } from '../chaos/history/event.ts';
 import { starve } from '../chaos/run/starver.ts';
@@ -234,16 +233,17 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     }
   }
 
-  /** Runs `phxsql member` as an operator would. The command itself retries until its timeout. */
+  /**
+   * Runs `phxsql member` as an operator would. The command itself retries until its timeout. Ctrl-C must not reach it,
+   * because an interrupted run still ends its faults, and so removes the node that it has added.
+   */
   protected async runMemberCommand(...args: readonly string[]): Promise<void> {
     const command = [ENTRY, 'member', ...args, '--dir', this.#dir ?? '', '--timeout', String(MEMBERS_MS / 1000)];
-    try {
-      await promisify(execFile)(process.execPath, command, { timeout: MEMBERS_MS + 10_000 });
-    } catch (error) {
-      const { signal } = error as ExecFileException;
-      const reason = signal ? `the command was killed by ${signal}` : reasonOf(error).slice(-500);
-      throw new PhxError('UNAVAILABLE', `member ${args[0]}: ${reason}`, { cause: error });
-    }
+    const options = { timeoutMs: MEMBERS_MS + 10_000, detached: true };
+    const { code, signal, stderr } = await runCommand([process.execPath, ...command], options);
+    if (code === 0) return;
+    const reason = signal ? `the command was killed by ${signal}` : stderr.trim().slice(-500);
+    throw new PhxError('UNAVAILABLE', `member ${args[0]}: ${reason}`);
   }
 }
 

@@ -20,6 +20,8 @@ export type CommandOptions = Readonly<{
   cwd?: string;
   signal?: AbortSignal;
   timeoutMs?: number;
+  /** Keeps the terminal's Ctrl-C from the command, by giving it a session of its own. */
+  detached?: boolean;
   /** Receives each complete line of stdout as it arrives. */
   onLine?: (line: string) => void;
 }>;
@@ -57,6 +59,7 @@ export function runCommand(argv: readonly string[], options: CommandOptions = {}
     }
     const child = spawn(file as string, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
+      detached: options.detached ?? false,
       ...(options.env === undefined ? {} : { env: options.env }),
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
     });

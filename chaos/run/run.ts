@@ -133,15 +133,17 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     const { ok, fail, info } = counted;
     say(`${Math.round(writer.now() / 1e9)} s: ${ok} ok, ${fail} failed, ${info} unknown`);
   }, PROGRESS_MS);
+  const keepLoad = (ms: number): Promise<void> => pause(ms, undefined, { signal: options.signal }).catch(() => {});
   try {
     await inflict({ ...options, schedule, writer, isUndecided: () => recovery.isUndecided(writer.now()) });
+    if (schedule.length === 0) await keepLoad(Math.max(0, durationMs - QUIET_MS));
     say('healing');
     await target.heal().catch((error: unknown) => found(`healing: ${reasonOf(error)}`));
     const healed = await untilWell(target, HEALED_MS_MAX);
     if (healed !== '')
       found(`the cluster is not healthy ${HEALED_MS_MAX / 1000} s after the last fault ended: ${healed}`);
     else say(`all nodes are healthy; the load runs for another ${QUIET_MS / 1000} s`);
-    await pause(QUIET_MS, undefined, options.signal === undefined ? {} : { signal: options.signal }).catch(() => {});
+    await keepLoad(QUIET_MS);
     stopped = true;
     writer.write({ type: 'end', time: writer.now(), interrupted: options.signal?.aborted === true });
     await Promise.all(clients);
