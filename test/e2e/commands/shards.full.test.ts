@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { planCluster, writeCluster, writeSecrets } from '../../../cli/local/cluster-dir.ts';
 import { TestCluster } from '../../support/cluster.ts';
+import { interruptions } from '../../support/interruptions.ts';
 import { FULL } from '../../support/tier.ts';
 
 describe.runIf(FULL)('phxsql shards', () => {
@@ -57,6 +58,24 @@ describe.runIf(FULL)('phxsql shards', () => {
     expect(readdirSync(out).map((name) => statSync(join(out, name)).mode & 0o777)).toEqual([
       0o600, 0o600, 0o600, 0o600,
     ]);
+  });
+
+  test('config leaves no mix of old and new files after Ctrl-C, and can be repeated', async () => {
+    const out = join(home, 'interrupted');
+    const args = (engine: string) => ['shards', 'config', fileWith(running()), '--out', out, '--engine-name', engine];
+    const files = () => readdirSync(out).map((name) => [name, readFileSync(join(out, name), 'utf8')]);
+    await cluster.cliAt(args('new'));
+    const wanted = files();
+    writeFileSync(join(home, 'password'), 'an old secret\n');
+    await cluster.cliAt(args('old'));
+    const old = files();
+    expect(old).not.toEqual(wanted);
+    writeFileSync(join(home, 'password'), 'a secret\n');
+    for await (const { said, isLeft } of interruptions(args('new'))) {
+      expect([old, wanted], said).toContainEqual(files());
+      if (isLeft) await cluster.cliAt(args('new'));
+      expect(files(), said).toEqual(wanted);
+    }
   });
 
   test('a cluster that is missing or listed twice is reported with its line', async () => {
