@@ -29,11 +29,8 @@ test('a restart of the master leaves the node running, or lets it come back by i
     if (pid !== undefined) await expect.poll(() => cluster.owns(Number(pid))).toBe(false);
     ends.add(!isLeft ? 'finished' : pid === undefined ? 'called off' : 'goes on');
     ({ id } = await cluster.healthyMaster());
-    // The further steps only renew the turn while the node starts.
-    if (said.includes('stopped after')) break;
   }
-  expect([...ends]).toEqual(expect.arrayContaining(['called off', 'goes on']));
-  await cluster.cli(['node', 'restart', String(id)]);
+  expect([...ends].sort()).toEqual(['called off', 'finished', 'goes on']);
 });
 
 test('config apply applies the file when it is repeated', async () => {
@@ -46,7 +43,6 @@ test('config apply applies the file when it is repeated', async () => {
   for await (const { said, isLeft, at } of interruptions(args)) {
     if (isLeft) await cluster.cliAt(args);
     expect(await cluster.adminQuery(id, 'SELECT @@max_connections AS n'), said).toEqual([{ n: 300 + at }]);
-    if (/applying the configuration|stopped after/.test(said)) break;
     setConnections(301 + at);
   }
 });
