@@ -52,7 +52,7 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
 
   for (const commit of [SECOND_RELEASE, FIRST_RELEASE]) {
     test.runIf(inHistory(commit))(
-      `from ${commit} it compares the upgraded nodes, and leaves the way back open`,
+      `from ${commit} it compares the upgraded nodes, and leaves the way back open until the last one`,
       async () => {
         const older = unpackBuild(commit, join(home, 'older'));
         cluster = await TestCluster.start({ program: older });
@@ -77,29 +77,24 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
         // `cluster.cli` is the older build, whose verify holds the upgraded nodes.
         expect(await cluster.cli(['verify'])).toContain('no difference');
 
+        // The preview cannot open a migrated store.
+        for (const bin of commit === SECOND_RELEASE ? [older, BIN] : []) {
+          await run(2, bin);
+          await sql('INSERT INTO s.t SELECT MAX(id) + 1 FROM s.t');
+          await cluster.converged();
+        }
+
         await run(3, BIN);
         await cluster.converged();
-        const upgraded = await cluster.untilCheck('a pass over all', ({ lastPass }) => lastPass?.leftOut.length === 0);
-        expect(upgraded.survivesFailover).toBe(false);
-        const current = TestCluster.at(cluster.dir, cluster.offset);
-        if (commit === SECOND_RELEASE) {
-          for (const bin of [older, BIN]) {
-            await run(3, bin);
-            await sql('INSERT INTO s.t SELECT MAX(id) + 1 FROM s.t');
-            await cluster.converged();
-          }
-          expect(await current.cli(['status'])).toContain('until you run `phxsql upgrade finalize`');
-          await current.cli(['upgrade', 'finalize']);
-        } else {
-          cluster.expectDifferences(/^s\.t$/);
-          await writeUnlogged(cluster, 2, 'INSERT INTO s.t VALUES (9)');
-          await cluster.untilCheck('the alarm', ({ differing }) => differing.join() === '2');
-          await current.cli(['repair', '--from', '1'], 300_000);
-        }
         await cluster.untilCheck(
-          'log version 3',
-          ({ survivesFailover, differing }) => survivesFailover && differing.length === 0,
+          'a pass over all, in a log that keeps it',
+          ({ lastPass, survivesFailover }) => lastPass?.leftOut.length === 0 && survivesFailover,
         );
+        cluster.expectDifferences(/^s\.t$/);
+        await writeUnlogged(cluster, 2, 'INSERT INTO s.t VALUES (9)');
+        await cluster.untilCheck('the alarm', ({ differing }) => differing.join() === '2');
+        await TestCluster.at(cluster.dir, cluster.offset).cli(['repair', '--from', '1'], 300_000);
+        await cluster.untilCheck('the end of the alarm', ({ differing }) => differing.length === 0);
       },
     );
   }
