@@ -69,12 +69,13 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
       churn('CREATE USER u; CREATE VIEW w AS SELECT 1; DROP USER u; DROP VIEW w'),
     ]);
     try {
-      expect((await cluster.nextPass()).differences).toEqual([]);
+      // A pass may be over before much has changed.
+      do expect((await cluster.nextPass()).differences).toEqual([]);
+      while (rounds <= 50);
     } finally {
       stop.abort();
       await churning;
     }
-    expect(rounds).toBeGreaterThan(50);
     await sql('DROP DATABASE d');
     await cluster.requireNoAlarm();
   });
