@@ -2,7 +2,7 @@
 
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { agentLogin, INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
+import { agentLogin } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
@@ -22,6 +22,7 @@ import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import { type ReplaySettings, replaySettingsOf } from '../replay-settings.ts';
+import { endCopies } from './end-copies.ts';
 import { connectBoth } from './room.ts';
 
 const STATEMENT_MS_MAX = 30_000;
@@ -29,7 +30,6 @@ const STATEMENT_MS_MAX = 30_000;
 const CLONE_MS_MAX = 7 * 86_400_000;
 const STALLED_MS_MAX = 600_000;
 const POLL_MS = 500;
-const KILL_POLL_MS = 50;
 /** The copy may share a disk with the node, which must not run out of space because of a backup. */
 const RESERVE_BYTES = 1024 * 1024 * 1024;
 
@@ -37,9 +37,6 @@ const SETTINGS_SQL = `SELECT @@lower_case_table_names AS names, @@innodb_page_si
   @@innodb_data_file_path AS files, @@clone_max_data_bandwidth AS bandwidth`;
 const PROGRESS_SQL = `SELECT STAGE AS stage, STATE AS state, ESTIMATE AS estimate, DATA AS data
   FROM performance_schema.clone_progress`;
-/** The agent's own CLONE replaces the node's data, so it names no directory. */
-const COPIES_SQL = `SELECT PROCESSLIST_ID AS id FROM performance_schema.threads
-  WHERE PROCESSLIST_USER = '${INTERNAL_ACCOUNTS.agent}' AND PROCESSLIST_INFO LIKE 'CLONE %DATA DIRECTORY%'`;
 
 /** The running node on this machine whose mysqld makes the copy, and the node whose data it copies. */
 export type BackupSource = Readonly<{
@@ -144,17 +141,6 @@ async function follow(clone: Promise<void>, ask: Query, dataBytes: number, optio
       throw new PhxError('TIMEOUT', `CLONE has made no progress for ${STALLED_MS_MAX / 60_000} minutes.`);
     }
     await requireRoom(datadir, 0);
-  }
-}
-
-/** A CLONE goes on after its client has gone, so it has to be killed. Our own may not have reached mysqld yet. */
-async function endCopies(ask: Query, isCloning = () => false): Promise<void> {
-  const deadline = systemClock.now() + STATEMENT_MS_MAX;
-  for (let copies = await ask(COPIES_SQL); copies.length > 0 || isCloning(); copies = await ask(COPIES_SQL)) {
-    if (systemClock.now() > deadline) throw new PhxError('TIMEOUT', 'The CLONE of an earlier backup does not end.');
-    // The session may have ended by itself meanwhile.
-    for (const { id } of copies) await ask(`KILL ${Number(id)}`).catch(() => {});
-    await delay(systemClock, KILL_POLL_MS);
   }
 }
 

@@ -7,6 +7,8 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 export const DISTANT_HOST = '127.0.0.2';
 
 export class DistantLink implements Disposable {
+  /** How often either side has sent something. */
+  sends = 0;
   readonly #oneWayMs: number;
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
@@ -46,7 +48,10 @@ export class DistantLink implements Disposable {
     };
     this.#sockets.add(from);
     from.on('error', () => {});
-    from.on('data', (bytes) => send(() => to.write(bytes)));
+    from.on('data', (bytes) => {
+      this.sends += 1;
+      send(() => to.write(bytes));
+    });
     from.on('close', () => {
       this.#sockets.delete(from);
       send(() => to.destroySoon());
