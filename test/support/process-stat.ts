@@ -1,10 +1,14 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 /** Returns the fields of /proc/PID/stat that follow the process's name, which is in parentheses and may hold anything. */
 export function statFieldsOf(pid: number | 'self'): readonly string[] {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
+
+/** Tells whether a signal has stopped all threads of a process. */
+export const isFrozen = (pid: number): boolean =>
+  readdirSync(`/proc/${pid}/task`).every((thread) => statFieldsOf(Number(thread))[0] === 'T');
 
 /** Linux reports processor time in hundredths of a second, whatever its own clock rate is. */
 const MS_PER_TICK = 10;

@@ -23,6 +23,7 @@ import { snapshots } from '../../support/evidence/snapshots.ts';
 import { QUIET_HOST } from '../../support/fakes/agent-defaults.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
 import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
+import { isFrozen } from '../../support/process-stat.ts';
 import { eventually } from '../../support/wait.ts';
 import { FakeBinlogsvr } from './fake-binlogsvr.ts';
 import { LocalHost } from './local-host.ts';
@@ -246,6 +247,12 @@ export class TestNode implements AsyncDisposable {
     const pid = this.host.current()?.pid;
     if (pid === undefined) throw new Error('no mysqld runs');
     process.kill(pid, 'SIGKILL');
+  }
+
+  /** A process's threads go on for a moment after SIGSTOP, so this waits for all of them. */
+  async freeze(): Promise<void> {
+    this.host.signal(0, 'SIGSTOP');
+    await eventually('mysqld stands still', () => isFrozen(this.host.current()?.pid as number));
   }
 
   /** Ends the agent and mysqld, and takes unsynced writes from mysqld's files. The log keeps everything, as a majority would. */

@@ -96,7 +96,8 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
   const dieInFlight = async (statement: string): Promise<void> => {
     const before = node.store.gtidSet;
     const release = await waiting(statement);
-    node.host.signal(0, 'SIGSTOP');
+    await eventually('sync has read it', () => node.store.log.gated > 0);
+    await node.freeze();
     release();
     await eventually('the log has it', () => node.store.gtidSet !== before);
     expect(await cutAndRecover(ALL_KEPT)).toBeGreaterThan(0);

@@ -16,6 +16,8 @@ export class MemoryLog implements LogSource, AppendStore {
   readonly values: Uint8Array[] = [];
   /** While set, appends wait here before they are applied. */
   gate: Promise<void> | null = null;
+  /** How many appends wait at the gate. */
+  gated = 0;
   #samples: ReplicatedState[] = [this.state];
   #waiters: (() => void)[] = [];
 
@@ -43,7 +45,10 @@ export class MemoryLog implements LogSource, AppendStore {
   }
 
   async append(epoch: number, follows: number, items: readonly StreamItem[]): Promise<AppendResult> {
-    if (this.gate !== null) await this.gate;
+    if (this.gate !== null) {
+      this.gated += 1;
+      await this.gate.finally(() => (this.gated -= 1));
+    }
     const applied = this.apply({ kind: 'append', epoch: epochOf(epoch), follows, items });
     return { accepted: applied.accepted, code: applied.code, reason: applied.reason };
   }
