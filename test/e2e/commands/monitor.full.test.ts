@@ -64,6 +64,8 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', () => {
     const { nodes, master } = await cluster.converged();
     const rw = nodes.find(({ id }) => id === master)!.rw;
     const replica = nodes.find(({ id }) => id !== master)!;
+    // A monitor that has just been restarted fails the check too.
+    await eventually('the replica passes', async () => (await codeOf(replica, '/replica?lag=500ms')) === 200);
     const blocker = await cluster.admin(replica.id);
     try {
       await blocker.query('LOCK TABLES m.t READ');

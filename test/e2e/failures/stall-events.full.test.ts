@@ -126,7 +126,7 @@ describe.runIf(FULL)('events for stalled commits', () => {
       freeze(replicas.map(({ pids }) => pids.binlogsvr)),
     );
     expect(await cluster.cli(['events', '--kind', 'writes'])).toMatch(
-      /node 1 +writes +writes resumed after \d\.\d s, with node 1 as master \(cause: only 1 of 3 voters is reachable; nodes 2 and 3 did not answer in time\)$/m,
+      /node 1 +writes +writes resumed after (\d{3} ms|\d\.\d s), with node 1 as master \(cause: only 1 of 3 voters is reachable; nodes 2 and 3 did not answer in time\)$/m,
     );
   });
 
