@@ -50,6 +50,7 @@ export class MysqlFaults {
   readonly #faults: Faults;
   readonly #mayLose: (node: SimNode) => boolean;
   readonly #snapshots = new Map<number, DatadirSnapshot>();
+  readonly #writtenBeforeLog = new Set<number>();
   #poisoned: SimNode | null = null;
   #inserted = 0;
 
@@ -155,12 +156,22 @@ export class MysqlFaults {
     const user = new SimProcess(this.#kernel, `user ${node.id}`, node.machine);
     const work = async (): Promise<void> => {
       const session = await mysqld.connect(user);
-      await (what === 'past'
-        ? session.writeThrough()
-        : session.writeAcl({ [`user${this.#random.below(100)}`]: 'made' }));
+      if (what === 'account') await session.writeAcl({ [`user${this.#random.below(100)}`]: 'made' });
+      else if (this.#leavesAnEmptyServer(node)) await session.writeThrough();
       session.close();
     };
     work().catch(() => {}); // The statement only serves to disturb, so it may be refused or lost.
+    return true;
+  }
+
+  /**
+   * If the log is empty and every mysqld has transactions, all stores may have been lost, so the nodes rightly wait for an
+   * operator. The world `history` has one, but this world must heal by itself.
+   */
+  #leavesAnEmptyServer({ id }: SimNode): boolean {
+    if (this.#nodes.some(({ server }) => server?.services.view().baseline)) return true;
+    if (this.#writtenBeforeLog.union(new Set([id])).size === this.#sides.size) return false;
+    this.#writtenBeforeLog.add(id);
     return true;
   }
 
