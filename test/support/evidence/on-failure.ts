@@ -37,7 +37,11 @@ onFailedWait(() => snapshots.takeAll('failed-wait'));
 
 beforeEach(({ onTestFailed, task }) => {
   if (!hasFailedHook(task.file)) nodeLogs.beginTest();
-  onTestFailed(report);
+  onTestFailed(() => {
+    // Vitest prints the errors only when the whole run has ended, which may be hours later, or never.
+    for (const { message } of task.result?.errors ?? []) console.error(`The test has failed: ${message}`);
+    return report();
+  });
 });
 
 // biome-ignore lint/correctness/noEmptyPattern: Vitest reads the fixtures that a hook wants from this pattern.

@@ -66,6 +66,8 @@ export const ALONE: Readonly<Record<string, string>> = {
   'test/e2e/failures/{grey,grey-disks,partial-partitions}.full.test.ts': 'They check how long a fault stops writes.',
   'test/e2e/failures/chaos-command.full.test.ts': 'Chaos checks the recovery time.',
   'test/e2e/failures/overload.full.test.ts': 'It overloads the machine on purpose.',
+  'test/e2e/cluster/transactions.full.test.ts': 'Its largest transactions starve another cluster.',
+  'test/e2e/failures/large-work.full.test.ts': 'It allows no failover during work that uses both cores.',
   'test/e2e/cluster/flow.full.test.ts': 'It checks the predicted time of a failover, and rates of commits.',
   'test/e2e/cluster/members.full.test.ts': 'It checks that no change of members stops writes for a whole lease.',
   'test/e2e/cluster/mysql-upgrade.full.test.ts': 'It checks that an upgrade pauses writes for less than 2 s.',
@@ -82,6 +84,9 @@ export const ON_DISK = [
   'test/e2e/cluster/basics.test.ts',
   'test/e2e/{containers,docker}/**/*.test.ts',
   'test/clients/testcontainers.test.ts',
+  // The copies of their transactions of 1 and 2 GB would use up the memory.
+  'test/e2e/cluster/transactions.full.test.ts',
+  'test/e2e/failures/large-work.full.test.ts',
 ];
 
 /** These files begin first and in this order, so that no long one runs alone at the end. CI's last table has the times. */
