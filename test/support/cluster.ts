@@ -40,6 +40,8 @@ const FIRST_OFFSET = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);
 /** A range of run/port-range.ts has room for this many clusters. */
 const OFFSETS_MAX = 15;
 let offsetsTaken = 0;
+/** These belonged to clusters that `start` has made, and that are destroyed. */
+const freedOffsets: number[] = [];
 
 /**
  * A cluster that is started the way a user starts it, with its own directory and ports. Its background check pauses for
@@ -56,6 +58,7 @@ export class TestCluster implements AsyncDisposable {
   /** The status collector and the files it was made from. It is replaced when nodes are added or removed. */
   #collector: { readonly written: string; readonly asks: StatusCollector } | null = null;
   #destroying: Promise<void> | null = null;
+  #ownsOffset = false;
   readonly #expected: Readonly<{ tables: RegExp; aspect: Aspect | undefined }>[] = [];
 
   private constructor(dir: string, offset: number) {
@@ -90,6 +93,7 @@ export class TestCluster implements AsyncDisposable {
     }> = {},
   ): Promise<TestCluster> {
     const cluster = new TestCluster(mkdtempSync(join(tmpdir(), 'phx-e2e-')), TestCluster.nextOffset());
+    cluster.#ownsOffset = true;
     cluster.#env = { ...cluster.#env, ...options.startEnv };
     if (options.defaultCheck) delete cluster.#env['PHXSQL_CHECK_PAUSE_MS'];
     if (options.program !== undefined) cluster.#program = options.program;
@@ -126,11 +130,12 @@ export class TestCluster implements AsyncDisposable {
     return join(this.dir, `node-${id}`);
   }
 
-  /** Returns a port offset that no other test uses. */
+  /** Returns a port offset that no other test uses. One is used again only when there is no fresh one. */
   static nextOffset(): number {
     offsetsTaken += 1;
-    if (offsetsTaken > OFFSETS_MAX) throw new Error(`A file has ports for ${OFFSETS_MAX} clusters. Split this one.`);
-    return FIRST_OFFSET + 100 * offsetsTaken;
+    const offset = offsetsTaken <= OFFSETS_MAX ? FIRST_OFFSET + 100 * offsetsTaken : freedOffsets.shift();
+    if (offset === undefined) throw new Error(`A file has ports for ${OFFSETS_MAX} clusters. Split this one.`);
+    return offset;
   }
 
   /** Wraps a cluster that was created some other way. */
@@ -517,6 +522,8 @@ export class TestCluster implements AsyncDisposable {
     await this.cli(['cluster', 'destroy', '--yes']);
     rmSync(this.dir, { recursive: true, force: true });
     rmSync(`${this.dir}.settings.toml`, { force: true });
+    if (this.#ownsOffset) freedOffsets.push(this.offset);
+    this.#ownsOffset = false;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
