@@ -81,7 +81,11 @@ describe.runIf(FULL)('nodes change their addresses', () => {
     for (const id of NODES) move(id, { host: `127.0.2.${id}` }, [id]);
     await cluster.refused('cluster', 'start', '--detach', '--timeout', '1');
     await eventually('all answer', async () => (await cluster.status()).nodes.every(({ reachable }) => reachable));
-    for (const said of [await cluster.refused('status'), await cluster.refused('doctor'), await askOn(1, 'doctor')]) {
+    for (const said of [
+      await cluster.refused('status', '--timeout', '15'),
+      await cluster.refused('doctor'),
+      await askOn(1, 'doctor'),
+    ]) {
       expect(said).toContain('Node 1 has moved to 127.0.2.1:');
       expect(said).toContain('List the present address of every node');
       expect(said).not.toMatch(/A failover takes|is not running|Open the rpc port/);
