@@ -7,16 +7,17 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { BUFFER_POOL, PATIENTLY, referenceServer, STEP_MS_MAX } from '../../support/reference/copies.ts';
-import { countOf, range } from '../../support/reference/shape.ts';
-import { longestGap, median, Writers } from '../../support/workloads/writers.ts';
+import { range } from '../../support/reference/shape.ts';
+import { median } from '../../support/workloads/writers.ts';
 import { totalOf, watchCpu } from '../proc-usage.ts';
 import { processesOf } from '../rigs/ours.ts';
 import { check, ddl } from './check-steps.ts';
-import { type PortKind, type Subject, secondsOf } from './subject.ts';
+import { crash, stockCrash } from './crash-steps.ts';
+import { type Subject, secondsOf } from './subject.ts';
 import type { Figures } from './targets.ts';
+import { whileWriting } from './writing.ts';
 
 const IDLE = { settleMs: 30_000, measureMs: 30_000 } as const;
-const WRITER_PAUSE_MS = 20;
 
 async function idle(subject: Subject): Promise<Figures> {
   await subject.pools('rw');
@@ -37,37 +38,6 @@ async function commands(subject: Subject): Promise<Figures> {
   const times: number[] = [];
   for (const _ of range(5)) times.push(await subject.run('status'));
   return { status: median(times), doctor: await subject.run('doctor') };
-}
-
-/** Returns the longest pause of a client that writes during `work`, and its errors. It throws if a row is lost. */
-async function whileWriting(
-  subject: Subject,
-  kind: PortKind,
-  work: () => Promise<unknown>,
-): Promise<Readonly<{ seconds: number; errors: readonly string[] }>> {
-  const { cluster } = subject;
-  const writer = await Writers.start(cluster, 1, await subject.ports(kind), 'probe.acked', WRITER_PAUSE_MS);
-  try {
-    await writer.firstAckAfter(0, STEP_MS_MAX);
-    await work();
-    await writer.firstAckAfter(Date.now(), STEP_MS_MAX);
-  } finally {
-    await writer.stop();
-  }
-  const { lost } = await writer.check((await cluster.master()).id);
-  if (lost.length > 0) throw new Error(`${lost.length} acknowledged rows are lost.`);
-  return { seconds: longestGap(writer.ackTimes) / 1000, errors: writer.errors };
-}
-
-async function crash(subject: Subject): Promise<Figures> {
-  const pools = await subject.pools('rw');
-  const { master, epoch } = await subject.healthy();
-  let poolsBack = 0;
-  const { seconds } = await whileWriting(subject, 'rw', async () => {
-    await subject.cluster.killMysqld(master as number);
-    poolsBack = await secondsOf(async () => console.log(' ', await pools.useAll(countOf(subject.size, 'connections'))));
-  });
-  return { crashPause: seconds, poolsBack, masterChanges: (await subject.healthy()).epoch - epoch };
 }
 
 async function killedSince(cluster: TestCluster, since: number): Promise<number> {
@@ -147,4 +117,16 @@ async function backup(subject: Subject): Promise<Figures> {
   return { backup: seconds, restore };
 }
 
-export const STEPS = { idle, commands, crash, planned, start, reclone, verify, backup, check, ddl } as const;
+export const STEPS = {
+  idle,
+  commands,
+  crash,
+  'stock-crash': stockCrash,
+  planned,
+  start,
+  reclone,
+  verify,
+  backup,
+  check,
+  ddl,
+} as const;

@@ -26,6 +26,8 @@ const TARGETS = {
   crashPause: { label: "pause when the master's mysqld is killed, s", limit: RECOVERY_S },
   masterChanges: { label: 'changes of master then', limit: 1 },
   poolsBack: { label: 'time until every connection has served again, s' },
+  stockRecovery: { label: "a stock server's start after it was killed, s" },
+  stockPoolsBack: { label: 'time from then until every connection has served again, s' },
   start: { label: "a node's start, s", limit: LINEAR },
   startAll: { label: 'start of all nodes after they were killed, s', limit: LINEAR },
   stockStart: { label: "a stock server's start, s" },
