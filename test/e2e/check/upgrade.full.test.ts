@@ -77,6 +77,8 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
         // `cluster.cli` is the older build, whose verify holds the upgraded nodes.
         expect(await cluster.cli(['verify'])).toContain('no difference');
 
+        const current = TestCluster.at(cluster.dir, cluster.offset);
+        expect(await current.cli(['status'])).toContain('until you run `phxsql upgrade finalize`');
         // The preview cannot open a migrated store.
         for (const bin of commit === SECOND_RELEASE ? [older, BIN] : []) {
           await run(2, bin);
@@ -93,7 +95,7 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
         cluster.expectDifferences(/^s\.t$/);
         await writeUnlogged(cluster, 2, 'INSERT INTO s.t VALUES (9)');
         await cluster.untilCheck('the alarm', ({ differing }) => differing.join() === '2');
-        await TestCluster.at(cluster.dir, cluster.offset).cli(['repair', '--from', '1'], 300_000);
+        await current.cli(['repair', '--from', '1'], 300_000);
         await cluster.untilCheck('the end of the alarm', ({ differing }) => differing.length === 0);
       },
     );
