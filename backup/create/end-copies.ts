@@ -11,7 +11,7 @@ const POLL_MS = 50;
 /** A CLONE that has not begun to copy by then waits for something else, such as a lock of the donor. */
 const CONNECT_S_MAX = 10;
 
-/** The progress is that of an earlier CLONE until the status names this session, so the status is read first. */
+/** clone_progress still shows an earlier CLONE until clone_status names this session, so clone_status is read first. */
 const HAS_BEGUN_SQL = `SELECT 1 FROM performance_schema.clone_status s STRAIGHT_JOIN performance_schema.clone_progress p
   WHERE s.PID = PROCESSLIST_ID AND p.STATE <> 'Not Started'`;
 /** The agent's own CLONE replaces the node's data, so it names no directory. */
@@ -24,7 +24,7 @@ const COPIES_SQL = `SELECT PROCESSLIST_ID AS id,
  * A CLONE goes on after its client has gone, so it has to be killed. Our own may not have reached mysqld yet.
  *
  * One that still connects to its donor must not be killed. Its thread would free the connection while KILL is closing it
- * (`mysql_clone_connect` and `vio_shutdown`). KILL then spins for ever with a mutex, and the whole server hangs.
+ * (`mysql_clone_connect` and `vio_shutdown`). KILL then loops while it holds a mutex, and the whole server hangs.
  */
 export async function endCopies(ask: Query, isCloning = (): boolean => false): Promise<void> {
   const deadline = systemClock.now() + END_MS_MAX;
