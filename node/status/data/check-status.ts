@@ -32,7 +32,7 @@ export type CheckStatus = Readonly<{
   off: string | null;
   /** Why the check has made no progress for ten minutes, or null. */
   stalled: string | null;
-  /** False while the state is only in the master's memory, as it is until an upgrade is finalized. */
+  /** False while the state is only in the master's memory, as it is until the last node is upgraded from 0.1.0. */
   survivesFailover: boolean;
   pass: Readonly<{ beganAt: string; tables: number; total: number; rows: number }> | null;
   lastPass: Readonly<{
@@ -85,7 +85,7 @@ export function checkText({ off, pass, lastPass, survivesFailover }: CheckStatus
   const running = pass === null ? '' : ` A pass has compared ${pass.tables} of ${countOf(pass.total, 'table')} so far.`;
   const now = off === null ? running : ` The check does not run, because ${off}.`;
   const kept =
-    survivesFailover || off !== null ? '' : ' A new master begins anew until you run `phxsql upgrade finalize`.';
+    survivesFailover || off !== null ? '' : ' Until all nodes are upgraded, a new master starts the pass over.';
   if (lastPass === null) return `No background comparison of the nodes has ended yet.${now}${kept}`;
   const { beganAt, endedAt, tables, rows, differences, leftOut, skippedCount } = lastPass;
   const took = durationText(Math.max(0, Date.parse(endedAt) - Date.parse(beganAt)));

@@ -78,7 +78,9 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
         expect(await cluster.cli(['verify'])).toContain('no difference');
 
         const current = TestCluster.at(cluster.dir, cluster.offset);
-        expect(await current.cli(['status'])).toContain('until you run `phxsql upgrade finalize`');
+        expect(await current.cli(['status'])).toContain(
+          'Until all nodes are upgraded, a new master starts the pass over',
+        );
         // The preview cannot open a migrated store.
         for (const bin of commit === SECOND_RELEASE ? [older, BIN] : []) {
           await run(2, bin);
