@@ -32,7 +32,11 @@ import { type NodePaths, nodePaths } from '../../mysqld/host/files/node-paths.ts
 import { prepareSocketPath } from '../../mysqld/host/files/socket-path.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
 import { initialiseDatadir } from '../../mysqld/host/offline/datadir.ts';
-import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/offline/mysqld-complaint.ts';
+import {
+  correctPageSizeComplaint,
+  downgradeComplaint,
+  mysqldComplaint,
+} from '../../mysqld/host/offline/mysqld-complaint.ts';
 import { mysqldCommand, mysqldEnv } from '../../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../../mysqld/mysqld-host.ts';
 import type {
@@ -181,7 +185,9 @@ export class LocalMysqld implements MysqldServer {
   }
 
   async complaint(): Promise<string> {
-    return correctPageSizeComplaint(await mysqldComplaint(this.#paths.errorLog), this.#paths.datadir);
+    const { datadir, errorLog } = this.#paths;
+    const downgrade = downgradeComplaint(datadir, this.#options.mysqlInstall.version);
+    return downgrade ?? correctPageSizeComplaint(await mysqldComplaint(errorLog), datadir);
   }
 
   async ensureDatadir(creating: () => void): Promise<void> {

@@ -32,7 +32,7 @@ import { requireOwnHistory } from './own-history.ts';
 import { judgeStart, type NextStep, nextStep, type RecloneState, type Setback, stateOf } from './reclone-state.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
-import type { StartFailure } from './start-failure.ts';
+import { refusesDowngrade, type StartFailure } from './start-failure.ts';
 
 const BARRIER_MS_MAX = 3_000;
 /** The pause after a refusal that changed nothing. */
@@ -272,6 +272,9 @@ export class Recloner {
     if (verdict === 'runFiles') return refused(error.message, 'this is no fault of the data, so the data is kept');
     this.#starts += 1;
     if (verdict === 'unfit') this.#kept = await this.#replaceUnstartable(context, error).catch(setbackOf);
+    // A node that has gone back is cloned if another still runs its series. Otherwise no donor or backup can help it.
+    if (this.#state.kind === 'idle' && refusesDowngrade(error.message))
+      return refused(error.message, 'this MySQL is older than the data, which is kept: install the newer MySQL again');
     return this.#kept === null ? error : new SetbackError(this.#kept, error.message);
   }
 

@@ -30,6 +30,10 @@ export const refusesSetting = (complaint: string): boolean => ABOUT_A_SETTING.te
 const concernsRunFiles = (complaint: string): boolean =>
   /\bPID file|mysqld\.pid|unix socket|mysqld\.sock/i.test(complaint);
 
+/** The second wording is that of MySQL 8.0. */
+export const refusesDowngrade = (complaint: string): boolean =>
+  /Cannot downgrade from|Downgrade is not supported/.test(complaint);
+
 /**
  * Two failures with the same signature are the same failure. Page numbers, positions and GTIDs differ between copies.
  */

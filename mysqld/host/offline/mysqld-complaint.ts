@@ -2,7 +2,8 @@
 
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { pageSizeOf } from '../files/file-header.ts';
+import { compareSeries, seriesOf } from '../../../mysql/series.ts';
+import { pageSizeOf, versionOfFile } from '../files/file-header.ts';
 
 const TAIL_BYTES = 64 * 1024;
 /** `2026-01-01T00:00:00.000000Z 0 [ERROR] [MY-010262] [Server] Can't start server: …` */
@@ -52,6 +53,13 @@ export function correctPageSizeComplaint(complaint: string, datadir: string): st
   const [, file, configured] = PAGE_SIZE_MISMATCH.exec(complaint) ?? [];
   if (file === undefined || pageSizeOf(join(datadir, 'mysql.ibd')) !== configured) return complaint;
   return `Data file ${file} is damaged: its header states another page size than that of mysql.ibd`;
+}
+
+/** Returns null unless the data is of a newer series than `version`. MySQL 8.0 does not always name that cause itself. */
+export function downgradeComplaint(datadir: string, version: string): string | null {
+  const last = versionOfFile(join(datadir, 'mysql.ibd'));
+  if (last === null || compareSeries(seriesOf(version), seriesOf(last)) >= 0) return null;
+  return `Cannot downgrade from MySQL ${last} to ${version}`;
 }
 
 /** A mysqld that gets SIGKILL has no time to complain. */

@@ -324,7 +324,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     await restarts(1, patched);
     await eventually('node 1 says why it does not serve', async () => {
       const { state, reason } = await cluster.node(1);
-      if (/cannot clone|newer|older/.test(reason)) return true;
+      if (/older than the data, which is kept/.test(reason)) return true;
       throw new Error(`${state}: ${reason}`);
     });
     await cluster.sql((await cluster.master()).rw, 'CREATE DATABASE served');

@@ -455,6 +455,20 @@ describe('a node that a re-clone does not help', () => {
     expect(scene.host.done).toEqual([]);
   });
 
+  test.each([
+    'Invalid MySQL server downgrade: Cannot downgrade from 90704 to 80402.',
+    'Cannot boot server version 80033 on data directory built by version 80402. Downgrade is not supported',
+  ])('advises the newer MySQL after "%s", and is cloned only once a donor fits', async (complaint) => {
+    const scene = await Scene.begin();
+    for (let n = 0; n < 6; n += 1) {
+      expect(await scene.startFailed(null, complaint)).toMatch(/which is kept: install the newer MySQL again$/);
+    }
+    expect(scene.host.done).toEqual([]);
+    scene.host.offer(2, LOGGED);
+    expect(await failsToStart(scene, complaint)).not.toContain('is kept');
+    expect(scene.facts.underWay).toBe(true);
+  });
+
   test('without refused-setting-is-not-damage it gives sound data up', async () => {
     onTestFinished(switchOff('refused-setting-is-not-damage'));
     const scene = await Scene.begin();

@@ -2,7 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { refusesDowngrade } from '../../../../agent/recovery/start-failure.ts';
 import { seriesOfFile } from '../../../../mysqld/host/files/file-header.ts';
+import { downgradeComplaint } from '../../../../mysqld/host/offline/mysqld-complaint.ts';
 import { olderThanDataWarning } from '../../../../node/install/series-guard.ts';
 
 const datadir = mkdtempSync(join(tmpdir(), 'phx-older-'));
@@ -34,6 +36,17 @@ test.each([
 ])('MySQL %s gets no warning on data of version %i', (version, versionNumber) => {
   writeHeader(versionNumber);
   expect(olderThanDataWarning(datadir, version)).toBeNull();
+});
+
+test.each([
+  ['8.0.33', 90704, true],
+  ['9.7.4', 260700, true],
+  ['9.7.2', 90704, false],
+  ['26.7.0', 90704, false],
+  ['8.0.33', 0, false],
+])('whether a failed start of MySQL %s on data of version %i counts as a downgrade: %s', (version, number, counts) => {
+  writeHeader(number);
+  expect(refusesDowngrade(downgradeComplaint(datadir, version) ?? '')).toBe(counts);
 });
 
 test('a node without data gets no warning', () => {
