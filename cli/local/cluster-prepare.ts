@@ -55,7 +55,7 @@ export async function prepareCluster(
   where: string,
   flags: StartFlags,
   progress: (line: string) => void,
-  provision: (progress: (line: string) => void) => Promise<MysqlInstall>,
+  provision: (progress: (line: string) => void, nodeDirs: readonly string[]) => Promise<MysqlInstall>,
 ): Promise<PreparedCluster> {
   const isNew = !existsSync(where);
   const found = readCluster(absoluteDir(where));
@@ -64,7 +64,7 @@ export async function prepareCluster(
   const cluster = found ?? planCluster(flags.nodes ?? DEFAULT_NODES, flags.portOffset ?? 0);
   mkdirSync(where, { recursive: true, mode: 0o700 });
   const dir = absoluteDir(where);
-  const nodeDirs = cluster.nodes.map(({ id }) => join(dir, `node-${id}`));
+  const nodeDirs = cluster.nodes.map(({ id }) => nodeDirOf(dir, id));
   const lock = await lockAndMakeRoom(dir, () => managerOf(dir)?.pid ?? null, nodeDirs);
   try {
     refuseOwnNodes(dir, cluster);
@@ -73,10 +73,9 @@ export async function prepareCluster(
     const used = cluster.nodes.filter(({ id }) => existsSync(join(dir, `node-${id}`, 'run'))).length;
     await checkDisk(dir, cluster.nodes.length - used, used);
     await checkPorts(portsOf(cluster.nodes), progress);
-    const install = await provision(progress);
+    const install = await provision(progress, nodeDirs);
     await requireUnhindered(install, { folder: dir });
     if (settings !== null) {
-      const nodeDirs = cluster.nodes.map(({ id }) => nodeDirOf(dir, id));
       requireNoFaults(await checkSettings(settings, install, nodeDirs), progress);
       if (found !== null) replaceSettings(dir, cluster, settings.settings);
     }

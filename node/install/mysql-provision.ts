@@ -2,7 +2,9 @@ import { readFile, stat } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { type MysqlInstall, untestedSeriesWarning } from '../../base/mysql-install.ts';
+import { shellWord } from '../../base/text/wording.ts';
 import { seriesOf } from '../../mysql/series.ts';
+import { seriesOfFile } from '../../mysqld/host/files/file-header.ts';
 import { findCached, provisionFromApt } from './apt-mysql.ts';
 import { defaultCacheDir } from './cache-dir.ts';
 import { debianArch, isExecutable, probeBinary, probeFolder } from './mysqld-probe.ts';
@@ -16,8 +18,10 @@ export type FindMysqldOptions = Readonly<{
   /** Shows a line to the person who is waiting. */
   progress(line: string): void;
   signal?: AbortSignal;
-  /** The server that existing data has last been opened with. */
+  /** The server that was last started on the existing data. It may have been too old to open that. */
   previous?: MysqlInstall | null;
+  /** The data directories that the server will open. */
+  datadirs?: readonly string[];
   /** With false, only a server that is on this machine already is found. */
   download?: boolean;
 }>;
@@ -40,22 +44,24 @@ const INSTALL_HINT =
  */
 export async function findMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
   const install = await searchMysqld(options);
-  requireChosenUpgrade(options.previous ?? null, install);
+  requireChosenUpgrade(options, install);
   const untested = untestedSeriesWarning(install.version);
   if (untested !== null) options.progress(`warning: ${untested} Set PHXSQL_MYSQLD to use another mysqld.`);
   return install;
 }
 
 /** A newer series upgrades the data for good, so it must not take the place of another server unasked. */
-function requireChosenUpgrade(previous: MysqlInstall | null, found: MysqlInstall): void {
+function requireChosenUpgrade({ previous = null, datadirs = [] }: FindMysqldOptions, found: MysqlInstall): void {
   if (previous === null || found.source !== 'cache' || previous.source === 'cache') return;
-  if (seriesOf(previous.version) === seriesOf(found.version)) return;
+  const series = seriesOf(found.version);
+  const ofData = datadirs.flatMap((datadir) => seriesOfFile(join(datadir, 'mysql.ibd')) ?? []);
+  if (seriesOf(previous.version) === series || (ofData.length > 0 && ofData.every((each) => each === series))) return;
   const before = `${previous.command.at(-1)}, which is MySQL ${previous.version}`;
   throw new PhxError(
     'MYSQL_UNSUITABLE',
-    `The data was last opened with ${before}, but only Debian's ${found.version} was found now.`,
+    `The last start used ${before}, but only Debian's ${found.version} was found now.`,
     {
-      hint: `Install that server again, or name it with PHXSQL_MYSQLD. To upgrade, set PHXSQL_MYSQLD=${found.root}.`,
+      hint: `Install that server again, or name it with PHXSQL_MYSQLD. An upgrade cannot be undone, and cannot skip a long-term series (docs/UPGRADE.md). To upgrade to the one that was found, set PHXSQL_MYSQLD=${shellWord(found.root ?? '')}.`,
     },
   );
 }
@@ -78,7 +84,7 @@ async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
       if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
       if (options.previous?.command.at(-1) === path) throw error;
       skipped.push(error.message);
-      options.progress(`warning: skipping a mysqld: cannot ${error.message}`);
+      options.progress(`warning: skipping a mysqld: ${error.message}`);
     }
   }
   const cacheDir = options.cacheDir ?? defaultCacheDir(options.env);
@@ -113,7 +119,7 @@ async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
 /** `given` says how the path was given, for messages. */
 export async function probeNamed(named: string, given = 'PHXSQL_MYSQLD='): Promise<MysqlInstall> {
   const found = await stat(named).catch((cause: unknown) => {
-    throw new PhxError('MYSQL_UNSUITABLE', `use ${given}${named}: ${reasonOf(cause)}`, {
+    throw new PhxError('MYSQL_UNSUITABLE', `Cannot use ${given}${named}: ${reasonOf(cause)}`, {
       cause,
       hint: 'Name a mysqld binary, or an unpacked MySQL folder.',
     });

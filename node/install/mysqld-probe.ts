@@ -37,7 +37,7 @@ export function judgeVersion(path: string, banner: string): string {
   if (/mariadb/i.test(text)) {
     throw new PhxError(
       'MYSQL_UNSUITABLE',
-      `use ${path}: it is MariaDB, whose GTIDs and semi-sync differ from MySQL's: ${text}`,
+      `Cannot use ${path}: it is MariaDB, whose GTIDs and semi-sync differ from MySQL's: ${text}`,
       {
         hint: 'Install MySQL 8.0.26 or newer. On Debian you can instead unset PHXSQL_MYSQLD, and phxsql downloads it.',
       },
@@ -48,13 +48,13 @@ export function judgeVersion(path: string, banner: string): string {
   if (number === undefined || version === null) {
     throw new PhxError(
       'MYSQL_UNSUITABLE',
-      `use ${path}: --version does not look like MySQL's: ${JSON.stringify(text.slice(0, 200))}`,
+      `Cannot use ${path}: --version does not look like MySQL's: ${JSON.stringify(text.slice(0, 200))}`,
     );
   }
   if (!atLeast(version, MYSQL_VERSION_MIN)) {
     throw new PhxError(
       'MYSQL_UNSUITABLE',
-      `use ${path}: version ${number} is older than 8.0.26, the oldest supported version`,
+      `Cannot use ${path}: version ${number} is older than 8.0.26, the oldest supported version`,
       {
         hint: 'Install MySQL 8.0.26 or newer. On Debian you can instead unset PHXSQL_MYSQLD, and phxsql downloads it.',
       },
@@ -69,7 +69,7 @@ export async function probeBinary(mysqld: string, source: MysqlInstall['source']
   const variables = await ask([mysqld, '--no-defaults', '--verbose', '--help'], mysqld);
   const pluginDir = /^plugin-dir\s+(\S.*?)\/?\s*$/m.exec(variables)?.[1];
   if (pluginDir === undefined) {
-    throw new PhxError('MYSQL_UNSUITABLE', `use ${mysqld}: its --verbose --help names no plugin-dir`);
+    throw new PhxError('MYSQL_UNSUITABLE', `Cannot use ${mysqld}: its --verbose --help names no plugin-dir`);
   }
   await requirePlugins(mysqld, pluginDir);
   const beside = [dirname(mysqld), join(dirname(mysqld), '..', 'bin')];
@@ -99,7 +99,7 @@ export async function probeFolder(root: string, source: MysqlInstall['source']):
   if (await isExecutable(tarball)) return { ...(await probeBinary(tarball, source)), root };
   const mysqld = join(root, 'usr', 'sbin', 'mysqld');
   if (!(await isExecutable(mysqld))) {
-    throw new PhxError('MYSQL_UNSUITABLE', `use ${root}: it contains neither bin/mysqld nor usr/sbin/mysqld`, {
+    throw new PhxError('MYSQL_UNSUITABLE', `Cannot use ${root}: it contains neither bin/mysqld nor usr/sbin/mysqld`, {
       hint: 'Set PHXSQL_MYSQLD to a mysqld binary, or to a folder with an unpacked MySQL tarball or Debian packages.',
     });
   }
@@ -159,22 +159,29 @@ async function requirePlugins(mysqld: string, pluginDir: string): Promise<void> 
       )
     )
       continue;
-    throw new PhxError('MYSQL_UNSUITABLE', `use ${mysqld}: ${what} is missing: no ${file} in ${pluginDir}`, {
-      hint: 'Install the full MySQL server package. On Debian you can instead unset PHXSQL_MYSQLD, and phxsql downloads it.',
-    });
+    throw new PhxError(
+      'MYSQL_UNSUITABLE',
+      `Cannot use ${mysqld}: ${what} is missing: no ${file} in its plugin directory ${pluginDir}`,
+      {
+        hint: 'Install the full MySQL server package. On Debian you can instead unset PHXSQL_MYSQLD, and phxsql downloads it.',
+      },
+    );
   }
 }
 
 /** Runs a program that should answer at once, and returns its output. */
 async function ask(argv: readonly string[], mysqld: string): Promise<string> {
   const result = await runCommand(argv, { timeoutMs: ANSWER_MS_MAX }).catch((cause: unknown) => {
-    throw new PhxError('MYSQL_UNSUITABLE', `use ${mysqld}: it cannot be run: ${(cause as Error).message}`, { cause });
+    throw new PhxError('MYSQL_UNSUITABLE', `Cannot use ${mysqld}: it cannot be run: ${(cause as Error).message}`, {
+      cause,
+    });
   });
   if (result.code === 0) return result.stdout;
   const reason = result.stderr.trim().split('\n').slice(-3).join(' | ');
   throw new PhxError(
     'MYSQL_UNSUITABLE',
-    `use ${mysqld}: ${argv.at(-1)} exited with ${result.code ?? result.signal}: ${reason}`,
+    `Cannot use ${mysqld}: ${argv.at(-1)} exited with ${result.code ?? result.signal}: ${reason}`,
+    { hint: 'Install any library that it lacks, or install that MySQL again.' },
   );
 }
 

@@ -16,6 +16,7 @@ import { bannerOf, judgeVersion } from './mysqld-probe.ts';
 
 const NAMED_MAX = 20;
 const OVERRIDE = 'To upgrade anyway, set `check_upgrade = false` under [server].';
+const SKIPS_A_SERIES = /Cannot upgrade from \d+ to \d+/;
 
 const passedFileOf = (dataDir: string): string => join(nodePaths(dataDir).runDir, 'upgrade-checked');
 
@@ -80,6 +81,16 @@ export async function requireSafeUpgrade(
     });
   const trial = { install, datadir, scratch: join(tmpDir, 'upgrade-trial'), mysqld, server };
   const unreadable = await unreadableAfterUpgrade(trial).catch((error: unknown) => {
+    if (SKIPS_A_SERIES.test(reasonOf(error))) {
+      throw new PhxError(
+        'MYSQL_UNSUITABLE',
+        `The data was not upgraded, because MySQL ${version} cannot open data of MySQL ${old}.`,
+        {
+          cause: error,
+          hint: `Start the node with MySQL ${old} again. Then upgrade to each long-term series in turn (docs/UPGRADE.md).`,
+        },
+      );
+    }
     throw refusal(
       `a trial on a copy of its definitions failed: ${reasonOf(error)}`,
       'stop it cleanly if it had crashed. Otherwise run `phxsql upgrade check` on it',

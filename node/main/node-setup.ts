@@ -89,9 +89,10 @@ export function restartScope(running: NodeSetup, next: NodeSetup): RestartScope 
 /** Chooses the MySQL server for the agent: the one that `cluster start` found, or else the one on this machine. */
 async function chooseMysql(config: NodeConfig, log: Logger): Promise<MysqlInstall> {
   if (config.mysqlInstallFile !== null) return readMysqlInstall(config);
-  const previous = existsSync(nodePaths(config.dataDir).datadir) ? await recordedMysqld(mysqlFileOfNode(config)) : null;
+  const { datadir } = nodePaths(config.dataDir);
+  const previous = existsSync(datadir) ? await recordedMysqld(mysqlFileOfNode(config)) : null;
   const progress = (line: string): void => (line.startsWith('warning: ') ? log.warn(line) : log.info(line));
-  return await findMysqld({ env: process.env, progress, previous });
+  return await findMysqld({ env: process.env, progress, previous, datadirs: [datadir] });
 }
 
 /**

@@ -39,7 +39,7 @@ export class Launcher {
     this.#deathSignal = setpriv === null || lacksDeathSignal(setpriv) ? [] : ['--pdeathsig', 'KILL'];
     if (this.#deathSignal.length === 0) {
       log.warn(
-        'setpriv (util-linux 2.33 or later) not found: processes would outlive a killed supervisor until its next start',
+        'setpriv is missing or older than util-linux 2.33, so processes would outlive a killed supervisor until its next start',
       );
     }
   }

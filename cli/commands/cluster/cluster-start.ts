@@ -4,10 +4,12 @@ import { closeSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
+import { farBehindWarning, type MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf, shellWord } from '../../../base/text/wording.ts';
 import { adoptedFileOf } from '../../../mysqld/host/files/adopted-file.ts';
+import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { programArgs } from '../../../node/entry.ts';
 import { openLog } from '../../../node/files.ts';
 import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
@@ -58,9 +60,12 @@ export async function clusterStart(flags: StartOptions): Promise<void> {
     ...(flags.settings === undefined ? {} : { settings: flags.settings }),
   };
   const previous = await recordedMysqld(mysqlInstallFileOf(flags.dir));
-  const prepared = await prepareCluster(flags.dir, wanted, say, (progress) =>
-    findMysqld({ env: process.env, progress, previous }),
-  );
+  const prepared = await prepareCluster(flags.dir, wanted, say, async (progress, nodeDirs) => {
+    const datadirs = nodeDirs.map((nodeDir) => nodePaths(nodeDir).datadir);
+    const install = await findMysqld({ env: process.env, progress, previous, datadirs });
+    if (install.version !== previous?.version) announceMysql(install);
+    return install;
+  });
   const { dir, cluster, founded } = prepared;
   // Starting the cluster also starts the nodes that an operator stopped.
   if (cluster.stopped !== undefined) writeCluster(dir, { ...cluster, stopped: [] });
@@ -69,6 +74,12 @@ export async function clusterStart(flags: StartOptions): Promise<void> {
   delete process.env.PHXSQL_ROOT_PASSWORD; // The password is in its file now, so child processes need not inherit it.
   if (flags.detach) await startDetached(prepared, flags.timeout, flags.json === true);
   else await startHere(prepared);
+}
+
+function announceMysql({ version, command, root }: MysqlInstall): void {
+  say(`The nodes run MySQL ${version} from ${root ?? command.at(-1)}.`);
+  const behind = farBehindWarning(version);
+  if (behind !== null) say(`warning: ${behind}`);
 }
 
 /** Runs the cluster in the foreground and shows its state until Ctrl-C. */

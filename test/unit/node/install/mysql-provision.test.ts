@@ -57,6 +57,13 @@ describe('findMysqld', () => {
     chmodSync(path, 0o755);
     return path;
   };
+  const datadirOf = (versionNumber: number): string => {
+    const datadir = mkdtempSync(join(dir, 'data-'));
+    const header = Buffer.alloc(64);
+    header.writeUInt32BE(versionNumber, 8);
+    writeFileSync(join(datadir, 'mysql.ibd'), header);
+    return datadir;
+  };
   /** A mysqld that answers --version and --help. */
   const fake = (folder: string, banner: string, plugins: readonly string[] = PLUGINS): string => {
     const pluginDir = join(dir, folder, 'plugin');
@@ -103,8 +110,15 @@ describe('findMysqld', () => {
     await expect(findMysqld({ ...options, previous })).rejects.toThrow('the CLONE plugin is missing');
     rmSync(installed);
     await expect(findMysqld({ ...options, previous })).rejects.toThrow(
-      /last opened with .* 8.0.36, but only Debian's 9.7.4/,
+      /last start used .* 8.0.36, but only Debian's 9.7.4/,
     );
+    // If that MySQL was too old to open the data, the download is no upgrade.
+    const [older, newer] = [datadirOf(80036), datadirOf(90704)];
+    await expect(findMysqld({ ...options, previous, datadirs: [newer, older] })).rejects.toThrow('last start used');
+    await expect(findMysqld({ ...options, previous, datadirs: [join(dir, 'none')] })).rejects.toThrow(
+      'last start used',
+    );
+    expect((await findMysqld({ ...options, previous, datadirs: [newer, join(dir, 'none')] })).version).toBe('9.7.4');
     const unpacked = await findMysqld(options);
     expect(unpacked.version).toBe('9.7.4');
     fake(cached.replace('9.7.4', '26.7.0'), 'mysqld  Ver 26.7.0 for Linux');
