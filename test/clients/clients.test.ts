@@ -46,11 +46,9 @@ beforeAll(async () => {
     ...clients.map(async (client) => {
       drivers.set(client, new Driver(await client.install(), { ...ACCOUNT, DB_NAME: client.database }));
     }),
-    (async () => {
-      // Some of them share an installation.
-      for (const each of frameworks)
-        drivers.set(each, new Driver(await each.install(), { ...ACCOUNT, DB_NAME: 'client0' }));
-    })(),
+    ...frameworks.map(async (each) => {
+      drivers.set(each, new Driver(await each.install(), { ...ACCOUNT, DB_NAME: 'client0' }));
+    }),
   ]);
   for (const result of results) if (result.status === 'rejected') throw result.reason;
   const { rw, ro, split } = await cluster.master();

@@ -77,11 +77,20 @@ async function run(cwd: string, program: string, ...args: readonly string[]): Pr
   });
 }
 
+/** Clients are installed side by side, and those that share a folder must not fill it at the same time. */
+const fillings = new Map<string, Promise<string>>();
+
 /** Runs `fill` in an empty folder of the cache, unless it has succeeded before for the same `inputs`. */
-async function cached(name: string, inputs: readonly string[], fill: (dir: string) => Promise<void>): Promise<string> {
+function cached(name: string, inputs: readonly string[], fill: (dir: string) => Promise<void>): Promise<string> {
   const digest = createHash('sha256');
   for (const input of inputs) digest.update(readFileSync(source(input)));
   const dir = join(defaultCacheDir(process.env), 'clients', `${name}-${digest.digest('hex').slice(0, 12)}`);
+  const filling = fillings.get(dir) ?? fillOnce(dir, fill).finally(() => fillings.delete(dir));
+  fillings.set(dir, filling);
+  return filling;
+}
+
+async function fillOnce(dir: string, fill: (dir: string) => Promise<void>): Promise<string> {
   const complete = join(dir, 'complete');
   if (existsSync(complete)) return dir;
   rmSync(dir, { recursive: true, force: true });
