@@ -31,6 +31,7 @@ describe.runIf(canRun(await dockerMissing()))('a single node', () => {
   test("works with testcontainers' MySQL module", async () => {
     // Its reaper needs an image from a registry.
     vi.stubEnv('TESTCONTAINERS_RYUK_DISABLED', 'true');
+    vi.stubEnv('TESTCONTAINERS_HOST_OVERRIDE', '127.0.0.1');
     await using container = await new MySqlContainer(IMAGE).withName(user.project).start();
     const connection = await createConnection(container.getConnectionUri());
     try {
