@@ -88,11 +88,11 @@ export function decidePurge({ purged, aged, sized, capped, needs, holds, named =
     upTo >= wanted
       ? []
       : [
-          ...(copied < free ? [`no majority of the ${voters} MySQL servers has executed more`] : []),
+          ...(copied < free ? [`entries that no majority of the ${voters} MySQL servers has executed`] : []),
           ...holds.filter((hold) => hold.from - 1 < wanted).map((hold) => hold.name),
           ...notLeftBehind
             .filter(({ executed }) => (executed ?? purged) < wanted)
-            .map(({ node, executed }) => `node ${node} ${executed === null ? 'has not reported' : `at ${executed}`}`),
+            .map(({ node, executed }) => `node ${node} at ${executed ?? 'an unknown position'}`),
         ];
   return { upTo, heldBy: holders.join(', '), leftBehind };
 }

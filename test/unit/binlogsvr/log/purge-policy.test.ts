@@ -22,7 +22,7 @@ const table: readonly (readonly [string, Numbers, Expected])[] = [
   [
     'who was not heard of holds what is there',
     { purged: 9, aged: 500, needs: { 3: null } },
-    [9, 'node 3 has not reported'],
+    [9, 'node 3 at an unknown position'],
   ],
   [
     'at the cap one is left behind',
@@ -32,17 +32,17 @@ const table: readonly (readonly [string, Numbers, Expected])[] = [
   [
     'what only one of three MySQLs has stays beyond the cap',
     { capped: 800, needs: { 1: 900, 2: 300, 3: 500 } },
-    [500, 'no majority of the 3 MySQL servers has executed more, node 2 at 300, node 3 at 500', 2],
+    [500, 'entries that no majority of the 3 MySQL servers has executed, node 2 at 300, node 3 at 500', 2],
   ],
   [
     'and when the others are left behind already',
     { purged: 600, sized: 800, needs: { 1: 900, 2: 300, 3: 500 } },
-    [600, 'no majority of the 3 MySQL servers has executed more', 2, 3],
+    [600, 'entries that no majority of the 3 MySQL servers has executed', 2, 3],
   ],
   [
     'beside a witness both have to',
     { capped: 800, needs: { 1: 900, 2: 300 } },
-    [300, 'no majority of the 2 MySQL servers has executed more, node 2 at 300'],
+    [300, 'entries that no majority of the 2 MySQL servers has executed, node 2 at 300'],
   ],
   ['at the cap nobody is who need not be', { capped: 400, needs: { 2: 400 } }, [400, '']],
   [
