@@ -8,6 +8,7 @@ import { runToEnd, type TestCluster } from '../../support/cluster.ts';
 import { MIB, SmallCluster } from '../../support/faults/small-cluster.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
 import { count } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
 
 const { obstacle } = SmallDisk;
 
@@ -77,6 +78,10 @@ test.skipIf(obstacle !== '')('a node that is down and an unreachable archive are
   writeFileSync(target, '');
   const { epoch } = await cluster.healthy();
   const [replica] = await cluster.replicas();
+  // A node reports its position only some seconds after its start, and nobody can tell what it lacks before that.
+  await eventually('all nodes know what the replica has executed', async () =>
+    (await cluster.status()).nodes.every(({ log }) => log?.needs.some(({ node }) => node === replica!.id)),
+  );
   await cluster.cli(['node', 'stop', String(replica!.id)]);
   await small.update(count(10e9, 1.5e9));
   const status = await cluster.cli(['status']);
