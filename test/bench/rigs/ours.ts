@@ -150,11 +150,13 @@ async function withReplicaStopped(cluster: TestCluster, write: () => Promise<voi
   try {
     await once(nowhere, 'listening');
     const { port } = nowhere.address() as AddressInfo;
-    // The agent must not see the moment in between.
+    // The agent must not see the moment in between. The applier keeps running, because MySQL would otherwise delete the
+    // relay log, and the agent would attach the replica again.
     kill(first.pids.agent, 'SIGSTOP');
     await stopped
       .query(
-        `STOP REPLICA; CHANGE REPLICATION SOURCE TO SOURCE_PORT = ${port}; START REPLICA USER = 'nobody' PASSWORD = ''`,
+        `STOP REPLICA IO_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_PORT = ${port};
+         START REPLICA IO_THREAD USER = 'nobody' PASSWORD = ''`,
       )
       .finally(() => kill(first.pids.agent, 'SIGCONT'));
     await write();
