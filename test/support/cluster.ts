@@ -10,6 +10,7 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import type { Aspect } from '../../base/check/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { addressText } from '../../base/text/wording.ts';
 import { existingCluster, statusSourceOf } from '../../cli/local/cluster-dir.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { snapshotFlags } from '../../node/entry.ts';
@@ -311,9 +312,9 @@ export class TestCluster implements AsyncDisposable {
     return (await this.#replyAt(rpc)).view;
   }
 
-  async #replyAt({ host, port }: HostPort): Promise<NodeReply> {
+  async #replyAt(rpc: HostPort): Promise<NodeReply> {
     const { security } = statusSourceOf(this.dir, existingCluster(this.dir));
-    await using client = createBinlogsvrClient(`${host}:${port}`, security);
+    await using client = createBinlogsvrClient(addressText(rpc), security);
     return await client.status(STATUS_MS);
   }
 
