@@ -1,7 +1,9 @@
 // Crowds a replica with queries under a CPU limit. It needs root, and control groups of version 1.
 
+import { spawnSync } from 'node:child_process';
 import { getPriority } from 'node:os';
 import { expect, test } from 'vitest';
+import { coresOf } from '../../../node/process/cpu/cpu-limit.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { canUseCgroups, dedicateCpu } from '../../support/faults/cgroups.ts';
 import { mayRaisePriority } from '../../support/scheduling.ts';
@@ -17,7 +19,11 @@ test.runIf(canUseCgroups() && mayRaisePriority())(
     {
       await using load = new AsyncDisposableStack();
       const readers = await Promise.all(Array.from({ length: 32 }, () => cluster.connect(mysql)));
-      load.defer(dedicateCpu(await cluster.processes(cluster.nodeDir(id)), 0.4));
+      const processes = await cluster.processes(cluster.nodeDir(id));
+      // With a second core, the node would keep that free of mysqld, and might never be starved.
+      const core = String(coresOf(process.pid)[0]);
+      for (const pid of processes) spawnSync('taskset', ['--all-tasks', '--pid', '--cpu-list', core, String(pid)]);
+      load.defer(dedicateCpu(processes, 0.4));
       for (const reader of readers) {
         load.defer(() => reader.destroy());
         reader.query("SELECT /*+ MAX_EXECUTION_TIME(15000) */ BENCHMARK(1e9, SHA2('x', 256))").catch(() => {});
