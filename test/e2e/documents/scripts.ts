@@ -230,18 +230,18 @@ export type Places = readonly (readonly [readonly (string | null)[], readonly St
 const ADMIN = [null];
 const FIRST_THREE = ['db1', 'db2', 'db3'];
 const INSTALL = plain(`
-  npm install -g ./phxsql-0.4.0.tgz
+  npm install -g ./phxsql-0.5.0.tgz
   useradd --system --home-dir /var/lib/phxsql phxsql
   chown -R phxsql: /etc/phxsql
   cp phxsql@.service /etc/systemd/system/
   systemctl enable --now phxsql@node`);
-const PACKAGE = aside('npm install -g ./phxsql-0.4.0.tgz');
+const PACKAGE = aside('npm install -g ./phxsql-0.5.0.tgz');
 const CONFIG: Step = { command: 'export PHXSQL_CONFIG=/etc/phxsql/node.toml' };
 const UP_AGAIN = aside('until phxsql doctor > /dev/null; do sleep 1; done');
 const HOST_PASSWORD = '-u root -p"$(cat /etc/phxsql/root.password)"';
 /** Adds a host as docs/OPERATIONS.md describes, with its files and the package. */
 const bring = (host: string, node: number): Step =>
-  aside(`scp -r prod/node-${node} ${host}:/etc/phxsql && scp phxsql-0.4.0.tgz deploy/phxsql@.service ${host}:`);
+  aside(`scp -r prod/node-${node} ${host}:/etc/phxsql && scp phxsql-0.5.0.tgz deploy/phxsql@.service ${host}:`);
 
 /** docs/BACKUP.md "Logical dumps". backup-script.ts has the rest of that page. */
 const DUMPS = plain(`
@@ -259,7 +259,7 @@ export const SEVERAL_HOSTS: Places = [
         scp -r prod/node-1 db1:/etc/phxsql
         scp -r prod/node-2 db2:/etc/phxsql
         scp -r prod/node-3 db3:/etc/phxsql`),
-      aside('for host in db1 db2 db3; do scp phxsql-0.4.0.tgz deploy/phxsql@.service $host:; done'),
+      aside('for host in db1 db2 db3; do scp phxsql-0.5.0.tgz deploy/phxsql@.service $host:; done'),
     ],
   ],
   [FIRST_THREE, INSTALL],
