@@ -272,7 +272,7 @@ export class Recloner {
     if (verdict === 'runFiles') return refused(error.message, 'this is no fault of the data, so the data is kept');
     this.#starts += 1;
     if (verdict === 'unfit') this.#kept = await this.#replaceUnstartable(context, error).catch(setbackOf);
-    // A node that has gone back is cloned if another still runs its series. Otherwise no donor or backup can help it.
+    // A downgraded node has begun a re-clone above if another node runs its series. Otherwise it needs the newer MySQL.
     if (this.#state.kind === 'idle' && refusesDowngrade(error.message))
       return refused(error.message, 'this MySQL is older than the data, which is kept: install the newer MySQL again');
     return this.#kept === null ? error : new SetbackError(this.#kept, error.message);

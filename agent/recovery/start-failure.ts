@@ -30,7 +30,7 @@ export const refusesSetting = (complaint: string): boolean => ABOUT_A_SETTING.te
 const concernsRunFiles = (complaint: string): boolean =>
   /\bPID file|mysqld\.pid|unix socket|mysqld\.sock/i.test(complaint);
 
-/** The second wording is that of MySQL 8.0. */
+/** Whether mysqld did not start because it is older than the data. */
 export const refusesDowngrade = (complaint: string): boolean =>
   /Cannot downgrade from|Downgrade is not supported/.test(complaint);
 

@@ -64,7 +64,7 @@ export async function findCached(
       return await probeFolder(join(cacheDir, tree), 'cache');
     } catch (error) {
       if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
-      progress(`skipping a cached MySQL: cannot ${error.message}`);
+      progress(`skipping a cached MySQL: ${error.message}`);
     }
   }
   return null;
