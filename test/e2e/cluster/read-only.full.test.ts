@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { diverge } from '../../support/faults/diverge.ts';
+import { diverge, donorsOf } from '../../support/faults/diverge.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
@@ -92,8 +92,9 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', () => {
   test('when a replica has diverged and is re-cloned, no client reads data that is not in the log', async () => {
     const node = await replica();
     const began = Date.now();
+    const clones = donorsOf(cluster, node.id).length;
     await diverge(cluster, node, NOBODY_AGREED);
-    await eventually('it is cloned', async () => /clones from node/.test((await cluster.node(node.id)).reason));
+    await eventually('it is cloned', () => donorsOf(cluster, node.id).length > clones);
     await elsewhere(node.server);
     await backAgain(node);
     expect(readers.answers.filter(({ at, seen }) => at > began && seen > 0)).toEqual([]);

@@ -72,6 +72,7 @@ describe('a node with unusable data recovers by itself', () => {
   }
 
   test('a diverged replica sets its data aside and clones the other replica', async () => {
+    await lengthenClones();
     const node = await replica();
     const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeState;
     await diverge(cluster, node, 1000);
@@ -312,6 +313,7 @@ describe('a node with unusable data recovers by itself', () => {
   test.runIf(FULL)(
     'a node that loses its data and its store after the log was purged becomes a voter with equal data again',
     async () => {
+      await lengthenClones();
       const node = await replica();
       const { rw } = await cluster.master();
       for (let id = 100; id < 108; id += 1) {

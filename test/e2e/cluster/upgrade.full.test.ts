@@ -8,7 +8,7 @@ import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { nodeLogs } from '../../support/evidence/node-logs.ts';
-import { diverge } from '../../support/faults/diverge.ts';
+import { diverge, donorsOf } from '../../support/faults/diverge.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { buildUnavailable, FIRST_RELEASE, unpackBuild } from '../../support/older-build.ts';
@@ -276,9 +276,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     // This does not check that all nodes are equal, because the writers never stop.
     await eventually('node 2 has the table', async () => (await cluster.adminQuery(2, 'TABLE data.t')).length === 0);
     await diverge(cluster, await cluster.node(2), 1);
-    await eventually('it is copied from a later patch', async () =>
-      /clones from node [13]/.test((await cluster.node(2)).reason),
-    );
+    await eventually('it is copied from a later patch', () => donorsOf(cluster, 2).some((id) => id !== 2));
     await cluster.healthy();
     expect(await runs(2)).toBe('8.4.0');
     await switchover(1);

@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, type TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
@@ -38,4 +39,13 @@ export async function diverge(
     writer.destroy();
     stopper.destroy();
   }
+}
+
+/**
+ * Returns the donor of each clone that the node has begun. The status shows a small clone too briefly to be polled for,
+ * so this reads the agent's log.
+ */
+export function donorsOf(cluster: TestCluster, id: number): readonly number[] {
+  const log = readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8');
+  return [...log.matchAll(/"donor":(\d+),.*"msg":"cloning"/g)].map(([, donor]) => Number(donor));
 }
