@@ -42,7 +42,10 @@ export async function provisionFromApt(options: UnpackOptions): Promise<MysqlIns
       find: () => findCached(cacheDir, arch, progress),
       complete: async (unpacked) => {
         await prune(unpacked);
-        const { version } = await probeFolder(unpacked, 'cache');
+        const { version } = await probeFolder(unpacked, 'cache').catch((cause: unknown) => {
+          // The probe's hints are for a server that the user has installed, and this download is about to be deleted.
+          throw cause instanceof PhxError ? new PhxError(cause.code, cause.message, { cause }) : cause;
+        });
         return `mysql-${version}-${arch}`;
       },
     },
