@@ -1,9 +1,11 @@
+import { execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeState } from '../../../node/status/status.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { BIN, TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
@@ -167,19 +169,12 @@ describe.runIf(FULL)('phxsql verify', () => {
 
   test('an interrupted run resumes where it stopped', async () => {
     const file = join(cluster.dir, 'verify.json');
-    const { BIN } = await import('../../support/cluster.ts');
-    const { spawn } = await import('node:child_process');
-    const child = spawn(process.execPath, [
-      BIN,
-      'verify',
-      '--table',
-      'v.busy',
-      '--load',
-      '5',
-      '--report-only',
-      '--dir',
-      cluster.dir,
-    ]);
+    // Progress is saved twice a second, and a fast machine compares the first 20,000 rows within that time.
+    const { rw } = await cluster.master();
+    for (let i = 0; i < 4; i += 1) await cluster.sql(rw, 'INSERT INTO v.busy (n, t) SELECT n, t FROM v.busy');
+    await cluster.converged();
+    const command = [BIN, 'verify', '--table', 'v.busy', '--report-only', '--dir', cluster.dir];
+    const child = spawn(process.execPath, [...command, '--load', '2']);
     const rows = (): number =>
       existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as { rows: number }).rows : 0;
     const before = await eventually('some rows compared', async () => rows() > 0 && rows());
@@ -187,7 +182,9 @@ describe.runIf(FULL)('phxsql verify', () => {
     child.kill('SIGINT');
     await gone;
     expect(existsSync(file)).toBe(true);
-    const { found } = await verify('--table', 'v.busy', '--report-only', '--load', '100');
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [...command, '--load', '100', '--json']);
+    expect(stderr).toMatch(/resuming the interrupted run: 0 tables and [1-9]\d* rows/);
+    const found = JSON.parse(stdout) as Found;
     const [row] = await cluster.sql<{ n: number }>((await cluster.master()).rw, 'SELECT COUNT(*) AS n FROM v.busy');
     expect(found.rows).toBe(row!.n);
     expect(before).toBeLessThan(row!.n);
