@@ -2,8 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, describe, expect, it, test } from 'vitest';
+import { afterEach, describe, expect, it, test, vi } from 'vitest';
 import { findRouter } from '../../bench/rigs/mysql-router.ts';
+import { jars, pythonWith } from '../../clients/install.ts';
 import { dockerMissing } from '../../support/compose.ts';
 import { DOCUMENTS, FOLDER_PAGES, shownCommands } from '../../support/documents.ts';
 import { Hosts } from '../../support/hosts.ts';
@@ -105,6 +106,15 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
     const { root } = testMysqlInstall();
     if (root === null) return; // MySQL is installed on this machine.
     for (const name of names) copyToCache(name, root);
+  };
+  /** The hosts cannot reach Maven Central or PyPI, so this machine installs the benchmarks' clients into their cache. */
+  const installClients = async (host: string): Promise<void> => {
+    vi.stubEnv('PHXSQL_CACHE', hosts.at(host, OWN_INSTALL.PHXSQL_CACHE));
+    try {
+      await Promise.all([jars('java', 'java/pom.xml'), pythonWith('pymysql', 'python/requirements-pymysql.txt')]);
+    } finally {
+      vi.unstubAllEnvs();
+    }
   };
   /** A fresh checkout, without the files that npm or a test has left. */
   const checkout = (): string => {
@@ -217,6 +227,7 @@ describe.runIf(FULL && root)('the commands of the manual work', { timeout: 3_600
   test('CONTRIBUTING.md, docs/TESTING.md and docs/PERFORMANCE.md: what developers run', async () => {
     await startHosts('dev');
     copyToCache('dev', (await findRouter(console.log)).root); // The host cannot reach a Debian mirror.
+    await installClients('dev');
     const folder = checkout();
     // The simulator names the commit that it runs, and the benchmarks unpack the release from the history.
     const git = `git init -q && git fetch -q '${ROOT}' HEAD && git reset -q FETCH_HEAD`;

@@ -218,6 +218,8 @@ export const EXAMPLES: readonly Step[] = [
   { command: 'phxsql chaos --check phxsql-chaos-7-…/history.jsonl', codes: [0, 1] },
   until('phxsql chaos --faults kill,switchover,-kill-node', /\d+ s: \d+ ok/),
   until('npx phxsql chaos --minutes 10', /\d+ s: \d+ ok/),
+  // Chaos may have added and removed a node 4, and a cluster never uses a number twice.
+  aside('phxsql cluster destroy --yes && phxsql cluster start --detach'),
   ...plain(`
     phxsql member add
     phxsql member remove 4 --delete-data
@@ -485,7 +487,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('node test/bench/probes/proxy.ts', /round 1/),
   until('node test/bench/probes/switchover-gap.ts', /to node \d|cannot run here/),
   until('node test/bench/transfers/main.ts', /the longest transfer|cannot run here/),
-  until('node test/bench/probes/logins-and-drains.ts', /load average/),
+  until('node test/bench/probes/logins-and-drains.ts', /fsyncsPerSecond/),
   until('node test/bench/probes/xa-failover.ts', /killing/),
   // The hosts of this test cannot download the engine. test/clients/shards.test.ts runs the example to its end.
   until('npm run example:shards', /Starting two clusters/),
