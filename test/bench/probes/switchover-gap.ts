@@ -1,13 +1,13 @@
 /**
- * Compares the write gap of a planned change of master in this checkout, in the release and in Group Replication:
+ * Compares the write gap of a planned change of master in this checkout, in a release and in Group Replication:
  *
  *   node test/bench/probes/switchover-gap.ts [--only phxsql,release,group-replication] [--switchovers 21] [--rtt 4]
- *                                            [--port rw|split] [--logs DIR]
+ *                                            [--port rw|split] [--release COMMIT] [--logs DIR]
  *
  * One client at each of the three nodes inserts single rows, and tries again after an error. The gap is the longest time
  * in which none of them gets an acknowledgement. Each build runs its own `phxsql switchover`. Group Replication runs
  * group_replication_set_as_primary, and has no router to wait for. The exit status is 1 if an acknowledged row is
- * missing, or if our median is more than half of the release's.
+ * missing, or if our median is more than half of that of 0.2.0, which is the default release.
  */
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,7 +15,7 @@ import { parseArgs } from 'node:util';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { connectToMysql } from '../../../base/system/mysql-connection.ts';
 import { BIN, type HostPort, runToEnd } from '../../support/cluster.ts';
-import { RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { THIRD_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { eventually } from '../../support/wait.ts';
 import { longestGap } from '../../support/workloads/writers.ts';
 import { known, positive, refuse } from '../flags.ts';
@@ -51,6 +51,7 @@ const { values: flags } = parseArgs({
     switchovers: { type: 'string', default: '21' },
     rtt: { type: 'string', default: '4' },
     port: { type: 'string', default: 'rw' },
+    release: { type: 'string', default: THIRD_RELEASE },
     logs: { type: 'string' },
   },
 });
@@ -69,8 +70,9 @@ for (const [name, gaps] of results) {
 const [ours, released] = [results.get('phxsql'), results.get('release')];
 if (ours === undefined || released === undefined) process.exit(0);
 const share = median(ours) / median(released);
-console.log(`\nThe gap is ${share.toFixed(2)} of the release's, and must be at most half.`);
-process.exit(share <= 0.5 ? 0 : 1);
+const hasBound = flags.release === THIRD_RELEASE;
+console.log(`\nThe gap is ${share.toFixed(2)} of the release's${hasBound ? ', and must be at most half' : ''}.`);
+process.exit(hasBound && share > 0.5 ? 1 : 0);
 
 /** The set-ups take turns, because a machine's speed drifts. Only the one whose turn it is has clients. */
 async function measureAll(): Promise<ReadonlyMap<string, readonly number[]>> {
@@ -90,7 +92,7 @@ async function measureAll(): Promise<ReadonlyMap<string, readonly number[]>> {
 }
 
 async function startBuild({ hosts }: Network, name: 'phxsql' | 'release'): Promise<SetUp> {
-  const program = name === 'phxsql' ? BIN : unpackBuild(RELEASE, join(hosts[0].dir, 'release'));
+  const program = name === 'phxsql' ? BIN : unpackBuild(flags.release, join(hosts[0].dir, 'release'));
   const { cluster, down } = await startOnHosts(program, { hosts, env: {}, settings: '' });
   await rigOf(cluster);
   const command = [program, 'switchover', '--dir', cluster.dir];
