@@ -7,7 +7,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { allPids } from '../../../node/pids/pids-file.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { diverge } from '../../support/faults/diverge.ts';
+import { diverge, donorsOf } from '../../support/faults/diverge.ts';
 import { UNCOUNTED } from '../../support/faults/unlogged.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
@@ -271,9 +271,11 @@ describe('a node with unusable data recovers by itself', () => {
       };
       onTestFinished(thaw);
       for (const pid of allPids(other.pids)) kill(pid, 'SIGSTOP');
+      const clones = donorsOf(cluster, node.id).length;
       await diverge(cluster, node, 4000);
-      const cloning = new RegExp(`"donor":${master},.*"msg":"cloning"`);
-      await eventually('it clones from the master', () => cloning.test(said()));
+      await eventually('it clones from the master', () =>
+        donorsOf(cluster, node.id).includes(master as number, clones),
+      );
       const port = await withoutBinlogsvr(node);
       onTestFinished(() => port.free());
       writer.query("UPDATE data.t SET v = CONCAT(v, 'x') WHERE id = 6").catch(() => {});

@@ -275,8 +275,10 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     await cluster.sql(rw, 'CREATE DATABASE data; CREATE TABLE data.t (id INT PRIMARY KEY, v TEXT)');
     // This does not check that all nodes are equal, because the writers never stop.
     await eventually('node 2 has the table', async () => (await cluster.adminQuery(2, 'TABLE data.t')).length === 0);
+    const clones = donorsOf(cluster, 2).length;
     await diverge(cluster, await cluster.node(2), 1);
-    await eventually('it is copied from a later patch', () => donorsOf(cluster, 2).some((id) => id !== 2));
+    const donor = await eventually('it is copied from a later patch', () => donorsOf(cluster, 2)[clones] ?? false);
+    expect([1, 3]).toContain(donor);
     await cluster.healthy();
     expect(await runs(2)).toBe('8.4.0');
     await switchover(1);

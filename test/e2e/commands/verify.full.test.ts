@@ -1,7 +1,6 @@
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeState } from '../../../node/status/status.ts';
@@ -173,8 +172,8 @@ describe.runIf(FULL)('phxsql verify', () => {
     const { rw } = await cluster.master();
     for (let i = 0; i < 4; i += 1) await cluster.sql(rw, 'INSERT INTO v.busy (n, t) SELECT n, t FROM v.busy');
     await cluster.converged();
-    const command = [BIN, 'verify', '--table', 'v.busy', '--report-only', '--dir', cluster.dir];
-    const child = spawn(process.execPath, [...command, '--load', '2']);
+    const command = ['verify', '--table', 'v.busy', '--report-only', '--dir', cluster.dir];
+    const child = spawn(process.execPath, [BIN, ...command, '--load', '2']);
     const rows = (): number =>
       existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as { rows: number }).rows : 0;
     const before = await eventually('some rows compared', async () => rows() > 0 && rows());
@@ -182,11 +181,11 @@ describe.runIf(FULL)('phxsql verify', () => {
     child.kill('SIGINT');
     await gone;
     expect(existsSync(file)).toBe(true);
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [...command, '--load', '100', '--json']);
-    expect(stderr).toMatch(/resuming the interrupted run: 0 tables and [1-9]\d* rows/);
-    const found = JSON.parse(stdout) as Found;
+    const { code, text } = await cluster.exit([...command, '--load', '100'], true);
+    expect(code, text).toBe(0);
+    expect(text).toMatch(/resuming the interrupted run: 0 tables and [1-9]\d* rows/);
     const [row] = await cluster.sql<{ n: number }>((await cluster.master()).rw, 'SELECT COUNT(*) AS n FROM v.busy');
-    expect(found.rows).toBe(row!.n);
+    expect(text).toContain(`: 1 table, ${row!.n} rows in `);
     expect(before).toBeLessThan(row!.n);
   });
 });
