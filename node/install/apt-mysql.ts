@@ -43,7 +43,7 @@ export async function provisionFromApt(options: UnpackOptions): Promise<MysqlIns
       complete: async (unpacked) => {
         await prune(unpacked);
         const { version } = await probeFolder(unpacked, 'cache').catch((cause: unknown) => {
-          // The probe's hints are for a server that the user has installed, and this download is about to be deleted.
+          // The probe's hints are for a server that the user has installed, and do not help with a download.
           throw cause instanceof PhxError ? new PhxError(cause.code, cause.message, { cause }) : cause;
         });
         return `mysql-${version}-${arch}`;
