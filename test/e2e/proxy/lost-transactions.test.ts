@@ -9,6 +9,7 @@ import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encodeStatementCommand, parsePrepared } from '../../../mysql/protocol/statement.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
+import { isFrozen } from '../../support/process-stat.ts';
 import { eventually } from '../../support/wait.ts';
 import { RawSession } from './raw-session.ts';
 
@@ -133,7 +134,8 @@ async function rowsOf(session: Connection, name: string): Promise<number> {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ longLease: true });
+  // The statements that run again wait for the next master, which can take longer than 8 s on a busy machine.
+  cluster = await TestCluster.start({ longLease: true, config: '[proxy]\nrw_wait_ms = 60000' });
   const master = await cluster.healthyMaster();
   survivor = (await cluster.replicas())[0]!;
   await cluster.sql(master.rw, SETUP);
@@ -198,6 +200,7 @@ describe('after a crash of the master', () => {
     });
     admin.destroy();
     kill(pids.mysqld, 'SIGSTOP');
+    await eventually('all threads of mysqld stand still', () => isFrozen(pids.mysqld!));
     kill(pids.binlogsvr, 'SIGCONT');
     const stored = CASES.filter(({ sent }) => sent === 'before');
     await eventually('a replica has those commits', async () => {
