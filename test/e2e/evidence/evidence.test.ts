@@ -43,6 +43,9 @@ test.runIf(hasProgram('eu-stack'))('a failed test keeps its evidence, and leaves
   await expect.poll(() => processStatOf(daemon)?.isZombie ?? true).toBe(true);
 
   expect(readResults(record)).toMatchObject([{ stage: 'trial', file: FILE, passed: false }]);
+  expect(readResults(record)[0]?.failures).toEqual([
+    expect.stringMatching(/^it removes its server.*to be 'a failure'/),
+  ]);
   expect(readResults(record)[0]?.processorMs).toBeGreaterThan(0);
   expect([...passedFiles(record, 'trial')]).toEqual([]);
 });

@@ -3,6 +3,19 @@
 import type { Reporter, TestModule } from 'vitest/node';
 import { addResult, type FileResult } from './record.ts';
 
+const FAILURE_CHARACTERS_MAX = 400;
+
+function failuresOf(module: TestModule): readonly string[] {
+  const parts = [
+    { name: 'the file', errors: module.errors() },
+    ...module.children.allSuites().map((suite) => ({ name: suite.fullName, errors: suite.errors() })),
+    ...module.children.allTests().map((test) => ({ name: test.fullName, errors: test.result().errors ?? [] })),
+  ];
+  return parts.flatMap(({ name, errors }) =>
+    errors.map(({ message }) => `${name}: ${message.split('\n')[0]?.slice(0, FAILURE_CHARACTERS_MAX)}`),
+  );
+}
+
 export class FileRecorder implements Reporter {
   readonly #record: string;
   readonly #stage: string;
@@ -34,6 +47,7 @@ export class FileRecorder implements Reporter {
       wallMs: Math.round(setupDuration + collectDuration + duration),
       processorMs: Math.round(module.meta().processorMs ?? 0),
       hooksMs: Math.round(Math.max(0, duration - testsMs)),
+      failures: failuresOf(module),
     };
     this.#results.push(result);
     addResult(this.#record, result);

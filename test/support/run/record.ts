@@ -13,6 +13,8 @@ export type FileResult = Readonly<{
   processorMs: number;
   /** The time in beforeAll and afterAll, which mostly start and remove servers. */
   hooksMs: number;
+  /** Each failed test or hook, with the first line of its error. */
+  failures?: readonly string[];
 }>;
 
 /** Each line begins with the newline, so that a line that a crash has cut short does not spoil the next one. */
