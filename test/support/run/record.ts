@@ -22,10 +22,19 @@ export function addResult(record: string, result: FileResult): void {
   appendFileSync(record, `\n${JSON.stringify(result)}`);
 }
 
+/** A line that is empty or was cut short has no result. */
+function resultIn(line: string): readonly FileResult[] {
+  try {
+    return [JSON.parse(line)];
+  } catch {
+    return [];
+  }
+}
+
 /** Returns the last result of each file in each stage. */
 export function readResults(record: string): readonly FileResult[] {
   const lines = existsSync(record) ? readFileSync(record, 'utf8').split('\n') : [];
-  const results = lines.filter((line) => line.endsWith('}')).map((line): FileResult => JSON.parse(line));
+  const results = lines.flatMap(resultIn);
   return [...new Map(results.map((result) => [`${result.stage} ${result.file}`, result])).values()];
 }
 

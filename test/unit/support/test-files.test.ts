@@ -37,6 +37,7 @@ it('a file counts as passed by its last result in the same stage, even after a l
   add('installs', 'of another stage', true);
   add('rest', 'had an unhandled error', false);
   appendFileSync(record, '\n{"stage":"rest","file":"cut short","passed":tr');
+  appendFileSync(record, '\n{"stage":"rest","file":"cut short in an error","failures":["expected {}');
   add('rest', 'mended', true);
   expect([...passedFiles(record, 'rest')]).toEqual(['mended']);
 });
