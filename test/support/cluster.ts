@@ -24,6 +24,7 @@ import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.
 import { createWithCachedTemplate } from './cached-template.ts';
 import { nodeLogs, TEST_ROOT_PASSWORD } from './evidence/node-logs.ts';
 import { snapshots } from './evidence/snapshots.ts';
+import { isFrozen } from './process-stat.ts';
 import { eventually, WAIT_MS_MAX } from './wait.ts';
 
 const run = promisify(execFile);
@@ -542,6 +543,12 @@ export function kill(pid: number | null, signal: NodeJS.Signals = 'SIGKILL'): vo
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
+}
+
+/** The threads of a process go on for a moment after SIGSTOP, so this waits for all of them. */
+export async function freeze(pid: number): Promise<void> {
+  kill(pid, 'SIGSTOP');
+  await eventually(`process ${pid} stands still`, () => isFrozen(pid));
 }
 
 /** Runs a program to its end; rejects unless it exits with 0. */

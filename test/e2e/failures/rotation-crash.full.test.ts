@@ -1,8 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { BINLOG_FILE_BYTES_MAX } from '../../../mysql/binlog/binlog-file.ts';
-import { kill, TestCluster } from '../../support/cluster.ts';
-import { isFrozen } from '../../support/process-stat.ts';
+import { freeze, kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 
@@ -36,8 +35,7 @@ test.runIf(FULL)(
         const metrics = await (await fetch(`http://${master.http.host}:${master.http.port}/metrics`)).text();
         return /^phxsql_sync_commits_waiting\S* 1$/m.test(metrics);
       });
-      kill(master.pids.mysqld, 'SIGSTOP');
-      await eventually('all threads of mysqld stand still', () => isFrozen(master.pids.mysqld!));
+      await freeze(master.pids.mysqld!);
     } finally {
       for (const { pids } of replicas) kill(pids.binlogsvr, 'SIGCONT');
     }

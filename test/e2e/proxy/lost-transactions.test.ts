@@ -8,8 +8,7 @@ import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encodeStatementCommand, parsePrepared } from '../../../mysql/protocol/statement.ts';
 import type { NodeState } from '../../../node/status/status.ts';
-import { kill, TestCluster } from '../../support/cluster.ts';
-import { isFrozen } from '../../support/process-stat.ts';
+import { freeze, kill, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { RawSession } from './raw-session.ts';
 
@@ -199,8 +198,7 @@ describe('after a crash of the master', () => {
       return events.filter((row) => row['Event_type'] === 'Xid').length === commits && /sent all/.test(`${states}`);
     });
     admin.destroy();
-    kill(pids.mysqld, 'SIGSTOP');
-    await eventually('all threads of mysqld stand still', () => isFrozen(pids.mysqld!));
+    await freeze(pids.mysqld!);
     kill(pids.binlogsvr, 'SIGCONT');
     const stored = CASES.filter(({ sent }) => sent === 'before');
     await eventually('a replica has those commits', async () => {
