@@ -2,7 +2,7 @@
 
 import { INTERNAL_ACCOUNTS } from '../base/accounts.ts';
 import type { TransactionState } from '../base/messages/drain.ts';
-import { NAMED_LOCK_STAGES, NAMED_LOCK_TYPES } from './lock-waiters.ts';
+import { IS_HELD_FOR_CLIENT, NAMED_LOCK_STAGES, NAMED_LOCK_TYPES } from './lock-waiters.ts';
 
 type Row = readonly unknown[];
 
@@ -43,7 +43,7 @@ function statesSql(ids: readonly number[] | null): string {
       JSON_ARRAY(EVENT_ID, TIMER_WAIT DIV 1000000000, AUTOCOMMIT)
     FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' ${only('THREAD_ID')}
   UNION ALL SELECT DISTINCT IF(OBJECT_TYPE IN (${NAMED_LOCK_TYPES}), 'namedLock', 'lock'), OWNER_THREAD_ID, '[]'
-    FROM performance_schema.metadata_locks WHERE LOCK_STATUS = 'GRANTED' ${only('OWNER_THREAD_ID')}
+    FROM performance_schema.metadata_locks WHERE ${IS_HELD_FOR_CLIENT} ${only('OWNER_THREAD_ID')}
   UNION ALL SELECT 'enabled', 0, JSON_ARRAY(NAME) FROM performance_schema.setup_consumers WHERE ENABLED = 'YES'
   UNION ALL SELECT 'enabled', 0, JSON_ARRAY(NAME) FROM performance_schema.setup_instruments
     WHERE NAME IN ('transaction', '${LOCK_INSTRUMENT}') AND ENABLED = 'YES'`;

@@ -1,6 +1,6 @@
 // The stored function that tells a proxy whether a session has open work (base/messages/drain.ts).
 
-import { NAMED_LOCK_TYPES } from '../../mysql/lock-waiters.ts';
+import { IS_HELD_FOR_CLIENT, NAMED_LOCK_TYPES } from '../../mysql/lock-waiters.ts';
 import { OPEN_WORK_FUNCTION } from '../../mysql/stored-locks.ts';
 
 /**
@@ -17,7 +17,7 @@ export const openWorkFunctionStatements = (version: string): readonly string[] =
        WHERE THREAD_ID = thread AND STATE = 'ACTIVE' AND AUTOCOMMIT = 'NO' AND NOT XA_STATE <=> 'PREPARED' LIMIT 1);
      IF found IS NOT NULL THEN RETURN found; END IF;
      RETURN (SELECT 0 FROM performance_schema.metadata_locks
-       WHERE OWNER_THREAD_ID = thread AND LOCK_STATUS = 'GRANTED' AND (OBJECT_TYPE IN (${NAMED_LOCK_TYPES})
+       WHERE OWNER_THREAD_ID = thread AND ${IS_HELD_FOR_CLIENT} AND (OBJECT_TYPE IN (${NAMED_LOCK_TYPES})
          OR (SELECT PROCESSLIST_COMMAND FROM performance_schema.threads WHERE THREAD_ID = thread) = 'Sleep') LIMIT 1);
    END`,
 ];
