@@ -96,7 +96,9 @@ export class Succession {
       for (const node of nodes) send(node, { kind: 'successorAsk', epoch });
       const end = Math.min(deadline, clock.now() + ASK_MS);
       const cancel = clock.after(Math.max(0, end - clock.now()), () => this.poke());
-      const held = await this.#conditions.wait(holds, end).finally(cancel);
+      await this.#conditions.wait(holds, end).finally(cancel);
+      // Several answers can arrive at once, and a later one may have taken back the one that ended the wait.
+      const held = holds();
       if (held || clock.now() >= deadline) return held;
     }
   }

@@ -366,10 +366,11 @@ export class Switchover {
         await until(() => isDone() || (!agrees() && !hasPreparedXa()), 2 * DRAIN_MS_MAX);
         isLastCheck = isDone();
         if (isLastCheck && hasNewXa()) await until(() => !agrees() || !hasNewXa(), SEES_XA_MS);
-        if (!agrees()) await until(agrees, DISAGREES_MS_MAX);
+        const mayGoOn = (): boolean => agrees() || (!isLastCheck && hasPreparedXa());
+        if (!mayGoOn()) await until(mayGoOn, DISAGREES_MS_MAX);
         this.#requireWanted(to);
         if (over()) throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master during the drain`);
-        if (!isConnected() || !agrees()) {
+        if (!isConnected() || !mayGoOn()) {
           const why = isConnected() ? succession.objection(to, epoch) : `node ${to} does not answer`;
           const calledOff = this.#calledOff(to, why);
           if (!isConnected() || !hasPreparedXa()) throw refused(calledOff);

@@ -41,6 +41,8 @@ class Hand implements Clock {
 
 type Agent = Partial<AgentReport> | null;
 
+const OBJECTS: Agent = { takeOverObjection: 'XA transactions are prepared' };
+
 /** Three nodes; 1 is master of epoch 3. Words between them take no time. */
 class Trio {
   readonly clock = new Hand();
@@ -124,6 +126,14 @@ class Trio {
 
   asked(node: number): number {
     return this.#at[node]?.takesOver ?? 0;
+  }
+
+  /** Node 2 agrees and objects again, and the master reads both answers from its socket at once. */
+  waver(): void {
+    for (const agent of [{ takesOver: 3 }, OBJECTS]) {
+      this.agents[2] = agent;
+      this.#at[2]?.reported();
+    }
   }
 
   transferred(to: number): void {
@@ -286,6 +296,39 @@ describe('the successor', () => {
   });
 });
 
+describe('a successor that takes its agreement back at once gets the rest of its time', () => {
+  async function waverAndAgree(): Promise<void> {
+    trio.agents[2] = OBJECTS;
+    await trio.clock.run(100);
+    trio.waver();
+    await trio.clock.run(100);
+    trio.agents[2] = { takesOver: 3 };
+  }
+
+  test.each([0, 2])('before a switchover to node %i', async (to) => {
+    trio.agents[2] = trio.agents[3] = OBJECTS;
+    const outcome = trio.service.switchover(to, 10_000);
+    await trio.clock.run(1000);
+    await waverAndAgree();
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, master: 2 });
+  });
+
+  test('during the drain', async () => {
+    trio.drainer.addProxies(3);
+    const outcome = trio.service.switchover(2, 10_000, 5000);
+    await trio.clock.run(100);
+    await waverAndAgree();
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, master: 2 });
+  });
+
+  test('before the transfer', async () => {
+    trio.agents[2] = OBJECTS;
+    const executed = trio.succession.executedAll(nodeId(2), 3, 2000).catch(String);
+    await waverAndAgree();
+    expect(await trio.of(executed)).toBe(9);
+  });
+});
+
 describe('the drain of a switchover', () => {
   /** Begins a switchover to node 2 that waits for the proxies of node 3. */
   async function begin() {
@@ -317,6 +360,18 @@ describe('the drain of a switchover', () => {
     trio.cut.add(3);
     trio.drainer.poke();
     expect(await trio.of(outcome)).toMatchObject({ accepted: true, drain: { tookMs: 100 } });
+  });
+
+  test('waits for an XA transaction that is prepared while the successor still objects to an earlier one', async () => {
+    const { outcome } = await begin();
+    const { xa } = trio.state;
+    trio.agents[2] = OBJECTS;
+    await trio.clock.run(100);
+    trio.state = { ...trio.state, xa: { ...xa, prepared: [{ from: 10 } as never] } };
+    await trio.clock.run(4000);
+    trio.state = { ...trio.state, xa };
+    trio.agents[2] = { takesOver: 3 };
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, master: 2 });
   });
 
   test.each([0, 100, 5100])('is called off if its call is cancelled after %i ms', async (ms) => {
