@@ -144,7 +144,7 @@ test('the drain waits for open work', async () => {
     }
   }
   const result = await switchoverWith(() => Promise.all(finishers.map((finish) => finish())));
-  expect(result).toMatchObject({ result: 'done', drain: { ended: [] } });
+  expect(result, result.reason).toMatchObject({ result: 'done', drain: { ended: [] } });
   expect(result.drain?.tookMs).toBeLessThan(60_000);
   expect(await rowCount()).toBe(PATHS.length * OPEN_WORK.filter((work) => work.join().includes(INSERT)).length);
 });
@@ -168,7 +168,7 @@ test('other state survives, or its client gets an error', async () => {
     check('prepared', async () => JSON.stringify((await prepared.execute([3]))[0]), '[{"n":3}]');
   }
   const result = await switchover('60s');
-  expect(result).toMatchObject({ result: 'done', drain: { ended: [] } });
+  expect(result, result.reason).toMatchObject({ result: 'done', drain: { ended: [] } });
   expect(result.drain?.tookMs).toBeLessThan(60_000);
   for (const check of checks) await check();
 });
@@ -250,7 +250,7 @@ describe('a statement that takes seconds to roll back', () => {
     expect(restart).toMatch(named);
     expect(await run(bystander, INSERT)).toBe('OK');
     const result = await switchover('0', '--yes');
-    expect(result).toMatchObject({ result: 'done', drain: { ended: [{ id: threadId }] } });
+    expect(result, result.reason).toMatchObject({ result: 'done', drain: { ended: [{ id: threadId }] } });
     await cluster.sql(successor.rw, "INSERT INTO d.big VALUES (1, 'a'); DELETE FROM d.big WHERE id = 1");
     expect(await mysqldPids()).toEqual(pids);
     expect(await cluster.adminQuery(master.id, 'SELECT id FROM d.big')).toEqual([]);
@@ -273,7 +273,7 @@ describe('an XA transaction that is prepared during the drain', () => {
     const connection = await open(READ_WRITE, XA_ACTIVE);
     // The pause is longer than a successor may object for any other reason.
     const result = await switchoverWith(() => run(connection, "XA END '$';XA PREPARE '$';DO SLEEP(3);XA COMMIT '$'"));
-    expect(result).toMatchObject({ result: 'done', drain: { ended: [] } });
+    expect(result, result.reason).toMatchObject({ result: 'done', drain: { ended: [] } });
     expect(await successorPid()).toBe(successor.pids.mysqld);
     expect(await rowCount()).toBe(1);
   });

@@ -1,9 +1,12 @@
 // A reporter that adds each file's result and times to the record, as soon as the file has ended.
 
+import { stripVTControlCharacters } from 'node:util';
 import type { Reporter, TestModule } from 'vitest/node';
 import { addResult, type FileResult } from './record.ts';
 
 const FAILURE_CHARACTERS_MAX = 400;
+
+const oneLine = (text: string): string => stripVTControlCharacters(text).replace(/\s+/g, ' ');
 
 function failuresOf(module: TestModule): readonly string[] {
   const parts = [
@@ -12,7 +15,7 @@ function failuresOf(module: TestModule): readonly string[] {
     ...module.children.allTests().map((test) => ({ name: test.fullName, errors: test.result().errors ?? [] })),
   ];
   return parts.flatMap(({ name, errors }) =>
-    errors.map(({ message }) => `${name}: ${message.split('\n')[0]?.slice(0, FAILURE_CHARACTERS_MAX)}`),
+    errors.map(({ message }) => `${name}: ${oneLine(message).slice(0, FAILURE_CHARACTERS_MAX)}`),
   );
 }
 
