@@ -1,3 +1,4 @@
+import { resumeBytes } from '../../base/disk-budget.ts';
 import { nodeList } from '../../base/text/wording.ts';
 import { type ClusterStatus, hasMajority, nodeFailureOf, tooFewVoters } from '../status/status.ts';
 import type { JournalEntry } from './entry.ts';
@@ -46,9 +47,13 @@ export function causeOfOutage(
   // The switchover that made this node master may be recent too.
   const isSwitchover = ({ kind, facts, at }: JournalEntry): boolean =>
     kind === 'switchover' && facts['side'] === 'former' && at >= (left?.at ?? 0);
-  if (last.drains || ofMaster.some(isSwitchover)) return cause(`planned switchover from node ${last.node}`);
-  if (left !== undefined) return cause(`node ${last.node} stopped being the master: ${String(left.facts['reason'])}`);
   const former = status.nodes.find(({ id }) => id === last.node);
+  if (last.drains || ofMaster.some(isSwitchover)) {
+    // Such a master switches over by itself.
+    const isFull = former?.disks?.some((disk) => !disk.isTemporary && disk.freeBytes < resumeBytes(disk));
+    return cause(`planned switchover from node ${last.node}${isFull ? ', whose disk is nearly full' : ''}`);
+  }
+  if (left !== undefined) return cause(`node ${last.node} stopped being the master: ${String(left.facts['reason'])}`);
   if (former?.reachable !== true) return cause(`${master} is unreachable`);
   if (status.epoch > last.epoch) return cause(`${master} failed and was replaced`);
   if (status.writesStopped !== null) return cause(status.writesStopped);

@@ -224,3 +224,13 @@ it.each<[JournalEntry['kind'], JournalEntry['facts'], string]>([
   const entry = { at: 0, node: 1, process: '', pid: 1, seq: 1, kind, what: '', facts };
   expect(causeOfOutage(1, { node: 1, epoch: 4 }, status, [entry]).text).toBe(text);
 });
+
+it.each([
+  [10, false, 'planned switchover from node 1, whose disk is nearly full'],
+  [10, true, 'planned switchover from node 1'],
+  [2000, false, 'planned switchover from node 1'],
+])('says whether a master that switches over is full, with %i MiB free (only tmpdir: %s)', (mib, isTemporary, text) => {
+  const disks = [{ path: '/data', freeBytes: mib * 2 ** 20, sizeBytes: 2 ** 33, isTemporary, uses: [] }];
+  const nodes = status.nodes.map((node) => (node.id === 1 ? { ...node, disks } : node));
+  expect(causeOfOutage(2, { node: 1, epoch: 4, drains: true }, { ...status, nodes }, []).text).toBe(text);
+});
