@@ -2,7 +2,10 @@
 
 /** The kinds of lock of GET_LOCK() and of the locking service, as a list for SQL. */
 export const NAMED_LOCK_TYPES = "'USER LEVEL LOCK', 'LOCKING SERVICE'";
-/** A condition on metadata_locks. A new session already sleeps when mysqld locks the ACL cache to read its grants. */
+/**
+ * Selects the rows of metadata_locks that a client holds. mysqld itself locks the ACL cache to read the grants of a new
+ * session, which the process list already shows as Sleep.
+ */
 export const IS_HELD_FOR_CLIENT = "LOCK_STATUS = 'GRANTED' AND OBJECT_TYPE <> 'ACL CACHE'";
 /** The process list shows these states for a waiter, even if the list of locks is switched off. */
 export const NAMED_LOCK_STAGES: readonly string[] = ['User lock', 'Waiting for locking service lock'];

@@ -49,7 +49,7 @@ export function causeOfOutage(
     kind === 'switchover' && facts['side'] === 'former' && at >= (left?.at ?? 0);
   const former = status.nodes.find(({ id }) => id === last.node);
   if (last.drains || ofMaster.some(isSwitchover)) {
-    // Such a master switches over by itself.
+    // A master with a full disk switches over by itself, and the operator needs to know why.
     const isFull = former?.disks?.some((disk) => !disk.isTemporary && disk.freeBytes < resumeBytes(disk));
     return cause(`planned switchover from node ${last.node}${isFull ? ', whose disk is nearly full' : ''}`);
   }
