@@ -1,4 +1,4 @@
-import { resumeBytes } from '../../base/disk-budget.ts';
+import { roomOf } from '../../base/disk-budget.ts';
 import { nodeList } from '../../base/text/wording.ts';
 import { type ClusterStatus, hasMajority, nodeFailureOf, tooFewVoters } from '../status/status.ts';
 import type { JournalEntry } from './entry.ts';
@@ -50,7 +50,8 @@ export function causeOfOutage(
   const former = status.nodes.find(({ id }) => id === last.node);
   if (last.drains || ofMaster.some(isSwitchover)) {
     // A master with a full disk switches over by itself, and the operator needs to know why.
-    const isFull = former?.disks?.some((disk) => !disk.isTemporary && disk.freeBytes < resumeBytes(disk));
+    const disks = former?.disks?.filter(({ isTemporary }) => !isTemporary) ?? [];
+    const isFull = roomOf(disks, 'full') === 'full';
     return cause(`planned switchover from node ${last.node}${isFull ? ', whose disk is nearly full' : ''}`);
   }
   if (left !== undefined) return cause(`node ${last.node} stopped being the master: ${String(left.facts['reason'])}`);
