@@ -273,5 +273,9 @@ export interface Value {
    * It needs log version 4.
    */
   'setSiteRecord'?: (SetSiteRecord | null);
-  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters"|"markHistory"|"setOperation"|"demote"|"setSiteRecord";
+  /**
+   * Raises the log to version 5.
+   */
+  'beginVersion5'?: (Noop | null);
+  'body'?: "noop"|"baseline"|"append"|"elect"|"renew"|"fence"|"transfer"|"replaceStore"|"addMember"|"addLearner"|"removeMember"|"replaceMember"|"setElection"|"finalizeUpgrade"|"setMaintenance"|"allowBatches"|"skip"|"changeSettings"|"setHolds"|"changeSource"|"setCheck"|"setPause"|"setWantedVoters"|"markHistory"|"setOperation"|"demote"|"setSiteRecord"|"beginVersion5";
 }

@@ -67,7 +67,7 @@ export class Membership {
   #isRequested = false;
   #admitAt = 0;
   #recordMoveAt = 0;
-  #allowBatchesAt = 0;
+  #raiseAt = 0;
   #markAt = 0;
   /** The last reason, per joining node, why the log would refuse it. It keeps a warning from being repeated. */
   readonly #joinRefusals = new Map<NodeId, string>();
@@ -117,7 +117,7 @@ export class Membership {
     this.#fallbackCampaign.tick(now);
     this.#replacer.tick(now);
     if (!this.#replacer.busy) this.#admit(now);
-    this.#allowBatches(now);
+    this.#raiseVersion(now);
     this.#markHistory(now);
     this.#recordMove(now);
   }
@@ -416,16 +416,20 @@ export class Membership {
       });
   }
 
-  /** On the leader, allows batches as soon as every member is connected and runs a build that supports them. */
-  #allowBatches(now: number): void {
+  /**
+   * On the leader, raises the log's version as soon as every member is connected and runs a build that knows the next one.
+   * Version 4 comes with the first mark of the history.
+   */
+  #raiseVersion(now: number): void {
     const { self, leading, state, submit, log } = this.#port;
-    const { baseline, logVersion, members } = state();
-    const wanted = LOG_VERSION_OF.allowBatches;
-    if (logVersion >= wanted || baseline === null || !leading() || now < this.#allowBatchesAt) return;
-    this.#allowBatchesAt = now + ADMIT_MS;
+    const { baseline, logVersion, members, history } = state();
+    const kind = history.id === '' ? 'allowBatches' : 'beginVersion5';
+    const wanted = LOG_VERSION_OF[kind];
+    if (logVersion >= wanted || baseline === null || !leading() || now < this.#raiseAt) return;
+    this.#raiseAt = now + ADMIT_MS;
     if (logVersionObjection(wanted, self, members, this.connected) !== null) return;
-    submit({ kind: 'allowBatches' }, now + ADMIT_MS).catch((error: unknown) =>
-      log.warn('could not allow batched apply yet', { reason: reasonOf(error) }),
+    submit({ kind }, now + ADMIT_MS).catch((error: unknown) =>
+      log.warn("could not raise the log's version yet", { reason: reasonOf(error) }),
     );
   }
 

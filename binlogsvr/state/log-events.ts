@@ -62,6 +62,8 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
         : null;
     case 'allowBatches':
       return member('every member supports batched apply, so replicas are sent batches from now on', 0);
+    case 'beginVersion5':
+      return member('the log has moved to version 5, so release 0.5.0 can no longer join', 0);
     case 'changeSettings': {
       const changes = [
         ...value.set.map(({ name, value: to }) => `${name} = ${to}`),

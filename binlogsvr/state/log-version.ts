@@ -39,6 +39,7 @@ export const LOG_VERSION_OF = {
   setOperation: 4,
   demote: 4,
   setSiteRecord: 4,
+  beginVersion5: 5,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

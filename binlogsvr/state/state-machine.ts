@@ -116,6 +116,7 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
   switch (value.kind) {
     case 'noop':
     case 'allowBatches':
+    case 'beginVersion5':
     case 'markHistory':
       return UNCHANGED;
     case 'baseline':

@@ -61,6 +61,8 @@ function toPlain(value: LogValue): Outgoing<Wire.Value> {
       return { skip: value };
     case 'allowBatches':
       return { allowBatches: {} };
+    case 'beginVersion5':
+      return { beginVersion5: {} };
     case 'baseline':
       return { baseline: { ...value, members: value.members.map(memberToPlain) } };
     case 'append':
@@ -213,6 +215,7 @@ function fromPlain(plain: Wire.Value, length: number): LogValue {
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };
   if (plain.allowBatches) return { kind: 'allowBatches' };
+  if (plain.beginVersion5) return { kind: 'beginVersion5' };
   if (plain.finalizeUpgrade) return { kind: 'finalizeUpgrade', mysqlSeries: plain.finalizeUpgrade.mysqlSeries };
   return membershipFromPlain(plain, length);
 }

@@ -40,6 +40,8 @@ export type LogValue =
    * here on.
    */
   | Readonly<{ kind: 'allowBatches' }>
+  /** Every member's build knows log version 5, so its apply rules hold from here on. */
+  | Readonly<{ kind: 'beginVersion5' }>
   /** An operator gives up these transactions, after `epoch` was closed (skip.ts). */
   | Readonly<{ kind: 'skip'; epoch: Epoch; gtids: string }>
   /** A change of the cluster-wide settings (`phxsql config set`). */
