@@ -1,15 +1,15 @@
 // Three sites that swap their roles, with the real apply rules and decisions, and a seeded schedule of interruptions.
 
-import { epochOf, instanceId, nodeId } from '../../../base/brands.ts';
-import { Prng } from '../../../base/prng.ts';
-import { apply, initialState } from '../../../binlogsvr/state/state-machine.ts';
-import type { ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
-import type { LogValue } from '../../../binlogsvr/state/values.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { ownSiteOf, type SiteFacts, siteFactsOf } from '../../../mysqld/site-facts.ts';
-import { demotionFor, demotionObstacle, isHeir, nextSiteStep, promotionObstacle } from '../../../mysqld/site-rules.ts';
-import { encodeSource, type Source, sourceIn } from '../../../mysqld/standby-source.ts';
-import type { View } from '../../../proto/binlogsvr-types.ts';
+import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
+import { Prng } from '../../../../base/prng.ts';
+import { apply, initialState } from '../../../../binlogsvr/state/state-machine.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
+import type { LogValue } from '../../../../binlogsvr/state/values.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { ownSiteOf, type SiteFacts, siteFactsOf } from '../../../../mysqld/site-facts.ts';
+import { demotionFor, demotionObstacle, isHeir, nextSiteStep, promotionObstacle } from '../../../../mysqld/site-rules.ts';
+import { encodeSource, type Source, sourceIn } from '../../../../mysqld/standby-source.ts';
+import type { View } from '../../../../proto/binlogsvr-types.ts';
 
 const STEPS = 2000;
 

@@ -1,15 +1,15 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { switchOff } from '../../../base/rules.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { OwnSite, SiteFacts } from '../../../mysqld/site-facts.ts';
+import { switchOff } from '../../../../base/rules.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import type { OwnSite, SiteFacts } from '../../../../mysqld/site-facts.ts';
 import {
   demotionObstacle,
   historyFault,
   historyToRemember,
   nextSiteStep,
   promotionObstacle,
-} from '../../../mysqld/site-rules.ts';
-import { SOURCE } from '../agent/standby/source-case.ts';
+} from '../../../../mysqld/site-rules.ts';
+import { SOURCE } from '../../agent/standby/source-case.ts';
 import { SiteWorld } from './site-world.ts';
 
 const SEEDS = Array.from({ length: 40 }, (_, seed) => seed + 1);
