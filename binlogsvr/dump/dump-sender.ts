@@ -47,6 +47,11 @@ export class DumpSender {
     );
   }
 
+  /** The client has been sent all that the feed has. */
+  get isAtEnd(): boolean {
+    return this.#isWaiting && this.#options.socket.writableLength === 0;
+  }
+
   /** Follows the log until the client has gone or the feed fails. With `stopsAtEnd` it resolves at the log's end. */
   async send(feed: DumpFeed, stopsAtEnd: boolean): Promise<void> {
     const { gone, takeTurn } = this.#options;

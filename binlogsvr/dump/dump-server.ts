@@ -3,6 +3,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as loopTurn } from 'node:timers/promises';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { CutOffClients } from './cut-off-clients.ts';
 import { type DumpServerOptions, DumpSession } from './dump-session.ts';
 import { DumpSlots } from './dump-slots.ts';
 import { DumpedLog } from './dumped-log.ts';
@@ -18,7 +19,8 @@ export interface DumpServer extends AsyncDisposable {
  */
 export async function startDumpServer(options: DumpServerOptions): Promise<DumpServer> {
   const slots = new DumpSlots<DumpSession>();
-  const shared = { slots, log: new DumpedLog(options), takeTurn: takingTurns() };
+  const cutOff = new CutOffClients(options.clock, options.isCurrent ?? (() => true));
+  const shared = { slots, cutOff, log: new DumpedLog(options), takeTurn: takingTurns() };
   let connectionId = 0;
   const server: Server = createServer({ noDelay: true }, (socket: Socket) => {
     connectionId += 1;

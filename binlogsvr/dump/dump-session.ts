@@ -7,6 +7,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { BATCH_USER } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { isLoopback } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, verifyCachingSha2 } from '../../mysql/protocol/auth.ts';
 import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
@@ -32,6 +33,7 @@ import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { sendTable } from '../../mysql/source/table.ts';
 import type { Consumers } from '../log/consumers.ts';
 import type { LogSource } from '../log/log-source.ts';
+import { CUT_OFF, type CutOffClients } from './cut-off-clients.ts';
 import { answerQuery, bareStatement, type DumpFacts, heartbeatMsOf } from './dump-queries.ts';
 import { DumpSender } from './dump-sender.ts';
 import type { DumpSlots } from './dump-slots.ts';
@@ -97,7 +99,12 @@ export type OwnApplier = Readonly<{
 export type DumpAccount = Readonly<{ user: string; password: string; others?: readonly string[] }>;
 
 /** What the sessions of one dump port have in common. */
-export type Shared = Readonly<{ slots: DumpSlots<DumpSession>; log: DumpedLog; takeTurn: Arrival['takeTurn'] }>;
+export type Shared = Readonly<{
+  slots: DumpSlots<DumpSession>;
+  cutOff: CutOffClients;
+  log: DumpedLog;
+  takeTurn: Arrival['takeTurn'];
+}>;
 
 /** Outside clients read the log in pieces of this size. They take turns after every RUNS_BYTES that they send. */
 const OUTSIDE_READ_BYTES = 512 * 1024;
@@ -113,6 +120,8 @@ const LOGIN_TIMEOUT_MS = 10_000;
  */
 const LINGER_MS = 1_000;
 const DUMP_NON_BLOCK = 0x01;
+/** A replica counts this as a network error, which is the only kind after which it tries another source. */
+const ER_SERVER_SHUTDOWN = 1053;
 
 const SERVER_CAPABILITIES =
   CAPABILITY.LONG_PASSWORD |
@@ -162,6 +171,8 @@ export class DumpSession {
   #relayed = false;
   /** The replication channel that a MySQL replica names. The node's own mysqld uses the one without a name. */
   #channel = '';
+  /** How a MySQL replica is recognised at its next login. It is '' for what may be the node's own mysqld. */
+  #replicaName = '';
 
   constructor(socket: Socket, id: number, options: DumpServerOptions, shared: Shared) {
     this.#socket = socket;
@@ -198,6 +209,11 @@ export class DumpSession {
       const { account, relay } = this.#options;
       try {
         const greeted = await this.#greet();
+        if (this.#shared.cutOff.refuses(this.#replicaName))
+          return this.#send(
+            encodeErr({ errno: ER_SERVER_SHUTDOWN, sqlState: '08S01', message: CUT_OFF }),
+            greeted.sequence,
+          );
         if (relay !== undefined && ![account.user, BATCH_USER].includes(this.#user)) {
           cancel();
           return await this.#relay(relay, greeted);
@@ -263,7 +279,10 @@ export class DumpSession {
     }
     const response = parseHandshakeResponse(packet.payload);
     this.#user = response.user;
-    this.#channel = response.attributes?.['_client_replication_channel_name'] ?? '';
+    const channel = response.attributes?.['_client_replication_channel_name'];
+    this.#channel = channel ?? '';
+    const isLocal = isLoopback(this.address.replace(/^::ffff:/, '')) || this.address === this.#socket.localAddress;
+    if (channel !== undefined && (channel !== '' || !isLocal)) this.#replicaName = `${this.address} ${channel}`;
     return { nonce, offered, response, sequence: packet.sequence + 1 };
   }
 
@@ -429,8 +448,7 @@ export class DumpSession {
       socket: this.#socket,
       gone: this.#gone.signal,
       heartbeat: { periodMs: heartbeatMsOf(this.#variables), serverId: ownId, version },
-      // A MySQL replica reconnects after a silence, whereas a tool that imitates one may exit.
-      isCurrent: !own && this.#variables.has('replica_uuid') ? this.#options.isCurrent : undefined,
+      isCurrent: own ? undefined : this.#options.isCurrent,
       takeTurn: own ? null : () => this.#shared.takeTurn(),
       clock: this.#options.clock,
     });
@@ -457,6 +475,13 @@ export class DumpSession {
       using _listed = own
         ? undefined
         : this.#options.consumers?.attach({ ...consumer, position: () => stream.state, at: () => stream.at });
+      const sendOn = (): void => {
+        log.info('dump ended', { client: this.name, reason: CUT_OFF });
+        this.close();
+      };
+      using _watched = own
+        ? undefined
+        : this.#shared.cutOff.watch({ name: this.#replicaName, hasEverything: () => sender.isAtEnd, close: sendOn });
       this.#options.log.info('dump started', { client: this.name, from: describe(start) });
       await sender.send(stream, (flags & DUMP_NON_BLOCK) !== 0);
       this.#send(encodeEof(), writer.sequence);
