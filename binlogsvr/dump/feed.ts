@@ -126,6 +126,7 @@ export class DumpFeed {
     this.#input = new ApplierInput(repairs, {
       onDdl: () => options.repaired?.forget(repairs),
       hasExplicitDefaults: options.hasExplicitDefaults,
+      hasAllEngines: options.outsideReplica === true,
     });
     const ask = options.batches?.askApplier;
     this.#fullText = ask === undefined ? null : new FullTextTables(has, ask, options.clock, options.log);

@@ -5,11 +5,13 @@ import { type TextMode, type Token, textOf, tokensOf } from './tokenizer.ts';
 const DEFINITION = /^(?:CREATE (?:TEMPORARY )?TABLE(?: IF NOT EXISTS)?|ALTER TABLE) \S+(?: \. \S+)?/;
 const HEAD_TOKENS_MAX = 9;
 
+export const HAS_SUBSTITUTE = /^(MyISAM|MEMORY|HEAP)$/i;
+
 /**
  * These engines keep their rows elsewhere, drop them, or exist for their files. Without NO_ENGINE_SUBSTITUTION, MySQL
  * puts InnoDB in their place too, and the table then does something else.
  */
-const NO_SUBSTITUTE = /^(MERGE|MRG_MyISAM|FEDERATED|BLACKHOLE|CSV|ARCHIVE|EXAMPLE|NDB|ndbcluster)$/i;
+export const NO_SUBSTITUTE = /^(MERGE|MRG_MyISAM|FEDERATED|BLACKHOLE|CSV|ARCHIVE|EXAMPLE|NDB|ndbcluster)$/i;
 
 /** Returns the words up to the table's name, or undefined if the statement defines no table. */
 export function definitionHead(tokens: readonly Token[]): readonly string[] | undefined {

@@ -14,11 +14,14 @@ import { withoutChains } from './row-chains.ts';
 import { REPAIR_BYTES_MAX, RowRepair } from './row-repair.ts';
 import { withSessionDefaults } from './session-defaults.ts';
 import type { TableRepair } from './stale-rows.ts';
+import { withSubstitutedEngines } from './substituted-engines.ts';
 
 export type InputOptions = Readonly<{
   onDdl?: () => void;
   /** Returns the master's global explicit_defaults_for_timestamp. */
   hasExplicitDefaults?: (() => boolean) | undefined;
+  /** The applier's server may have the engines that a cluster disables. */
+  hasAllEngines?: boolean;
 }>;
 
 /**
@@ -27,6 +30,7 @@ export type InputOptions = Readonly<{
  *      unpack ──► RowRepair (after an error) ──► split chains ──► LoggedCascades ──► StatementFlags
  *      a statement that MySQL composed ──► make its text agree with its character set and sql_mode
  *      a statement about a table ──► add the session settings that MySQL has left out
+ *                                    and name InnoDB for a server outside the cluster
  *      an account statement ──► escape what MySQL did not
  *      OPTIMIZE or REPAIR ──► an empty transaction (after the applier had to be cancelled in it)
  *
@@ -40,6 +44,7 @@ export class ApplierInput {
   readonly #cascades = new LoggedCascades();
   readonly #onDdl: () => void;
   readonly #hasExplicitDefaults: () => boolean;
+  readonly #hasAllEngines: boolean;
   #repair: RowRepair | null;
   #skipsMaintenance: boolean;
   #addedBytes = 0;
@@ -47,11 +52,12 @@ export class ApplierInput {
   /** `repairs` describe the tables as they are at the first event, so they end at the first DDL, with `onDdl`. */
   constructor(
     repairs: readonly TableRepair[],
-    { onDdl = () => {}, hasExplicitDefaults = () => true }: InputOptions = {},
+    { onDdl = () => {}, hasExplicitDefaults = () => true, hasAllEngines = false }: InputOptions = {},
   ) {
     this.#repair = repairs.length === 0 ? null : new RowRepair(repairs);
     this.#skipsMaintenance = repairs.some((repair) => repair.skipsMaintenance);
     this.#onDdl = onDdl;
+    this.#hasAllEngines = hasAllEngines;
     this.#hasExplicitDefaults = hasExplicitDefaults;
   }
 
@@ -125,7 +131,8 @@ export class ApplierInput {
     }
     if (isSkipped) return [withDdl(event, 'BEGIN'), withDdl(event, 'COMMIT')];
     const escaped = withEscapedRequirements(sql, hasBackslashEscapes(event));
-    return [withSessionDefaults(escaped === sql ? event : withDdl(event, escaped), this.#hasExplicitDefaults)];
+    const complete = withSessionDefaults(escaped === sql ? event : withDdl(event, escaped), this.#hasExplicitDefaults);
+    return [this.#hasAllEngines ? withSubstitutedEngines(complete) : complete];
   }
 }
 

@@ -3,7 +3,7 @@
  * options that InnoDB refuses, and in CREATE TABLE … SELECT. It does so only if the global sql_mode allows it.
  */
 
-import { definitionHead, optionsIn } from '../../../mysql/sql/table-engines.ts';
+import { definitionHead, HAS_SUBSTITUTE, optionsIn } from '../../../mysql/sql/table-engines.ts';
 import { closingIndex, type Edit, edited } from '../../../mysql/sql/token-edits.ts';
 import { select } from '../connections/own-sql.ts';
 import { keysOf, type Refused, unquoted, type Verdict } from './equivalent.ts';
@@ -12,7 +12,6 @@ const DISABLED_ENGINE = 3161;
 /** InnoDB lacks an option (1031, 1478), or MySQL takes CREATE TABLE … SELECT for two transactions (1786). */
 export const ENGINE_ERRORS: readonly number[] = [DISABLED_ENGINE, 1031, 1478, 1786];
 
-const HAS_SUBSTITUTE = /^(MyISAM|MEMORY|HEAP)$/i;
 const SETTINGS = select(['@@GLOBAL.sql_mode', '@@default_storage_engine', '@@default_tmp_storage_engine']);
 
 export async function withInnodb(refused: Refused): Promise<Verdict> {
