@@ -235,6 +235,16 @@ export const RULES = {
   'an-heir-has-everything': 'a swap promotes the standby only when it has every transaction of the demoted site',
   'a-site-with-more-does-not-follow': 'a demoted cluster does not follow a site that lacks some of its writes',
   'only-upkeep-is-passed-over': "a demoted cluster does without only the upkeep of the other site's accounts",
+  'a-demotion-leaves-no-prepared-xa':
+    'a demotion is dropped if an XA transaction is prepared when it would take effect',
+  'a-demotion-leaves-no-unproved-ddl': 'a demotion is refused or dropped after DDL that its command has not compared',
+  'a-skip-voids-a-hand-over': 'a demotion or a promotion that was decided before a skip does not take effect after it',
+  'sites-lack-the-same-writes': 'two sites change roles only if both have skipped the same transactions',
+  'a-skip-of-the-source-is-remembered':
+    'a standby whose source has skipped a transaction is in doubt until it is compared',
+  'a-standby-resolves-no-xa': "the log of a standby takes no XA statement from its own master's clients",
+  'a-stopped-source-has-no-xa': 'a standby is not promoted while its source could still commit an XA transaction',
+  'lag-is-what-a-server-lacks': "the old server's lag is measured against the log, and not taken from its status",
   // Logins on the statement-aware port.
   'tls-is-required-of-the-client':
     "REQUIRE SSL and require_secure_transport apply to the client's connection, not to the port's connection to a server",

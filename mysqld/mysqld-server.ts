@@ -6,7 +6,7 @@ import type { UnloggedMark } from '../proto/binlogsvr-types.ts';
 import type { DamageNotes } from './damage/damage-notes.ts';
 import type { BinlogIndex } from './datadir/binlog-index.ts';
 import type { TruncationPlan } from './datadir/binlog-truncation.ts';
-import type { MysqldAdmin } from './mysqld-admin.ts';
+import type { MysqldAdmin, Query } from './mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from './mysqld-host.ts';
 import type { SiteFacts } from './site-facts.ts';
 import type { Source } from './standby-source.ts';
@@ -144,7 +144,7 @@ export interface StandbyHost {
 }
 
 /** `ask` returns null for a cluster of an older release. */
-export type SiteConnection = Disposable & Readonly<{ ask: () => Promise<SiteFacts | null> }>;
+export type SiteConnection = Disposable & Readonly<{ ask: () => Promise<SiteFacts | null>; query: Query }>;
 
 /** Once the channel is removed, `install` makes the copy its only relay log file, and returns that file's name. */
 export type RelayLogCopy = Readonly<{ gtids: GtidSet; install: () => Promise<string> }>;

@@ -35,10 +35,14 @@ const SiteFactsJson = z.object({
   demotion: DemotionJson.nullable(),
   /** The transactions with which it has looked after its own accounts as a standby. */
   upkeep: z.string(),
-  /** What it has skipped as a standby, or had skipped when it was last promoted. */
+  /** The transactions that it counts as executed without having their changes. */
   skipped: z.string(),
   /** `verify --source` has found a difference. */
   differs: z.boolean(),
+  /** Why its data may differ from its source's, or ''. */
+  doubt: z.string().optional(),
+  /** A cluster's log version. Release 0.5.0 omits this, and leaves some skips out of `skipped`. */
+  logVersion: count.optional(),
   /** Only its master knows this. `follows` is the id of the site that it hears from, or null for a MySQL server. */
   master: z.object({ follows: z.string().nullable(), fault: z.string(), lagMs: z.number() }).nullable(),
 });
@@ -54,22 +58,32 @@ export type OwnSite = Readonly<{
   source: Source | null;
   logged: GtidSet;
   upkeep: GtidSet;
+  /** What it has given up without a master or as a standby, and what the data that it began with lacked. */
+  skipped: GtidSet;
 }>;
 
-type SiteView = Pick<View, 'source' | 'sites' | 'gtidSet'>;
+type SiteView = Pick<View, 'source' | 'sites' | 'gtidSet' | 'skipped'>;
 
 export function ownSiteOf(view: SiteView): OwnSite {
   const { id = '', demotions = 0, upkeep = '' } = view.sites ?? {};
   const source = sourceIn(view);
   const ofCopy = GtidSet.parse(source?.upkeep ?? '');
-  return { id, demotions, source, logged: GtidSet.parse(view.gtidSet), upkeep: ofCopy.union(GtidSet.parse(upkeep)) };
+  const skips = [view.skipped, view.sites?.skipped, source?.skipped, source?.sharedSkips];
+  return {
+    id,
+    demotions,
+    source,
+    logged: GtidSet.parse(view.gtidSet),
+    upkeep: ofCopy.union(GtidSet.parse(upkeep)),
+    skipped: GtidSet.parse(skips.filter(Boolean).join(',')),
+  };
 }
 
 /** What a node knows besides its view. Both must be of the same moment. */
 export type LogFacts = Pick<SiteFacts, 'lastTransaction' | 'isCurrent'> & Readonly<{ history: Lineage }>;
 
 export function siteFactsOf(view: View, { history, ...log }: LogFacts): SiteFacts {
-  const { demotions, source, upkeep } = ownSiteOf(view);
+  const { demotions, source, upkeep, skipped } = ownSiteOf(view);
   return {
     ...log,
     history: { ...history, marks: history.marks.slice(-MARKS_SENT) },
@@ -79,8 +93,10 @@ export function siteFactsOf(view: View, { history, ...log }: LogFacts): SiteFact
     // A forced promotion takes the demotion back.
     demotion: (!source?.promoting && source?.demotion) || null,
     upkeep: upkeep.toString(),
-    skipped: (source === null ? view.sites?.skipped : source.skipped) ?? '',
+    skipped: skipped.toString(),
     differs: source?.differedAt !== undefined,
+    doubt: source?.doubt ?? '',
+    logVersion: view.logVersion,
     master: masterFactsOf(view),
   };
 }

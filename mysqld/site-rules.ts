@@ -16,6 +16,7 @@ export type Obstacle = readonly [why: string, hint: string];
 
 const NEW_STANDBY = 'make a new standby with `phxsql init --follow`';
 const KEEP_WRITES = '"Writes that only one site has" in docs/MOVE-BACK.md says how to keep them.';
+const COMPARE = `Run \`phxsql verify --source\` at the standby, or here for the old server. If it does not pass, ${NEW_STANDBY}.`;
 const FIX_FOLLOWING = 'Fix that first. `phxsql status` names the remedy, at the standby or for the old server here.';
 const FORCE = 'Use --force only if you have made sure that the other site takes no writes, and never will.';
 
@@ -40,21 +41,65 @@ export function demotionObstacle(own: OwnSite, other: SiteFacts, harmless: GtidS
     const hint = `Keep applications away from one of the two, and ${NEW_STANDBY} in its place.`;
     return [why, lacks.isEmpty ? hint : `${hint} ${KEEP_WRITES}`];
   }
-  if (other.skipped !== '') {
-    const why = `the other site has skipped ${transactions(GtidSet.parse(other.skipped))}, so its data differs`;
-    return [why, `To swap, ${NEW_STANDBY}.`];
-  }
-  if (other.differs) {
-    const why = '`phxsql verify --source` has found that the data of the other site differs';
-    return [why, `If a new comparison there does not pass, ${NEW_STANDBY}.`];
-  }
+  const difference = differenceOf(['this cluster', own.skipped], ['the other site', other]);
+  if (difference !== null) return difference;
   const foreign = executed.subtract(own.logged).subtract(upkeepOnlyAt(other, own.logged)).subtract(harmless);
   return foreign.isEmpty ? followingObstacle(own, other) : foreignObstacle('the other site', 'this cluster', foreign);
 }
 
+/**
+ * A hosted service goes on writing to tables of its own, so an operator can never name all of those transactions. Returns
+ * the ones after the last that is `harmless`. The cluster fetches them like any other, so they cannot hide a write.
+ */
+export function laterWritesOfService({ ignoredTables = [] }: Source, server: SiteFacts, harmless: GtidSet): GtidSet {
+  const uuid = server.history.id;
+  const last = ignoredTables.length === 0 ? undefined : harmless.intervalsOf(uuid).at(-1);
+  return last === undefined ? GtidSet.EMPTY : GtidSet.EMPTY.addRange(uuid, last + 1, Number.MAX_SAFE_INTEGER - 1);
+}
+
+/** What a standby, or an old server that follows, is known to have done to its copy of the data. */
+export type CopyFacts = Pick<SiteFacts, 'skipped' | 'differs' | 'doubt'>;
+
+export const copyFactsOf = ({ differedAt, doubt }: Source, skipped: GtidSet): CopyFacts => ({
+  skipped: skipped.toString(),
+  differs: differedAt !== undefined,
+  doubt,
+});
+
+/** Says why a copy may not have the data of the site that it follows, although it has the same GTIDs. */
+export function differenceOf(
+  [origin, ofOrigin]: readonly [name: string, skipped: GtidSet],
+  [copy, { skipped, differs, doubt }]: readonly [name: string, facts: CopyFacts],
+): Obstacle | null {
+  const ofCopy = GtidSet.parse(skipped);
+  const [onlyCopy, onlyOrigin] = [ofCopy.subtract(ofOrigin), ofOrigin.subtract(ofCopy)];
+  if (!onlyCopy.isEmpty && ruleHolds('sites-lack-the-same-writes'))
+    return [`${copy} has skipped ${transactions(onlyCopy)}, so its data differs`, `To swap, ${NEW_STANDBY}.`];
+  if (!onlyOrigin.isEmpty && ruleHolds('sites-lack-the-same-writes'))
+    return [`${origin} has skipped ${transactions(onlyOrigin)} that ${copy} may have applied`, COMPARE];
+  if (differs) return [`\`phxsql verify --source\` has found that the data of ${copy} differs`, COMPARE];
+  return doubt ? [`the data of ${copy} may differ, because ${doubt}`, COMPARE] : null;
+}
+
+/**
+ * read_only stops neither the XA COMMIT of a prepared transaction, nor the XA PREPARE of one that has already written.
+ * `open` counts the latter, and is null if the source cannot tell. It must be older than the log that has `prepared`.
+ */
+export function xaObstacle(prepared: number, open: number | null): Obstacle | null {
+  if (!ruleHolds('a-stopped-source-has-no-xa')) return null;
+  const finish =
+    'Pause the XA transactions, and commit or roll back the open ones on the source. XA RECOVER lists the prepared ones.';
+  if (prepared > 0) return [`the source has ${countOf(prepared, 'prepared XA transaction')}`, finish];
+  if (open !== null) return open === 0 ? null : [`the source has ${countOf(open, 'open XA transaction')}`, finish];
+  return [
+    'the source has run XA transactions, and does not show whether one is still open',
+    'Let the account read performance_schema.metadata_locks and events_transactions_current there, with their instruments on. Or restart the source.',
+  ];
+}
+
 export const foreignObstacle = (has: string, lacks: string, gtids: GtidSet): Obstacle => [
   `${has} has ${transactions(gtids)} that ${lacks} lacks`,
-  `${KEEP_WRITES} If they changed no data, as in a standby that release 0.4.0 or older made, add --harmless '${gtids}'.`,
+  `${KEEP_WRITES} If they changed no data, like a hosted service's own or those of a standby that release 0.4.0 or older made, add --harmless '${gtids}'.`,
 ];
 
 function followingObstacle(own: OwnSite, { master, demotion }: SiteFacts): Obstacle | null {
@@ -85,10 +130,12 @@ export function promotionObstacle(own: OwnSite, other: SiteFacts | null): Obstac
   if (own.source?.demotion !== undefined && ruleHolds('a-demoted-site-waits'))
     return ['this cluster has given its writes to the other site', `Promote that one, and swap back. ${FORCE}`];
   if (other === null) return null;
-  if (isHeir(own, other)) {
-    const skipped = GtidSet.parse(own.source?.skipped ?? '');
-    const hint = '--force promotes it without them. The other site then needs a new copy.';
-    return skipped.isEmpty ? null : [`this cluster has skipped ${transactions(skipped)} of the other site`, hint];
+  if (own.source !== null && isHeir(own, other)) {
+    const copy = copyFactsOf(own.source, own.skipped);
+    const [why] = differenceOf(['the other site', GtidSet.parse(other.skipped)], ['this cluster', copy]) ?? [];
+    const hint =
+      'Run `phxsql promote --force` at the site whose data you want to keep. The other one then needs a new copy.';
+    return why === undefined ? null : [why, hint];
   }
   // Between sites that have never swapped, a source that is quiet counts as stopped.
   if (own.demotions === 0 && other.demotions === 0) return null;
@@ -104,6 +151,10 @@ export function nextSiteStep(own: OwnSite, other: SiteFacts): SiteStep {
   const { source } = own;
   if (source === null || source.promoting) return { waits: null };
   if (source.demotion !== undefined) return afterDemotion(own, source, source.demotion, other);
+  // The source sends such a transaction as an empty one, so a later source could not tell that this cluster lacks it.
+  const unshared = GtidSet.parse(other.skipped).subtract(own.skipped);
+  if (!unshared.isEmpty && source.doubt === undefined && ruleHolds('a-skip-of-the-source-is-remembered'))
+    return { to: { ...source, doubt: `its source has skipped ${transactions(unshared)}` } };
   if (!isHeir(own, other) || !other.demotion?.isSwap) return { waits: null };
   const waits = promotionObstacle(own, other);
   const hasAll = GtidSet.parse(other.executed).isSubsetOf(own.logged) || !ruleHolds('an-heir-has-everything');
@@ -118,7 +169,7 @@ function afterDemotion(own: OwnSite, source: Source, demotion: Demotion, other: 
     const remedy = source.kind === 'mysql' ? 'Run `phxsql swap` here.' : 'Run `phxsql promote` there.';
     return { waits: ['it has not been promoted yet, so neither site takes writes', remedy] };
   }
-  const skipped = GtidSet.parse(other.history.id === demotion.heir ? other.skipped : '');
+  const skipped = GtidSet.parse(other.skipped).subtract(own.skipped);
   const lacks = own.logged.subtract(own.upkeep).subtract(GtidSet.parse(other.executed).subtract(skipped));
   if (!lacks.isEmpty && ruleHolds('a-site-with-more-does-not-follow'))
     return { waits: [`it was promoted without ${transactions(lacks)} of this cluster`, KEEP_WRITES] };

@@ -37,6 +37,10 @@ const SourceJson = z.object({
   ignoredTables: z.array(z.string()).readonly().optional(),
   /** The GTID set that an operator has given up. A master whose applier stops at one of them commits it as empty. */
   skipped: z.string().optional(),
+  /** The GTIDs that the cluster at the other end has skipped, and that this copy of its data is known to lack too. */
+  sharedSkips: z.string().optional(),
+  /** Why the data of the two may differ, although replication has not stopped. A whole comparison ends that doubt. */
+  doubt: z.string().optional(),
   /** When the last `verify --source` that passed for all tables began, and when one has found a difference since. */
   verifiedAt: z.number().optional(),
   differedAt: z.number().optional(),
@@ -54,6 +58,17 @@ export type Source = Readonly<z.infer<typeof SourceJson>>;
 
 export const encodeSource = (source: Source): string => JSON.stringify(SourceJson.parse(source));
 
+/** What is known of the data on both sides. It holds whatever address and account the source gets. */
+export type SourcePast = Pick<
+  Source,
+  'skipped' | 'sharedSkips' | 'doubt' | 'verifiedAt' | 'differedAt' | 'upkeep' | 'demotion' | 'passedOver'
+>;
+
+export function pastOf(source: Source): SourcePast {
+  const { skipped, sharedSkips, doubt, verifiedAt, differedAt, upkeep, demotion, passedOver } = source;
+  return { skipped, sharedSkips, doubt, verifiedAt, differedAt, upkeep, demotion, passedOver };
+}
+
 /** Returns null if the cluster is not a standby. */
 export function sourceIn({ source = '' }: Pick<View, 'source'>): Source | null {
   return source === '' ? null : SourceJson.parse(JSON.parse(source));
@@ -67,7 +82,7 @@ export const WAY_BACK_HOLD = 'old-server';
 
 /** A master connects anew when this text changes. The result of a comparison is no reason for that. */
 export const withoutResults = (source: Source): string =>
-  encodeSource({ ...source, verifiedAt: undefined, differedAt: undefined });
+  encodeSource({ ...source, verifiedAt: undefined, differedAt: undefined, sharedSkips: undefined, doubt: undefined });
 
 /** Each `phxsql follow` gives a source a new id, because sealing is random. A new secret of the cluster does not. */
 export const idOfSource = ({ id, sealedPassword }: Source): string => id ?? hash('sha256', sealedPassword).slice(0, 16);

@@ -105,8 +105,8 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, NodeToolClient {
     return this.#call(this.#binlogsvr, 'baseline', { gtidSet, source }, timeoutMs);
   }
 
-  keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
-    return this.#call(this.#binlogsvr, 'keepSource', { from, to }, timeoutMs);
+  keepSource(from: string, to: string, timeoutMs: number, epoch = 0): Promise<Outcome> {
+    return this.#call(this.#binlogsvr, 'keepSource', { from, to, epoch }, timeoutMs);
   }
 
   keepSiteRecord(change: SiteRecordChange, timeoutMs: number): Promise<Outcome> {

@@ -216,7 +216,7 @@ export type View = Message<
     membership?: MembershipView | null;
     trust?: Trust | null;
     history?: HistoryView | null;
-    sites?: Message<Wire.Sites> | null;
+    sites?: Message<Wire.Sites, 'lastDefinition'> | null;
     staleness?: Staleness | null;
     members?: readonly MemberStatus[];
     agent: AgentReport | null;
@@ -370,7 +370,7 @@ export interface NodeToolClient {
   /** Names the tables that were created or altered behind the instance `after`. */
   recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply>;
   /** Replaces the source of a standby cluster, for the agent. */
-  keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome>;
+  keepSource(from: string, to: string, timeoutMs: number, epoch?: number): Promise<Outcome>;
   keepSiteRecord(change: SiteRecordChange, timeoutMs: number): Promise<Outcome>;
   /**
    * Switches over to the node `to`, or to the most up-to-date replica if `to` is 0. If that is refused, the master

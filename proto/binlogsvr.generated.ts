@@ -341,6 +341,8 @@ export interface DemoteRequest {
   'operation': (string);
   'demotions': (number);
   'to': (string);
+  'epoch': (number);
+  'lastDefinition': (string);
 }
 
 export interface Directory {
@@ -1220,6 +1222,7 @@ export interface Sites {
   'wayBack': (string);
   'sourceHistory': (string);
   'skipped': (string);
+  'lastDefinition': (string);
 }
 
 export interface SkipRequest {
@@ -1240,6 +1243,7 @@ export interface SnapshotHoldRequest {
 export interface SourceChange {
   'from': (string);
   'to': (string);
+  'epoch': (number);
 }
 
 export interface Staleness {

@@ -36,12 +36,15 @@ export interface ChangeSettings {
 export interface ChangeSource {
   'from': (string);
   'to': (string);
+  'epoch': (number);
 }
 
 export interface Demote {
   'operation': (string);
   'demotions': (number);
   'to': (string);
+  'epoch': (number);
+  'lastDefinition': (string);
 }
 
 export interface Elect {
@@ -131,6 +134,11 @@ export interface Part {
    * X'gtrid in hex',X'bqual in hex',format id
    */
   'xid': (string);
+  /**
+   * These count from log version 5 on (mysql/binlog/transaction-stream.ts).
+   */
+  'isOwnXa': (boolean);
+  'defines': (boolean);
 }
 
 export interface RemoveMember {

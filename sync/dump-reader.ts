@@ -52,7 +52,7 @@ type Pending = Readonly<{
  * applied. This repeats an ack that was lost with the previous connection (docs/SCHEDULES.md 18).
  */
 export class DumpReader {
-  readonly #assembler = new TransactionAssembler({ chunkBytes: CHUNK_BYTES });
+  readonly #assembler: TransactionAssembler;
   readonly #pending: Pending[] = [];
   #pendingBytes = 0;
   #file = '';
@@ -71,7 +71,8 @@ export class DumpReader {
    * `currentFile` is the binlog file that the log is already in for this epoch, or '' if there is none. The start of
    * that file is not logged a second time. `now` and `wall` are used only for metrics.
    */
-  constructor(currentFile: string, now: () => number = () => 0, wall: () => number = () => 0) {
+  constructor(currentFile: string, now: () => number = () => 0, wall: () => number = () => 0, serverUuid = '') {
+    this.#assembler = new TransactionAssembler({ chunkBytes: CHUNK_BYTES, serverUuid });
     this.#skipFile = currentFile;
     this.#now = now;
     this.#wall = wall;

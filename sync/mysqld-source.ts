@@ -41,6 +41,7 @@ type Waiter = Readonly<{ resolve(payload: Buffer): void; reject(error: Error): v
  * otherwise with MYSQL_PROTOCOL.
  */
 export class MysqldSource implements SourceConnection {
+  serverUuid = '';
   readonly #socket: Socket;
   readonly #reader = new PacketReader({ maxPayloadBytes: MAX_PACKET_BYTES });
   readonly #waiters: Waiter[] = [];
@@ -72,6 +73,8 @@ export class MysqldSource implements SourceConnection {
     try {
       if (options.signal.aborted) abort();
       await connection.#logIn(options.user, options.password);
+      const answer = await connection.query('SELECT @@GLOBAL.server_uuid');
+      connection.serverUuid = answer.kind === 'rows' ? String(answer.rows[0]?.[0]) : '';
       return connection;
     } catch (error) {
       connection.destroy();

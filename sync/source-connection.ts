@@ -32,6 +32,7 @@ export type DumpRequest = Readonly<{
  */
 export interface SourceConnection {
   readonly alive: boolean;
+  readonly serverUuid: string;
   /** Called once, when the connection ends for whatever reason. */
   onClose(listener: (error: Error) => void): void;
   /** Runs one statement. */

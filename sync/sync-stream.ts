@@ -95,6 +95,7 @@ export class SyncStream {
       this.#startFile,
       () => clock.now(),
       () => clock.wall(),
+      connection.serverUuid,
     );
     const send = (position: BinlogPosition): void => this.#sendAck(position);
     this.#pacer = flow === undefined ? null : new AckPacer({ flow, clock, send, changed: events.delayChanged });

@@ -10,7 +10,7 @@ import { SerialFallback } from '../../mysqld/applier/serial-fallback.ts';
 import type { Query } from '../../mysqld/mysqld-admin.ts';
 import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
 import { EVENTS_SQL, type RunStatements, setEventStates, statesToLog } from '../../mysqld/objects/event-states.ts';
-import { sourceHistoryIn } from '../../mysqld/site-facts.ts';
+import { ownSiteOf, sourceHistoryIn } from '../../mysqld/site-facts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import {
   encodeResealed,
@@ -343,9 +343,10 @@ export class SourceFollower {
     await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
     await this.#accounts.restorePasswords(query);
     await this.#accounts.revokePrivileges(query, this.#context.options.privilegedAccounts?.());
+    const skipped = views.view === null ? '' : ownSiteOf(views.view).skipped.toString();
     const kept = { ...source, promoting: false, isKept: undefined, passedOver: undefined };
     if (source.isKept) await this.#keepRecord('wayBack', encodeSource(kept));
-    await this.#keepRecord('skipped', source.skipped ?? '');
+    await this.#keepRecord('skipped', skipped);
     accepted(await options.client.keepSource?.(this.#seen, '', STATEMENT_MS_MAX));
     await views.push();
   }

@@ -31,6 +31,7 @@ export class TaskRunner {
   readonly #batches: Duty;
   readonly #guards: readonly Duty[];
   readonly #binlogSync: Duty;
+  readonly #wayBackSettings: Duty;
   readonly #costs: TaskCosts;
   readonly #paces = new Map<Duty, Pace>();
   readonly #running = new Set<Duty>();
@@ -60,6 +61,7 @@ export class TaskRunner {
       { name: 'other_site', task: this.site, hasOwnConnection: true },
       { name: 'way_back', task: this.wayBack, hasOwnConnection: true },
     ];
+    this.#wayBackSettings = { name: 'way_back_settings', task: this.wayBack.ownSettings };
     this.#binlogSync = { name: 'binlog_sync', task: new UnsyncedUpkeep(context) };
   }
 
@@ -97,7 +99,7 @@ export class TaskRunner {
   #startNext(): void {
     if (this.#isBusy) return;
     const now = this.#context.clock.now();
-    for (const duty of [...this.#guards, ...this.housekeeping.duties, this.#binlogSync]) {
+    for (const duty of [...this.#guards, this.#wayBackSettings, ...this.housekeeping.duties, this.#binlogSync]) {
       const work = this.#running.has(duty) || this.#paces.get(duty)?.isResting(now) ? null : duty.task.due();
       if (work === null) continue;
       void this.#run(duty, work);

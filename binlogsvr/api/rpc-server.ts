@@ -185,7 +185,9 @@ export function registerRpc(
     baseline: unary('own node', ({ gtidSet, source }: { gtidSet: string; source: string }, ms) =>
       lease.baseline(gtidSet, ms, source),
     ),
-    keepSource: unary('own node', ({ from, to }: { from: string; to: string }, ms) => lease.changeSource(from, to, ms)),
+    keepSource: unary('own node', ({ from, to, epoch }: { from: string; to: string; epoch: number }, ms) =>
+      lease.changeSource({ kind: 'changeSource', from, to, epoch }, ms),
+    ),
     keepSiteRecord: unary('own node', ({ name, from, to }: SiteRecordChange, ms) =>
       lease.changeSites({ kind: 'setSiteRecord', name, from, to }, ms),
     ),
@@ -301,9 +303,11 @@ export function registerRpc(
       return {};
     }),
     skipTransactions: unary('administrators', ({ gtids, epoch }, ms) => services.lease.skip(gtids, epoch, ms)),
-    changeSource: unary('administrators', ({ from, to }, ms) => lease.changeSource(from, to, ms)),
-    demote: unary('administrators', ({ operation, demotions, to }, ms) =>
-      lease.changeSites({ kind: 'demote', operation, demotions, to }, ms),
+    changeSource: unary('administrators', ({ from, to, epoch }, ms) =>
+      lease.changeSource({ kind: 'changeSource', from, to, epoch }, ms),
+    ),
+    demote: unary('administrators', ({ operation, demotions, to, epoch, lastDefinition }, ms) =>
+      lease.changeSites({ kind: 'demote', operation, demotions, to, epoch, lastDefinition }, ms),
     ),
     setSiteRecord: unary('administrators', ({ name, from, to }, ms) =>
       lease.changeSites({ kind: 'setSiteRecord', name, from, to }, ms),

@@ -177,13 +177,13 @@ export class LeaseService {
   }
 
   /** The log of a standby cluster has had log version 2 from its baseline on, so every member knows this value. */
-  changeSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
+  changeSource(value: Extract<LogValue, { kind: 'changeSource' }>, timeoutMs: number): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
       const replicatedLog = this.#replicatedLog;
       if (replicatedLog.state.source === '') throw new PhxError('MEMBER_REFUSED', 'the cluster is not a standby');
       this.#assertMaster(replicatedLog.state.epoch);
       await replicatedLog.lead(left());
-      return { kind: 'changeSource', from, to };
+      return value;
     });
   }
 

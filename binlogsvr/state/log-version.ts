@@ -45,6 +45,10 @@ export const LOG_VERSION_OF = {
 /** The newest log version that this build knows. */
 export const LOG_VERSION = Math.max(...Object.values(LOG_VERSION_OF));
 
+/** From this version on, the log decides whether a hand-over between two sites still holds (docs/SAFETY.md, I12). */
+export const guardsHandOvers = ({ logVersion = 0 }: Readonly<{ logVersion?: number | undefined }>): boolean =>
+  logVersion >= LOG_VERSION_OF.beginVersion5;
+
 type KnownVersion = Readonly<{ node: NodeId; storeId: string; logVersion?: number }>;
 
 /** Why a value of this log version could stop another node's binlogsvr, or null if it cannot. */

@@ -1,6 +1,7 @@
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { afterSkip } from './sites-rule.ts';
 import { type ReplicatedState, refuse, type Verdict } from './state-types.ts';
 import type { LogValue } from './values.ts';
 
@@ -25,5 +26,6 @@ export function judgeSkip(state: ReplicatedState, value: Extract<LogValue, { kin
   }
   // An XA transaction whose XA PREPARE is skipped is not prepared anywhere.
   const prepared = state.xa.prepared.filter(({ gtid }) => !gtids.contains(gtid));
-  return { change: { skipped: GtidSet.parse(state.skipped).union(gtids).toString(), xa: { ...state.xa, prepared } } };
+  const skipped = GtidSet.parse(state.skipped).union(gtids).toString();
+  return { change: { skipped, xa: { ...state.xa, prepared }, sites: afterSkip(state) } };
 }

@@ -12,13 +12,14 @@ import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import { judgeCheck } from './check-rule.ts';
 import { afterDefinition, afterDefinitionBeforeVersion3 } from './disabled-events.ts';
 import { historyAfter } from './history-rule.ts';
-import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
+import { guardsHandOvers, LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
 import { NO_OPERATION } from './operation.ts';
 import { NO_PAUSE } from './pause.ts';
 import { judgeSettings } from './settings-rule.ts';
 import {
+  afterDefining,
   afterStandbyCommit,
   atNewEpoch,
   atNewTurn,
@@ -28,7 +29,7 @@ import {
   SitesJson,
 } from './sites-rule.ts';
 import { judgeSkip } from './skip.ts';
-import { judgeSource, judgeSourceGtid } from './source-rule.ts';
+import { judgeOwnXa, judgeSource, judgeSourceGtid } from './source-rule.ts';
 import {
   type Accepted,
   type Applied,
@@ -212,6 +213,7 @@ class AppendDraft {
   readonly #readsEventsExactly: boolean;
   readonly #keepsTime: boolean;
   readonly #listsUpkeep: boolean;
+  readonly #guardsHandOvers: boolean;
   readonly #transactions: Transaction[] = [];
   readonly #gtids: GtidSetBuilder;
   #file: ReplicatedState['file'];
@@ -230,6 +232,7 @@ class AppendDraft {
     this.#readsEventsExactly = state.logVersion >= 3;
     this.#keepsTime = state.history.id !== '';
     this.#listsUpkeep = this.#isStandby && state.logVersion >= LOG_VERSION_OF.demote;
+    this.#guardsHandOvers = guardsHandOvers(state);
     this.#lastCommitAt = state.lastCommitAt;
     this.#gtids = new GtidSetBuilder(state.gtidSet);
     this.#file = state.file;
@@ -291,6 +294,9 @@ class AppendDraft {
     }
     const outOfOrder = this.#isStandby ? judgeSourceGtid(this.#gtids.set, this.#gtids.set.add(gtid), gtid) : null;
     if (outOfOrder !== null) return outOfOrder;
+    const ofClient = part.isOwnXa && this.#isStandby && this.#guardsHandOvers ? judgeOwnXa() : null;
+    if (ofClient !== null) return ofClient;
+    if (part.defines && this.#guardsHandOvers) this.#sites = afterDefining(this.#sites, gtid);
     if (this.#listsUpkeep && part.first) this.#sites = afterStandbyCommit(this.#sites, gtid, part.events);
     this.#gtids.add(gtid);
     this.#chunk = null;

@@ -91,8 +91,10 @@ export type Sites = Readonly<{
   wayBack: string;
   /** What a standby remembers of its source's history, or ''. */
   sourceHistory: string;
-  /** The GTIDs of its source that it had skipped when it was last promoted. */
+  /** The GTIDs of its former sources that it lacked when it was promoted. */
   skipped: string;
+  /** The GTID of the newest transaction since log version 5 that may have changed a definition or an account. */
+  lastDefinition?: string;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

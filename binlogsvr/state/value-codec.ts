@@ -122,9 +122,10 @@ function toPlain(value: LogValue): Outgoing<Wire.Value> {
 
 function itemToPlain(item: AppendItem): Outgoing<Wire.Item> {
   if (item.kind === 'file') return { file: item };
-  const { gtid, first, last, crc, events, xa } = item;
+  const { gtid, first, last, crc, events, xa, isOwnXa, defines } = item;
   const part = { gtid, first, last, crc, events };
-  return { part: xa === undefined ? part : { ...part, xa: XA_STEPS.indexOf(xa.kind) + 1, xid: xa.xid } };
+  if (xa === undefined) return { part: defines ? { ...part, defines } : part };
+  return { part: { ...part, xa: XA_STEPS.indexOf(xa.kind) + 1, xid: xa.xid, ...(isOwnXa ? { isOwnXa } : {}) } };
 }
 
 function fromPlain(plain: Wire.Value, length: number): LogValue {
@@ -203,14 +204,18 @@ function fromPlain(plain: Wire.Value, length: number): LogValue {
     return { kind: 'setOperation', version: count(version), id, what, by, since: count(since) };
   }
   if (plain.demote) {
-    const { operation, demotions, to } = plain.demote;
-    return { kind: 'demote', operation, demotions: count(demotions), to };
+    const { operation, demotions, to, epoch, lastDefinition } = plain.demote;
+    const seen = { ...decidedIn(epoch), ...(lastDefinition ? { lastDefinition } : {}) };
+    return { kind: 'demote', operation, demotions: count(demotions), to, ...seen };
   }
   if (plain.setSiteRecord) {
     const { name, from, to } = plain.setSiteRecord;
     return { kind: 'setSiteRecord', name, from, to };
   }
-  if (plain.changeSource) return { kind: 'changeSource', from: plain.changeSource.from, to: plain.changeSource.to };
+  if (plain.changeSource) {
+    const { from, to, epoch } = plain.changeSource;
+    return { kind: 'changeSource', from, to, ...decidedIn(epoch) };
+  }
   if (plain.markHistory) return { kind: 'markHistory', nonce: count(plain.markHistory.nonce) };
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };
@@ -256,7 +261,8 @@ function itemFromPlain(item: Wire.Item): AppendItem {
   if (item.part) {
     const { gtid, first, last, crc, events } = item.part;
     const part = { kind: 'part', gtid, first, last, crc, events: plainBytes(events) } as const;
-    return item.part.xa ? { ...part, xa: xaFromPlain(item.part) } : part;
+    if (!item.part.xa) return item.part.defines ? { ...part, defines: true } : part;
+    return { ...part, xa: xaFromPlain(item.part), ...(item.part.isOwnXa ? { isOwnXa: true } : {}) };
   }
   if (item.file) {
     const { name, formatDescription, tellsXa = false } = item.file;
@@ -281,6 +287,8 @@ function plainBytes(bytes: Uint8Array): Uint8Array {
 function proposer(incarnation: number | undefined): { incarnation?: number } {
   return incarnation === undefined || incarnation === 0 ? {} : { incarnation };
 }
+
+const decidedIn = (epoch: number): { epoch?: number } => (epoch === 0 ? {} : { epoch: count(epoch) });
 
 /** Counters are encoded as doubles, so damaged bytes may decode to NaN, a negative number or a fraction. */
 function count(n: number): number {

@@ -48,8 +48,11 @@ export type LogValue =
   | (Readonly<{ kind: 'changeSettings' }> & SettingsChange)
   /** Replaces the named holds, if they are still at `version`. */
   | (Readonly<{ kind: 'setHolds' }> & NamedHolds)
-  /** Replaces the source of a standby cluster. With `to` = '' the cluster stops being a standby (source-rule.ts). */
-  | Readonly<{ kind: 'changeSource'; from: string; to: string }>
+  /**
+   * Replaces the source of a standby cluster. With `to` = '' the cluster stops being a standby (source-rule.ts). `epoch`
+   * is the one in which that was decided, if it matters.
+   */
+  | Readonly<{ kind: 'changeSource'; from: string; to: string; epoch?: number }>
   /** Replaces the state of the background check, if that is still at `version` (check-rule.ts). */
   | (Readonly<{ kind: 'setCheck' }> & CheckValue)
   /** Pauses or resumes automatic failover, if the pause is still at `version` (pause.ts). */
@@ -60,8 +63,18 @@ export type LogValue =
   | Readonly<{ kind: 'markHistory'; nonce: number }>
   /** Gives, renews or ends the turn of a planned operation, if that is still at `version` (operation.ts). */
   | (Readonly<{ kind: 'setOperation' }> & OperationValue)
-  /** The command with the turn `operation` asks for a source from the next epoch on, or withdraws that (sites-rule.ts). */
-  | Readonly<{ kind: 'demote'; operation: string; demotions: number; to: string }>
+  /**
+   * The command with the turn `operation` asks for a source from the next epoch on, or withdraws that (sites-rule.ts). It
+   * has checked the other site in `epoch`, and has compared the two after the transaction `lastDefinition`.
+   */
+  | Readonly<{
+      kind: 'demote';
+      operation: string;
+      demotions: number;
+      to: string;
+      epoch?: number;
+      lastDefinition?: string;
+    }>
   /** Replaces a record about another site, if that is still `from`. */
   | Readonly<{ kind: 'setSiteRecord'; name: string; from: string; to: string }>
   | MembershipValue;
@@ -121,6 +134,7 @@ export type AppendItem =
   /**
    * A transaction (first and last) or one chunk of it: `events` are the bytes of its binlog events as the master wrote
    * them, end to end; a chunk may end inside an event. `crc` is the CRC-32 of the whole transaction, 0 unless `last`.
-   * `xa` is the transaction's XA step. Only the last chunk has it, and old logs lack it.
+   * `xa` is the transaction's XA step. Only the last chunk has it, and old logs lack it. The same holds for
+   * `isOwnXa` and `defines`.
    */
   | Extract<StreamItem, { kind: 'part' }>;

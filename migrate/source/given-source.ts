@@ -7,9 +7,10 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { logsCascades } from '../../mysql/restrictions/mysql-settings.ts';
 import { type Fault, FOREIGN_TABLES_SQL } from '../../mysqld/datadir/adoption.ts';
 import { sealPassword } from '../../mysqld/host/connections/sealed-password.ts';
+import { askCluster } from '../../mysqld/host/connections/site-session.ts';
 import { type Login, SourceSession } from '../../mysqld/host/connections/source-session.ts';
 import type { Donor } from '../../mysqld/host/offline/copy-source.ts';
-import { encodeSource, type Source, sourceName } from '../../mysqld/standby-source.ts';
+import { encodeSource, type Source, type SourcePast, sourceName } from '../../mysqld/standby-source.ts';
 import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
 import { binlogFaults, grantee, hasPrivilege, type SourceFacts } from './source-faults.ts';
 import { parseSourceUrl, type SourceUrl } from './source-url.ts';
@@ -82,12 +83,15 @@ export class GivenSource {
     return { purged: await session.gtids('purged'), executed: await session.gtids('executed') };
   }
 
+  /** Returns the GTIDs that a cluster counts as executed without having their changes. */
+  async skipped(): Promise<string> {
+    if (this.kind === 'mysql') return '';
+    using session = await SourceSession.open(this.#url.addresses, this.#login);
+    return (await askCluster(session))?.skipped ?? '';
+  }
+
   /** Returns the source as the log of the cluster with this secret holds it. */
-  encode(
-    clusterSecret: string,
-    ignoredTables?: Source['ignoredTables'],
-    history?: Pick<Source, 'skipped' | 'verifiedAt' | 'differedAt' | 'upkeep' | 'demotion' | 'passedOver'>,
-  ): string {
+  encode(clusterSecret: string, ignoredTables?: Source['ignoredTables'], history?: SourcePast): string {
     const { kind, addresses } = this.#url;
     const { user, password, sslMode, sslCa } = this.#login;
     const sealedPassword = sealPassword(password, clusterSecret);

@@ -58,11 +58,14 @@ export async function upstreamOfCluster(sessions: readonly SourceSession[]): Pro
   return { ...NO_UPSTREAM, doubt: [why, hint] };
 }
 
+export const isInGroup = async (session: SourceSession): Promise<boolean> =>
+  Boolean(await variableOf(session, 'group_replication_group_name'));
+
 /** SHOW REPLICA STATUS leaves out the channels of Group Replication. */
 export async function upstreamOfServer(session: SourceSession): Promise<Upstream> {
   const channels = await session.query('SHOW REPLICA STATUS');
   const timeoutMs = channels.length === 0 ? 0 : 1000 * Number(await variableOf(session, 'replica_net_timeout'));
-  const group = (await variableOf(session, 'group_replication_group_name')) ? [await upstreamOfGroup(session)] : [];
+  const group = (await isInGroup(session)) ? [await upstreamOfGroup(session)] : [];
   return mergeUpstreams([...group, ...channels.map((channel) => upstreamOfChannel(channel, timeoutMs))]);
 }
 

@@ -8,8 +8,9 @@ import type { SourceSession } from '../../mysqld/host/connections/source-session
 import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { SiteFacts } from '../../mysqld/site-facts.ts';
 import type { Source } from '../../mysqld/standby-source.ts';
+import { countOpenXa } from './open-xa.ts';
 import { ProviderWrites } from './provider-writes.ts';
-import { mergeUpstreams, type Upstream, upstreamOfCluster, upstreamOfServer } from './source-upstream.ts';
+import { isInGroup, mergeUpstreams, type Upstream, upstreamOfCluster, upstreamOfServer } from './source-upstream.ts';
 
 const ER_SPECIFIC_ACCESS_DENIED = 1227;
 /** New writes on the source wait while super_read_only waits for running ones, so that wait is kept short. */
@@ -21,8 +22,10 @@ export type Position = Readonly<{
   executed: GtidSet;
   /** The source has read_only = ON and does not replicate, so only its administrators can write. */
   isReadOnly: boolean;
-  /** It has super_read_only = ON as well, so it cannot commit anything more. */
+  /** It has super_read_only = ON as well, so it cannot commit anything more but XA transactions. */
   isFinal: boolean;
+  /** Those that have written on a read-only source, and are not in `executed`. It is null if the source cannot tell. */
+  openXa?: number | null;
   /** The transactions that the source has received from other servers, and has not applied yet. */
   pending: GtidSet;
   upstream: Upstream;
@@ -30,19 +33,23 @@ export type Position = Readonly<{
   site?: SiteFacts;
 }>;
 
+export const WRITABLE_AFTER_RESTART =
+  'The old server does not load persisted settings, so add super_read_only = ON to its options.';
+
 const WRITABLE = { isReadOnly: false, isFinal: false } as const;
 
 /** It asks all addresses that answer, because one of them may lag. */
 export class SourceWatch implements Disposable {
-  readonly #kind: Source['kind'];
+  readonly #source: Source;
   readonly #sessions: readonly SourceSession[];
   readonly #undo: (() => Promise<unknown>)[] = [];
   readonly #provider: readonly ProviderWrites[];
 
-  private constructor({ kind, ignoredTables = [] }: Source, sessions: readonly SourceSession[]) {
+  private constructor(source: Source, sessions: readonly SourceSession[]) {
+    const { ignoredTables = [] } = source;
     this.#provider =
       ignoredTables.length === 0 ? [] : sessions.map((session) => new ProviderWrites(session, ignoredTables));
-    this.#kind = kind;
+    this.#source = source;
     this.#sessions = sessions;
   }
 
@@ -55,7 +62,9 @@ export class SourceWatch implements Disposable {
     // The GTIDs are read last, so that they include whatever was committed before the source became read-only.
     const modes = await Promise.all(this.#sessions.map((session) => this.#modeOf(session)));
     const upstream = await this.#upstream();
-    const site = this.#kind === 'phxsql' ? await askSiteAt('phxsql', this.#sessions) : null;
+    const site = this.#source.kind === 'phxsql' ? await askSiteAt(this.#source, this.#sessions) : null;
+    const isReadOnly = !upstream.isReplica && modes.every((mode) => mode.isReadOnly);
+    const openXa = isReadOnly ? await Promise.all(this.#sessions.map(countOpenXa)) : [];
     const sets = await Promise.all(this.#sessions.map((session) => session.gtids('executed')));
     const ignored = await Promise.all(this.#provider.map((writes) => writes.poll()));
     const union = (some: readonly GtidSet[]): GtidSet => some.reduce((all, set) => all.union(set), GtidSet.EMPTY);
@@ -64,7 +73,8 @@ export class SourceWatch implements Disposable {
       pending: upstream.received.subtract(union(sets)),
       upstream,
       ...(site === null ? {} : { site }),
-      isReadOnly: !upstream.isReplica && modes.every(({ isReadOnly }) => isReadOnly),
+      isReadOnly,
+      openXa: openXa.reduce((sum, count) => (sum === null || count === null ? null : sum + count), 0),
       isFinal: !upstream.isReplica && modes.every(({ isFinal }) => isFinal),
     };
   }
@@ -87,6 +97,21 @@ export class SourceWatch implements Disposable {
     }
   }
 
+  /** Makes stopWrites outlast a restart of the source. Returns what the operator has to do where that is not possible. */
+  async stayReadOnly(): Promise<readonly string[]> {
+    const todos = new Set<string>();
+    for (const session of this.#sessions) {
+      // The group decides which member is writable.
+      if (await isInGroup(session)) todos.add('The next primary of its group would take writes, so stop the group.');
+      else {
+        await session.query('SET PERSIST super_read_only = ON');
+        const [row] = await session.query('SELECT @@GLOBAL.persisted_globals_load AS loads');
+        if (Number(row?.['loads']) !== 1) todos.add(WRITABLE_AFTER_RESTART);
+      }
+    }
+    return [...todos];
+  }
+
   /** Undoes stopWrites, and returns true if that had changed anything. */
   async resumeWrites(): Promise<boolean> {
     const steps = this.#undo.splice(0);
@@ -95,7 +120,7 @@ export class SourceWatch implements Disposable {
   }
 
   async #upstream(): Promise<Upstream> {
-    if (this.#kind === 'phxsql') return await upstreamOfCluster(this.#sessions);
+    if (this.#source.kind === 'phxsql') return await upstreamOfCluster(this.#sessions);
     const upstream = mergeUpstreams(await Promise.all(this.#sessions.map(upstreamOfServer)));
     // A hosted service's own writes would keep the positions moving for ever.
     return this.#provider.length === 0 ? upstream : { ...upstream, readPositions: '' };
@@ -103,7 +128,7 @@ export class SourceWatch implements Disposable {
 
   /** A dump port always calls itself read-only. */
   async #modeOf(session: SourceSession): Promise<Pick<Position, 'isReadOnly' | 'isFinal'>> {
-    if (this.#kind === 'phxsql') return WRITABLE;
+    if (this.#source.kind === 'phxsql') return WRITABLE;
     const [row] = await session.query(READ_ONLY_SQL);
     if (Number(row?.['plain']) !== 1) return WRITABLE;
     return { isReadOnly: true, isFinal: Number(row?.['super']) === 1 };

@@ -2,6 +2,7 @@
 
 import { crc32 } from 'node:zlib';
 import { PhxError } from '../../base/errors.ts';
+import { asBuffer } from '../byte-reader.ts';
 import { formatGtid } from '../gtid/gtid.ts';
 import {
   CHECKSUM_CRC32,
@@ -12,6 +13,7 @@ import {
   parseGtidEvent,
   parseRotate,
 } from './binlog-event.ts';
+import { ddlIn } from './ddl-event.ts';
 import { isUnknownType, requireIgnorable } from './unknown-events.ts';
 import { type XaStep, xaStepOf } from './xa.ts';
 
@@ -36,6 +38,10 @@ export type StreamItem =
       events: Uint8Array;
       /** The XA step that this transaction performs, if any. Only the last chunk has it. */
       xa?: XaStep;
+      /** A client of this server has performed that step. It was not replicated from another one. */
+      isOwnXa?: true;
+      /** The transaction may change a definition or an account. Only the last chunk says so. */
+      defines?: true;
     }>;
 
 type Open = {
@@ -49,7 +55,11 @@ type Open = {
   chunk: Buffer;
   filled: number;
   xa: XaStep | null;
+  defines: boolean;
 };
+
+/** Applications run these all day, and no replica gets another definition from them. */
+const DEFINES_NOTHING = /^\s*(?:TRUNCATE|ANALYZE|FLUSH|DROP\s+TABLE)\s/i;
 
 /**
  * Splits a stream of binlog events into transactions.
@@ -67,12 +77,15 @@ type Open = {
  */
 export class TransactionAssembler {
   readonly #chunkBytes: number;
+  readonly #serverUuid: string;
   #name: string | null = null;
   #described = false;
   #open: Open | null = null;
   #commitUs = 0;
 
-  constructor(options: Readonly<{ chunkBytes?: number }> = {}) {
+  /** `serverUuid` is that of the server whose binlog this is. */
+  constructor(options: Readonly<{ chunkBytes?: number; serverUuid?: string }> = {}) {
+    this.#serverUuid = options.serverUuid ?? '';
     this.#chunkBytes = options.chunkBytes ?? DEFAULT_CHUNK_BYTES;
   }
 
@@ -153,6 +166,7 @@ export class TransactionAssembler {
       chunk: Buffer.allocUnsafe(Math.min(transactionLength, this.#chunkBytes)),
       filled: 0,
       xa: null,
+      defines: false,
     };
     this.#open = open;
     this.#commitUs = immediateCommitUs;
@@ -164,10 +178,11 @@ export class TransactionAssembler {
       throw corrupt(`${open.gtid} ends ${event.length - open.bytesLeft} bytes beyond the length it announced`);
     }
     open.xa ??= xaStepOf(event);
+    open.defines ||= mayDefine(event);
     const items: StreamItem[] = [];
     for (let from = 0; from < event.length; ) {
       if (open.filled === open.chunk.length) {
-        items.push(partOf(open, false));
+        items.push(partOf(open, false, this.#serverUuid));
         open.first = false;
         open.chunk = Buffer.allocUnsafe(Math.min(open.bytesLeft, this.#chunkBytes));
         open.filled = 0;
@@ -179,20 +194,26 @@ export class TransactionAssembler {
       from += count;
     }
     if (open.bytesLeft === 0) {
-      items.push(partOf(open, true));
+      items.push(partOf(open, true, this.#serverUuid));
       this.#open = null;
     }
     return items;
   }
 }
 
+function mayDefine(event: Uint8Array): boolean {
+  const sql = event[4] === EVENT_TYPE.QUERY ? ddlIn(asBuffer(event)) : null;
+  return sql !== null && !DEFINES_NOTHING.test(sql);
+}
+
 /** Returns the full chunk as a stream item and adds it to the transaction's checksum. */
-function partOf(open: Open, last: boolean): StreamItem {
-  const { gtid, first, chunk: events, xa } = open;
+function partOf(open: Open, last: boolean, serverUuid: string): StreamItem {
+  const { gtid, first, chunk: events, xa, defines } = open;
   open.crc = crc32(events, open.crc);
   const crc = last ? open.crc : 0;
-  if (last && xa !== null) return { kind: 'part', gtid, first, last, crc, events, xa };
-  return { kind: 'part', gtid, first, last, crc, events };
+  const part = { kind: 'part', gtid, first, last, crc, events } as const;
+  if (!last || xa === null) return last && defines ? { ...part, defines } : part;
+  return gtid.startsWith(`${serverUuid}:`) ? { ...part, xa, isOwnXa: true } : { ...part, xa };
 }
 
 function corrupt(message: string, hint?: string): PhxError {

@@ -24,7 +24,11 @@ export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security
     },
     connect: async (site) => {
       const [session] = await openSite(site, security);
-      return { ask: () => askSite(site.kind, session), [Symbol.dispose]: () => session[Symbol.dispose]() };
+      return {
+        ask: () => askSite(site, session),
+        query: (sql) => session.query(sql),
+        [Symbol.dispose]: () => session[Symbol.dispose](),
+      };
     },
     copyRelayLog: (wanted, edit) => copyRelayLog(datadir, wanted, edit),
     inspectRelayLog: relayLogInspector(join(datadir, `${RELAY_NAME}.index`)),

@@ -1,9 +1,11 @@
 // Keeps one connection to another site, and moves on to its next address when that one is of no use.
 
 import { withDeadline } from '../../../base/async.ts';
+import { PhxError } from '../../../base/errors.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
 import type { SiteConnection } from '../../../mysqld/mysqld-server.ts';
 import type { SiteFacts } from '../../../mysqld/site-facts.ts';
-import { encodeResealed, type Source, withoutResults } from '../../../mysqld/standby-source.ts';
+import { encodeResealed, encodeSource, type Source } from '../../../mysqld/standby-source.ts';
 import type { TaskContext } from '../../shared/context.ts';
 
 const ANSWER_MS_MAX = 3_000;
@@ -21,8 +23,8 @@ export class OtherSite {
   /** Returns null if the site runs an older release. @throws PhxError */
   async ask(site: Source): Promise<SiteFacts | null> {
     const { clock, server } = this.#context;
-    if (this.#connectedTo !== withoutResults(site)) this.close();
-    this.#connectedTo = withoutResults(site);
+    if (this.#connectedTo !== encodeSource(site)) this.close();
+    this.#connectedTo = encodeSource(site);
     const addresses = site.addresses.slice(this.#address % site.addresses.length).slice(0, 1);
     let facts: SiteFacts | null = null;
     try {
@@ -35,6 +37,12 @@ export class OtherSite {
         this.close();
       }
     }
+  }
+
+  /** It uses the connection of the last `ask`. @throws PhxError */
+  async query(sql: string): Promise<readonly Row[]> {
+    if (this.#connection === null) throw new PhxError('MYSQL_DOWN', 'the connection was closed');
+    return await withDeadline(this.#context.clock, ANSWER_MS_MAX, 'ask the other site', this.#connection.query(sql));
   }
 
   /** Returns the site with its password under the cluster's new secret, or null if that is not being replaced. */

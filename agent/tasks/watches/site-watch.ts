@@ -77,7 +77,7 @@ export class SiteWatch implements Task {
     if (view?.source !== asked || !(await this.#hasSameHistory(view, source, other))) return;
     const step = nextSiteStep(ownSiteOf(view), other);
     this.#waits = 'waits' in step ? step.waits : null;
-    if ('to' in step) await options.client.keepSource?.(asked, encodeSource(step.to), STORE_MS_MAX);
+    if ('to' in step) await options.client.keepSource?.(asked, encodeSource(step.to), STORE_MS_MAX, view.epoch);
   }
 
   /** A standby of a busy source never has the newest transaction, so it waits for those of one earlier answer. */

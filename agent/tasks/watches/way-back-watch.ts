@@ -3,8 +3,18 @@
 import { reasonOf } from '../../../base/errors.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { SiteFacts } from '../../../mysqld/site-facts.ts';
-import { type Source, sourceIn, sourceName, WAY_BACK_HOLD, wayBackIn } from '../../../mysqld/standby-source.ts';
+import { oldServerFaults, type Setup, setupOf } from '../../../mysqld/old-server-faults.ts';
+import { OldServerLag } from '../../../mysqld/old-server-lag.ts';
+import { ownSiteOf, type SiteFacts } from '../../../mysqld/site-facts.ts';
+import { differenceOf } from '../../../mysqld/site-rules.ts';
+import {
+  encodeSource,
+  type Source,
+  sourceIn,
+  sourceName,
+  WAY_BACK_HOLD,
+  wayBackIn,
+} from '../../../mysqld/standby-source.ts';
 import type { Trouble } from '../../../mysqld/troubles.ts';
 import type { WayBack } from '../../../proto/binlogsvr-types.ts';
 import { openEpoch, type TaskContext } from '../../shared/context.ts';
@@ -20,12 +30,16 @@ export class WayBackWatch implements Task {
   readonly #server: OtherSite;
   readonly #asking: Interval;
   #moveAt = Number.NEGATIVE_INFINITY;
+  readonly #reading: Interval;
+  #ownSetup: Setup | null = null;
+  #lag = new OldServerLag();
   #report: WayBack | null = null;
 
   constructor(context: TaskContext) {
     this.#context = context;
     this.#server = new OtherSite(context);
     this.#asking = new Interval(context.clock, ASK_EVERY_MS);
+    this.#reading = new Interval(context.clock, ASK_EVERY_MS);
   }
 
   get report(): WayBack | null {
@@ -42,10 +56,23 @@ export class WayBackWatch implements Task {
   due(): Work | null {
     if (this.#watched === null) {
       this.#server.close();
+      if (this.#report !== null) this.#lag = new OldServerLag();
       this.#report = null;
+      this.#ownSetup = null;
     }
     const server = this.#kept;
-    return server === null ? null : this.#asking.due(() => this.#attend(server));
+    if (server === null || (this.#watched !== null && this.#ownSetup === null)) return null;
+    return this.#asking.due(() => this.#attend(server));
+  }
+
+  /** This part uses the local mysqld, so it takes turns with the other tasks. */
+  readonly ownSettings: Task = {
+    due: () => (this.#watched === null ? null : this.#reading.due(() => this.#readOwnSetup())),
+  };
+
+  async #readOwnSetup(): Promise<void> {
+    const { admin } = this.#context;
+    this.#ownSetup = await setupOf(async (sql) => (await admin.runInBackground([sql], STORE_MS_MAX))[0] ?? []);
   }
 
   get #kept(): Source | null {
@@ -81,6 +108,10 @@ export class WayBackWatch implements Task {
   }
 
   async #look(server: Source): Promise<void> {
+    const { clock, views } = this.#context;
+    const master = this.#ownSetup;
+    if (views.view === null || master === null) return;
+    const [own, at] = [ownSiteOf(views.view), clock.now()];
     let facts: SiteFacts | null;
     try {
       facts = await this.#server.ask(server);
@@ -88,8 +119,32 @@ export class WayBackWatch implements Task {
       return this.#set({ fault: `it cannot be asked: ${reasonOf(error)}`, lagMs: 0 });
     }
     if (!facts?.master) return;
-    this.#set({ fault: facts.master.fault || (await this.#ownWrites(server, facts)), lagMs: facts.master.lagMs });
+    const executed = GtidSet.parse(facts.executed);
+    const lag = this.#lag.look({ at, logged: own.logged.subtract(own.upkeep), executed, ownLagMs: facts.master.lagMs });
+    const [difference = ''] = differenceOf(['the cluster', own.skipped], ['the server', facts]) ?? [];
+    const ofSettings = await this.#settingsFault(server, master).catch(
+      (error: unknown) => `its settings cannot be compared: ${reasonOf(error)}`,
+    );
+    const fault = facts.master.fault || ofSettings || difference || lag.fault || (await this.#ownWrites(server, facts));
+    this.#set({ fault, lagMs: Math.floor(lag.lagMs / 1000) * 1000 });
     await this.#moveHold(facts);
+  }
+
+  /** An applier keeps its settings until it is restarted, and what it has applied with them stays, so the log notes a doubt. */
+  async #settingsFault(server: Source, master: Setup): Promise<string> {
+    const { options } = this.#context;
+    const faults = await oldServerFaults({
+      master,
+      oldServer: (sql) => this.#server.query(sql),
+      isOldServerInUse: false,
+      warn: () => {},
+    });
+    if (faults.length > 0 && server.doubt === undefined) {
+      const doubt = 'it has followed with other settings than those of the cluster';
+      const change = { name: 'wayBack', from: encodeSource(server), to: encodeSource({ ...server, doubt }) } as const;
+      await options.client.keepSiteRecord?.(change, STORE_MS_MAX);
+    }
+    return faults.map(({ what, todo }) => `${what} (there, ${todo})`).join(', and ');
   }
 
   /** A hosted service writes to tables of its own all the time. */

@@ -5,7 +5,8 @@ import type { Clock } from '../../../base/ports.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import type { Position, SourceWatch } from '../../../migrate/source/source-watch.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { Obstacle } from '../../../mysqld/site-rules.ts';
+import { type Obstacle, xaObstacle } from '../../../mysqld/site-rules.ts';
+import type { View } from '../../../proto/binlogsvr-types.ts';
 import type { StandbyState } from './standby-client.ts';
 
 const POLL_MS = 20;
@@ -15,6 +16,8 @@ const QUIET_MS = 10_000;
 const CLOSE_MS = 300;
 /** The master reports on its channel every half second, so it is idle if nothing has moved for this long. */
 const IDLE_MS = 1_500;
+/** A source whose writes the command has stopped waits at most this long for its XA transactions. */
+export const STOPPED_XA_MS_MAX = 3_000;
 const SAY_EVERY_MS = 3_000;
 
 /** Why a promotion waits for the source, and what to do if that does not end. */
@@ -40,7 +43,7 @@ const STILL_WRITES = [
 ] as const;
 
 export type CatchUpOptions = Readonly<{
-  poll: () => Promise<Pick<StandbyState, 'following' | 'logged'>>;
+  poll: () => Promise<Pick<StandbyState, 'following' | 'logged'> & Readonly<{ view?: Pick<View, 'xa'> }>>;
   clock: Clock;
   timeoutMs: number;
   say: (line: string) => void;
@@ -71,16 +74,23 @@ export class CatchUp {
     this.#deadline = this.#saidAt + options.timeoutMs;
   }
 
-  /** Waits until the standby is so close behind that stopping the source's writes costs little time. */
+  /**
+   * Waits until the standby is so close behind that stopping the source's writes costs little time, and no XA transaction
+   * stays prepared.
+   */
   async untilClose(source: Positions): Promise<void> {
     const { clock } = this.#options;
-    for (;;) {
+    for (let lasting: ReadonlySet<string> | null = null; ; ) {
       const began = clock.now();
       const position = await source.position();
       refuseDoubt(position);
       await this.#untilLogged(position.executed);
-      if (clock.now() - began < CLOSE_MS) return;
-      await this.#pause('the standby does not keep up with the source');
+      const isClose = clock.now() - began < CLOSE_MS;
+      const prepared = await this.#prepared();
+      lasting = prepared.intersection(lasting ?? prepared);
+      const ofXa = xaObstacle(lasting.size, 0);
+      if (isClose && ofXa === null) return;
+      await (ofXa === null ? this.#pause('the standby does not keep up with the source') : this.#pause(...ofXa));
     }
   }
 
@@ -88,8 +98,9 @@ export class CatchUp {
    * Waits until writes on the source have ended and the log has all of them. A quiet period that begins before the
    * deadline may end after it, so that a short timeout can succeed. @throws PhxError TIMEOUT, UNAVAILABLE
    */
-  async untilComplete(source: Positions, needsReadOnly = false): Promise<void> {
+  async untilComplete(source: Positions, needsReadOnly = false, xaMsMax = Number.POSITIVE_INFINITY): Promise<void> {
     const { clock } = this.#options;
+    const xaDeadline = clock.now() + xaMsMax;
     let last: Position | undefined;
     let movedAt = clock.now();
     let movedWhileReadOnly = false;
@@ -125,6 +136,16 @@ export class CatchUp {
         continue;
       }
       await this.#untilLogged(executed);
+      // A demoted cluster commits nothing more, and its heir resolves what is prepared.
+      const isDemoted = isFinal && position.site !== undefined;
+      const ofXa = isDemoted
+        ? null
+        : xaObstacle((await this.#prepared()).size, position.openXa === undefined ? 0 : position.openXa);
+      if (ofXa !== null) {
+        if (clock.now() >= xaDeadline) throw tooLate(...ofXa);
+        await this.#pause(...ofXa);
+        continue;
+      }
       const quietMs = Math.max(QUIET_MS, upstream.noticeMs);
       const hasEnded = isFinal || (staysReadOnly && !movedWhileReadOnly) || askedAt - movedAt >= quietMs;
       if (hasEnded && pending.isEmpty) return;
@@ -151,6 +172,11 @@ export class CatchUp {
       this.#say('the standby is applying what it has received');
       await delay(clock, POLL_MS);
     }
+  }
+
+  /** Returns the GTIDs under which the XA transactions were prepared that the standby's log has not seen end. */
+  async #prepared(): Promise<ReadonlySet<string>> {
+    return new Set((await this.#options.poll()).view?.xa?.prepared.map(({ gtid }) => gtid));
   }
 
   async #untilLogged(executed: GtidSet): Promise<void> {

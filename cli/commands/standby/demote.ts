@@ -4,18 +4,18 @@ import { PhxError } from '../../../base/errors.ts';
 import { countOf, durationText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { ownSiteOf, type SiteFacts } from '../../../mysqld/site-facts.ts';
-import { demotionFor, demotionObstacle, type Obstacle } from '../../../mysqld/site-rules.ts';
+import { demotionFor, demotionObstacle, laterWritesOfService, type Obstacle } from '../../../mysqld/site-rules.ts';
 import { encodeSource, type Source, sourceName } from '../../../mysqld/standby-source.ts';
 import { decodeTrouble } from '../../../mysqld/troubles.ts';
 import type { OperationTurn } from '../../../node/status/operation-turn.ts';
-import { electableIn } from '../../../proto/view-members.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { confirmLongStatements } from '../node/long-statements.ts';
+import { becomeStandby, hasPreparedXa, PREPARED_XA } from './become-standby.ts';
 import { Heir } from './heir.ts';
 import { StandbyClient, type StandbyState } from './standby-client.ts';
-import { requireLogVersion4 } from './way-back.ts';
+import { requireThisRelease } from './way-back.ts';
 
 export type DemoteFlags = Where &
   Readonly<{
@@ -34,8 +34,8 @@ const POLL_MS = 50;
 const CLOSE_MS = 1_000;
 /** A new master of the other site, or a receiver that reconnects, gets this long to follow again. */
 const SETTLE_MS = 3_000;
-/** The successor restarts its mysqld before the drain, and gets at least half of this time for that. */
-const SWITCHOVER_MS_MIN = 60_000;
+/** DDL or a failover can come between the checks and the request, which the log then refuses. */
+const REQUESTS_MAX = 3;
 
 const refusal = ([why, hint]: Obstacle): PhxError =>
   new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}.`, { hint });
@@ -55,13 +55,13 @@ export async function demote(
   await using standby = await StandbyClient.open(cluster);
   await using turn = await cluster.takeTurn(isSwap ? 'swap of the sites' : 'demotion');
   const before = await standby.poll();
-  requireLogVersion4(before, 'Nothing was changed');
+  requireThisRelease(before, 'Nothing was changed');
   using heir = await Heir.open(cluster, before, url, flags.passwordFile);
   if (before.source === null) {
-    await heir.check(before, isSwap);
+    await heir.check(standby, before, isSwap);
+    if (hasPreparedXa(before)) throw refusal(PREPARED_XA);
     await confirmLongStatements(cluster, flags);
-    const source = await untilClose(cluster, standby, heir, { harmless, isSwap, timeoutMs: flags.timeout * 1000 });
-    await becomeStandby(cluster, standby, turn, encodeSource(source), flags);
+    await handOver(cluster, standby, turn, heir, { harmless, isSwap, timeoutMs: flags.timeout * 1000 }, flags);
   } else await continueWith(standby, heir, isSwap);
   const name = sourceName(heir.source);
   if (isSwap && (before.source === null || before.source.demotion))
@@ -82,24 +82,50 @@ export async function demote(
 
 type Terms = Readonly<{ harmless: GtidSet; isSwap: boolean; timeoutMs: number }>;
 
-/** Returns the source that the cluster is to get, once the other site is fit and close behind. */
-async function untilClose(cluster: ClusterClient, standby: StandbyClient, heir: Heir, terms: Terms): Promise<Source> {
+async function handOver(
+  cluster: ClusterClient,
+  standby: StandbyClient,
+  turn: OperationTurn,
+  heir: Heir,
+  terms: Terms,
+  flags: DemoteFlags,
+): Promise<void> {
+  for (let requests = 1; ; requests += 1) {
+    const { lastDefinition = '' } = (await standby.poll()).view.sites ?? {};
+    const { source, epoch } = await untilClose(cluster, standby, heir, terms);
+    const request = { to: encodeSource(source), epoch, lastDefinition };
+    const failure = await becomeStandby(cluster, standby, turn, request, flags);
+    if (failure === null) return;
+    const [why, hint] = failure.obstacle;
+    if (failure.wasStored) throw new PhxError('MEMBER_REFUSED', `The cluster was not demoted: ${why}.`, { hint });
+    if (requests === REQUESTS_MAX) throw refusal(failure.obstacle);
+  }
+}
+
+/** The source that the cluster is to get, and the epoch in which it was found fit for that. */
+type Choice = Readonly<{ source: Source; epoch: number }>;
+
+/** Waits until the other site is fit and close behind. */
+async function untilClose(cluster: ClusterClient, standby: StandbyClient, heir: Heir, terms: Terms): Promise<Choice> {
   const { clock } = cluster;
   const began = clock.now();
   let mark: Readonly<{ at: number; logged: GtidSet }> | null = null;
-  type Seen = Readonly<{ other: SiteFacts; logged: GtidSet; obstacle: Obstacle | null; isClose: boolean }>;
+  type Seen = Readonly<{ other: SiteFacts; state: StandbyState; obstacle: Obstacle | null; isClose: boolean }>;
   const look = async (): Promise<Seen> => {
     const other = await heir.ask();
-    const own = ownSiteOf((await standby.poll()).view);
+    const state = await standby.poll();
+    const own = ownSiteOf(state.view);
     const executed = GtidSet.parse(other.executed);
     mark ??= { at: clock.now(), logged: own.logged };
     const hasMark = mark.logged.subtract(own.upkeep).isSubsetOf(executed);
     const isClose = hasMark && clock.now() - mark.at < CLOSE_MS;
     if (hasMark) mark = null;
-    return { other, logged: own.logged, obstacle: demotionObstacle(own, other, terms.harmless), isClose };
+    const accepted = terms.harmless.union(laterWritesOfService(heir.source, other, terms.harmless));
+    return { other, state, obstacle: demotionObstacle(own, other, accepted), isClose };
   };
   const isDecided = ({ obstacle, isClose }: Seen): boolean => (obstacle ? clock.now() - began >= SETTLE_MS : isClose);
-  const { other, logged, obstacle, isClose } = await cluster.until(look, isDecided, terms.timeoutMs, POLL_MS);
+  const { other, state, obstacle, isClose } = await cluster.until(look, isDecided, terms.timeoutMs, POLL_MS);
+  const { logged, view } = state;
   if (obstacle !== null) throw refusal(obstacle);
   const executed = GtidSet.parse(other.executed);
   if (!isClose) {
@@ -107,66 +133,9 @@ async function untilClose(cluster: ClusterClient, standby: StandbyClient, heir: 
     const why = `the other site has not caught up in ${durationText(terms.timeoutMs)}, and lacks ${lacks}`;
     throw refusal([why, 'Try again when fewer clients write, or with a longer --timeout.']);
   }
-  const passedOver = executed.subtract(logged).toString();
-  return { ...heir.source, demotion: demotionFor(other, terms.isSwap), passedOver };
-}
-
-/** The request takes effect with the next master, whether the switchover or a failover brings that. */
-async function becomeStandby(
-  cluster: ClusterClient,
-  standby: StandbyClient,
-  turn: OperationTurn,
-  source: string,
-  { timeout, drain }: DemoteFlags,
-): Promise<void> {
-  await turn.confirm();
-  const state = await standby.poll();
-  if ((state.view.xa?.prepared.length ?? 0) > 0)
-    throw refusal([
-      'an XA transaction is prepared',
-      'Pause the XA transactions. XA RECOVER lists those that are open.',
-    ]);
-  const timeoutMs = Math.max(timeout * 1000, SWITCHOVER_MS_MIN);
-  const successor = await successorIn(cluster, state);
-  let why = await standby.requestDemotion(state, turn.id, source);
-  if (why === '' && electableIn(state.view).length > 1) {
-    const { result, reason } = await cluster
-      .switchover(successor, timeoutMs, { drainMs: drain, expectsRestarts: true })
-      .catch((error: unknown) => {
-        if (!(error instanceof PhxError)) throw error;
-        return { result: 'unknown', reason: error.message };
-      });
-    if (result !== 'done') why = reason;
-  } else if (why === '') {
-    say('No other node can become master, so this one restarts its mysqld.');
-    why = 'the master has not stepped down';
-    await cluster.until(
-      () => standby.poll(),
-      (now) => now.source !== null,
-      timeoutMs,
-      POLL_MS,
-    );
-  }
-  // Only a withdrawal that the log has accepted proves that the request will never take effect.
-  const settle = async (): Promise<'standby' | 'withdrawn' | 'open'> => {
-    const now = await standby.poll();
-    if (now.source !== null) return 'standby';
-    await turn.confirm();
-    return (await standby.requestDemotion(now, turn.id, '')) === '' ? 'withdrawn' : 'open';
-  };
-  const end = await cluster.until(settle, (seen) => seen !== 'open', timeoutMs);
-  if (end === 'withdrawn') throw refusal([why, 'The cluster still takes writes. You can repeat the command.']);
-  if (end === 'open')
-    throw new PhxError('TIMEOUT', `The demotion may still take effect: ${why}.`, { hint: 'Repeat the command.' });
-}
-
-/**
- * Every replica that is asked to take over restarts its mysqld, so only one is named. The master chooses by itself if it
- * has more to consider than the lag.
- */
-async function successorIn(cluster: ClusterClient, { view }: StandbyState): Promise<number> {
-  const hasRules = view.trust?.suspects.length || view.members?.some(({ election }) => election === 'prefer');
-  return hasRules ? 0 : ((await cluster.status()).flow?.candidate ?? 0);
+  const later = laterWritesOfService(heir.source, other, terms.harmless);
+  const passedOver = executed.subtract(logged).subtract(later).toString();
+  return { source: { ...heir.source, demotion: demotionFor(other, terms.isSwap), passedOver }, epoch: view.epoch };
 }
 
 /** An earlier run has demoted the cluster. A swap may follow a mere demotion. */

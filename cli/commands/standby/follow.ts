@@ -15,7 +15,7 @@ import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import { cannotFollow } from '../../../mysqld/host/offline/copy-source.ts';
 import { sourceHistoryIn } from '../../../mysqld/site-facts.ts';
 import { historyFault } from '../../../mysqld/site-rules.ts';
-import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
+import { pastOf, type Source, sourceIn } from '../../../mysqld/standby-source.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { report, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
@@ -31,9 +31,8 @@ export async function follow(cluster: ClusterClient, url: string, flags: FollowF
   if (state.source === null) throw notAStandby();
   if (state.source.promoting) throw new PhxError('MEMBER_REFUSED', 'Nothing was changed: a promotion is under way.');
   const versions = [given.facts.variables['version'] ?? '', state.view.agent?.mysqlVersion ?? ''] as const;
-  const { ignoredTables, skipped, verifiedAt, differedAt, upkeep, demotion, passedOver } = state.source;
-  const history = { skipped, verifiedAt, differedAt, upkeep, demotion, passedOver };
-  const to = given.encode(standby.security.clusterSecret, ignoredTables, history);
+  const { ignoredTables, passedOver } = state.source;
+  const to = given.encode(standby.security.clusterSecret, ignoredTables, pastOf(state.source));
   const faults = [
     ...(given.kind === 'phxsql' ? olderStandbyFaults : newerVersionFaults)(...versions),
     ...(await forkFaults(state, sourceIn({ source: to }) as Source, standby.security)),

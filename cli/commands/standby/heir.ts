@@ -1,6 +1,7 @@
 // The site to which `phxsql demote` and `phxsql swap` give the writes: another cluster, or the old server of a move.
 
 import { PhxError } from '../../../base/errors.ts';
+import { guardsHandOvers } from '../../../binlogsvr/state/log-version.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
 import { olderStandbyFaults, olderStandbyWarning } from '../../../migrate/source/source-faults.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -52,23 +53,30 @@ export class Heir implements Disposable {
   }
 
   async ask(): Promise<SiteFacts> {
-    const facts = await this.#cluster.unlessInterrupted(() => askSiteAt(this.source.kind, this.#sessions));
-    if (facts !== null) return facts;
+    const facts = await this.#cluster.unlessInterrupted(() => askSiteAt(this.source, this.#sessions));
+    if (facts !== null && (this.source.kind === 'mysql' || guardsHandOvers(facts))) return facts;
     throw new PhxError('MEMBER_REFUSED', 'Nothing was changed: the other site runs an older release of PhxSQL.', {
       hint: 'Upgrade and start all of its nodes first.',
     });
   }
 
   /** Makes the checks that depend on the kind of site. */
-  async check({ view }: StandbyState, isSwap: boolean): Promise<void> {
+  async check(standby: StandbyClient, { view }: StandbyState, isSwap: boolean): Promise<void> {
     const name = sourceName(this.source);
     if (this.source.kind === 'phxsql') {
       const versions = [this.#mysqlVersion, view.agent?.mysqlVersion ?? ''] as const;
       const faults = olderStandbyFaults(...versions);
       if (faults.length > 0) throw cannotFollow(name, faults);
       for (const warning of olderStandbyWarning(...versions)) say(warning);
-    } else if (isSwap) {
+    } else {
       using server = await OldServer.open(this.source, this.#cluster.source.security);
+      const unlike = await server.settingFaults(standby, false, say);
+      requireNoFaults(
+        `Nothing was changed, because ${name} may have other data:`,
+        unlike,
+        'Then run `phxsql way-back resume`.',
+      );
+      if (!isSwap) return;
       const hint = 'For a hosted server, run `phxsql demote`, which prints the statements that its owner must run.';
       const ofChannel = { what: 'it lacks the channel phxsql_way_back', todo: 'run `phxsql way-back resume`' };
       const faults = [...(await server.privilegeFaults()), ...((await server.hasChannel()) ? [] : [ofChannel])];
@@ -99,6 +107,15 @@ export class Heir implements Disposable {
       timeoutMs,
       POLL_MS,
     );
+    if (other.history.id !== state.source?.demotion?.heir) {
+      throw new PhxError(
+        'MEMBER_REFUSED',
+        "Neither side takes writes: the old server's address now leads to another server.",
+        {
+          hint: 'Let it lead to the old server, and repeat the command. Or let the cluster take writes again with `phxsql promote --force`.',
+        },
+      );
+    }
     if (!lacks(other).isEmpty) {
       const why = other.master?.fault ? `, because ${other.master.fault}` : '';
       throw new PhxError('TIMEOUT', `Neither side takes writes: the old server still lacks ${lacks(other)}${why}.`, {

@@ -88,11 +88,14 @@ async function copy(
   const before = await source.position();
   const ofPosition = positionFaults(before.executed, before.executed, before.purged);
   if (ofPosition.length > 0) throw cannotFollow(source.name, ofPosition);
+  const ignoredTables = isLogical ? providerTables(source.facts) : undefined;
+  // The copy lacks what the source has skipped by now.
+  const sharedSkips = (await source.skipped()) || undefined;
   return await copySource({
     ...node,
     donor: source.donor,
     beforeFirstChange: goOnToTheEnd,
-    source: source.encode(node.clusterSecret, isLogical ? providerTables(source.facts) : undefined),
+    source: source.encode(node.clusterSecret, ignoredTables, { sharedSkips }),
     ...(isLogical ? { copyInto: (datadir) => provenCopy(source, node, datadir, acceptDifferences === true) } : {}),
     check: async (copied) => {
       const { executed, purged } = await source.position();

@@ -4,26 +4,30 @@ import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { isMysqldServerId } from '../../../base/server-ids.ts';
 import type { Security } from '../../../base/topology.ts';
+import { logIn } from '../../../compare/node-reader.ts';
 import { grantee, privilegeFaults, when } from '../../../migrate/source/source-faults.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import { openSite } from '../../../mysqld/host/connections/site-session.ts';
 import type { SourceSession } from '../../../mysqld/host/connections/source-session.ts';
 import { faultsText } from '../../../mysqld/host/offline/copy-source.ts';
+import type { Row } from '../../../mysqld/mysqld-admin.ts';
 import { EVENTS_SQL, RESET_SESSION, setEventState, statesToRestore } from '../../../mysqld/objects/event-states.ts';
+import { oldServerFaults, setupOf } from '../../../mysqld/old-server-faults.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';
 import type { Source } from '../../../mysqld/standby-source.ts';
+import type { StandbyClient } from './standby-client.ts';
 
 type Address = Source['addresses'][number];
+/** The account of a hosted server may be unable to read something, which its owner must then check. */
+type Warn = (warning: string) => void;
 
+const QUERY_MS_MAX = 10_000;
 const CHANNEL = 'phxsql_way_back';
 const FOR_CHANNEL = `FOR CHANNEL '${CHANNEL}'`;
 const PRIVILEGES = ['SELECT', 'RELOAD', 'EVENT', 'REPLICATION_SLAVE_ADMIN', 'SYSTEM_VARIABLES_ADMIN'];
 const LOCK_WAIT = 'SET SESSION lock_wait_timeout = 3';
 
-/** Rules about schema mysql are those of a hosted service. */
-const FILTERS_SQL = `SELECT FILTER_NAME AS name FROM performance_schema.replication_applier_global_filters
-  WHERE FILTER_RULE <> '' AND NOT (FILTER_NAME LIKE '%IGNORE_TABLE' AND FILTER_RULE REGEXP '^(mysql[.][^,]+,?)+$')`;
 const SOURCES_SQL = `SELECT HOST AS host, PORT AS port FROM performance_schema.replication_asynchronous_connection_failover
   WHERE CHANNEL_NAME = '${CHANNEL}'`;
 
@@ -93,34 +97,36 @@ export class OldServer implements Disposable {
     return privilegeFaults({ account: grantee(String(account)), grants }, [...PRIVILEGES, ...ofEvents]);
   }
 
-  /**
-   * Returns what would make the server stop as a replica of the cluster, or silently leave changes out. The account of a
-   * hosted server may be unable to read that, and `warn` then gets what its owner must check.
-   */
-  async replicaFaults(warn: (warning: string) => void): Promise<readonly Fault[]> {
-    const [row] = await this.session.query('SELECT @@GLOBAL.server_id AS id, @@GLOBAL.replica_skip_errors AS skips');
-    const id = Number(row?.['id']);
-    const read = (sql: string, expected: string): Promise<readonly unknown[] | null> =>
-      this.#column(sql).catch((error: unknown) => {
-        warn(`Make sure that the old server has ${expected}, because that could not be checked. ${reasonOf(error)}`);
+  /** Returns the settings with which the server would silently get other data. Applications write to it if `isInUse`. */
+  async settingFaults(standby: StandbyClient, isInUse: boolean, warn: Warn): Promise<readonly Fault[]> {
+    const { security } = standby;
+    const connection = await logIn(standby.addressOf(await standby.poll()), { security, triesAdminPort: true });
+    const master = await setupOf(
+      async (sql) => (await connection.query({ sql, timeout: QUERY_MS_MAX }))[0] as Row[],
+    ).finally(() => connection.destroy());
+    return await oldServerFaults({
+      master,
+      oldServer: (sql) => this.session.query(sql),
+      isOldServerInUse: isInUse,
+      warn,
+    });
+  }
+
+  /** Returns what would make the server stop as a replica of the cluster. */
+  async replicaFaults(warn: Warn): Promise<readonly Fault[]> {
+    const roots = await this.#column("SELECT 1 FROM mysql.user WHERE User = 'root' AND Host = '%'").catch(
+      (error: unknown) => {
+        warn(
+          `Make sure that the old server has the account root@'%', because that could not be checked. ${reasonOf(error)}`,
+        );
         return null;
-      });
-    const filters = (await read(FILTERS_SQL, 'no replication filter')) ?? [];
-    const roots = await read("SELECT 1 FROM mysql.user WHERE User = 'root' AND Host = '%'", "the account root@'%'");
-    return [
-      ...when(
-        isMysqldServerId(id),
-        `its server_id ${id} can be that of a node, whose changes it would leave out`,
-        'SET PERSIST server_id = 1, or another number outside 1001 to 1255',
-      ),
-      ...when(filters.length > 0, `it has the replication filter ${filters.join(', ')}`, 'restart it without that'),
-      ...when(!/^(OFF)?$/.test(String(row?.['skips'] ?? '')), 'it has replica_skip_errors', 'restart it without that'),
-      ...when(
-        roots?.length === 0,
-        "it lacks root@'%', so it would stop at a view that the cluster's root creates",
-        "SET sql_log_bin = 0; CREATE USER root@'%' IDENTIFIED BY RANDOM PASSWORD ACCOUNT LOCK; GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
-      ),
-    ];
+      },
+    );
+    return when(
+      roots?.length === 0,
+      "it lacks root@'%', so it would stop at a view that the cluster's root creates",
+      "SET sql_log_bin = 0; CREATE USER root@'%' IDENTIFIED BY RANDOM PASSWORD ACCOUNT LOCK; GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
+    );
   }
 
   /** Returns true if servers other than the cluster's replicate from this one. It needs REPLICATION SLAVE. */

@@ -8,17 +8,24 @@ import { type Position, SourceWatch } from '../../../migrate/source/source-watch
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { ownSiteOf, sourceHistoryIn } from '../../../mysqld/site-facts.ts';
 import { isHeir, promotionObstacle } from '../../../mysqld/site-rules.ts';
-import { encodeSource, type Source, sourceName, wayBackIn } from '../../../mysqld/standby-source.ts';
+import { encodeSource, type Source, skippedOf, sourceName, wayBackIn } from '../../../mysqld/standby-source.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { warnIfGiven } from '../../ignored-flags.ts';
 import { Interrupted } from '../../interruption.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
-import { CatchUp } from './catch-up.ts';
+import { CatchUp, STOPPED_XA_MS_MAX } from './catch-up.ts';
 import { verifiedJson, verifiedText } from './last-verified.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
-import { checkKeeping, type KeepFlags, type Kept, resumeWayBack, startWayBack } from './way-back.ts';
+import {
+  checkKeeping,
+  type KeepFlags,
+  type Kept,
+  requireNothingSkipped,
+  resumeWayBack,
+  startWayBack,
+} from './way-back.ts';
 
 export type PromoteOptions = Where &
   KeepFlags &
@@ -50,6 +57,8 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
     });
   }
   if (!flags.force && !source.promoting) requireNoObstacle(first);
+  // A second command that gives up would let the source write again under the eyes of this one.
+  await using _turn = flags.stopSourceWrites && !source.promoting ? await cluster.takeTurn('promotion') : null;
   const kept = flags.keepSource && !source.promoting ? await checkKeeping(standby, flags) : {};
   say(verifiedText(source));
   // An earlier run may have begun the promotion, which cannot be taken back.
@@ -75,12 +84,14 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
         )
       : null;
   const end = await openForWrites(standby, cluster.clock, last, kept, first);
+  const todos = flags.stopSourceWrites && !flags.keepSource ? await keepStopped(watch) : [];
   const position = final ?? (await watch?.position().catch(() => null)) ?? null;
   const outcome = outcomeOf(last.source ?? source, end, last.following, position);
   const isKept = kept.isKept === true || source.isKept === true;
   const { lines = [], ...wayBack } = isKept ? await keep(cluster, end, outcome, flags) : {};
   if (flags.json) await printJson({ ...outcome, ...verifiedJson(source), ...(isKept ? { wayBack } : {}) });
   else await print([...outcomeText(outcome).split('\n'), ...lines]);
+  for (const todo of todos) say(`warning: ${todo}`);
   const hasFailed = 'follows' in wayBack && !wayBack.follows && !flags.printSql;
   return (outcome.missing !== '' && flags.force === undefined) || hasFailed ? 3 : 0;
 }
@@ -117,6 +128,12 @@ async function positionAt(standby: StandbyClient, watch: SourceWatch): Promise<P
   return finalFor(state, position) ?? position;
 }
 
+/** A source that restarts must not take writes beside the cluster. Returns what is left to the operator. */
+async function keepStopped(watch: SourceWatch | null): Promise<readonly string[]> {
+  const byHand = 'Run SET PERSIST super_read_only = ON on the old server, or it takes writes after its next restart.';
+  return (await watch?.stayReadOnly().catch((error: unknown) => [`${reasonOf(error)}. ${byHand}`])) ?? [byHand];
+}
+
 /** The cluster takes writes by now, so a failure is only reported. */
 async function keep(cluster: ClusterClient, end: StandbyState, { source }: Outcome, flags: KeepFlags): Promise<Kept> {
   return await startWayBack(cluster, end, flags.printSql).catch((error: unknown) => {
@@ -144,9 +161,14 @@ async function catchUp(
       await watch.stopWrites();
       say('the source has super_read_only = ON now');
     }
-    await waits.untilComplete({ position: () => positionAt(standby, watch) }, flags.whenReadOnly);
-    return await standby.poll();
+    const xaMsMax = flags.stopSourceWrites ? STOPPED_XA_MS_MAX : undefined;
+    await waits.untilComplete({ position: () => positionAt(standby, watch) }, flags.whenReadOnly, xaMsMax);
+    const last = await standby.poll();
+    if (flags.keepSource) requireNothingSkipped(last);
+    return last;
   } catch (error) {
+    // Another command may have promoted the cluster while this one was suspended.
+    if (flags.stopSourceWrites && (await standby.isPromoted())) throw error;
     if (error instanceof Interrupted) say('Nothing was promoted.');
     await watch.resumeWrites().then(
       (resumed) => resumed && say('the source accepts writes again'),
@@ -174,6 +196,10 @@ async function openForWrites(
       // A command that was suspended must not promote a cluster that has been promoted and demoted since.
       if ((view.sites?.demotions ?? 0) !== (checked.view.sites?.demotions ?? 0))
         throw new PhxError('CANCELLED', 'Nothing was promoted: the cluster has been promoted and demoted meanwhile.');
+      if (source?.promoting === false && view.skipped !== checked.view.skipped)
+        throw new PhxError('CANCELLED', 'Nothing was promoted: the cluster has skipped a transaction meanwhile.', {
+          hint: 'Run the command again. A source that it has stopped is still read-only.',
+        });
       if (source?.promoting === false)
         await standby.change(state, encodeSource({ ...source, ...kept, promoting: true }));
     } catch (error) {
@@ -224,7 +250,10 @@ function outcomeOf(source: Source, end: StandbyState, last: Following | null, po
     unapplied: GtidSet.parse(last?.received ?? '')
       .subtract(logged)
       .toString(),
-    skipped: source.skipped ?? '',
+    skipped: ownSiteOf(view)
+      .skipped.union(skippedOf(source))
+      .subtract(GtidSet.parse(source.sharedSkips ?? ''))
+      .toString(),
     lastContact: last === null || last.heardAt === 0 ? null : new Date(last.heardAt).toISOString(),
     sourceIsReadOnly: position?.isReadOnly === true,
     sourceIsSuperReadOnly: position?.isFinal === true,

@@ -7,7 +7,15 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
 import type { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Following, View } from '../../../proto/binlogsvr-types.ts';
-import { ACCEPTED, type ClusterClient, FAILOVER_MS_MAX, isMaster, mayElect, type Round } from '../../cluster-client.ts';
+import {
+  ACCEPTED,
+  type ClusterClient,
+  FAILOVER_MS_MAX,
+  isMaster,
+  mayElect,
+  type Round,
+  viewsIn,
+} from '../../cluster-client.ts';
 
 const ASK_MS = 2_000;
 const CHANGE_MS = 10_000;
@@ -21,6 +29,9 @@ export type StandbyState = Readonly<{
   /** The transactions in the cluster's log. */
   logged: GtidSet;
 }>;
+
+/** `to` is the source that the cluster is to get. It was chosen in `epoch`, and compared after `lastDefinition`. */
+export type DemotionRequest = Readonly<{ to: string; epoch: number; lastDefinition: string }>;
 
 export class StandbyClient implements AsyncDisposable {
   readonly security: Security;
@@ -54,6 +65,13 @@ export class StandbyClient implements AsyncDisposable {
     };
   }
 
+  /** Returns true if the master says that the promotion has begun. It also works after an interruption. */
+  async isPromoted(): Promise<boolean> {
+    await using cluster = this.#cluster.uninterrupted();
+    const views = viewsIn((await cluster.ask(ASK_MS)).replies);
+    return views.some((view) => isMaster(view) && sourceIn(view)?.promoting !== false);
+  }
+
   /** Returns the address of the master that `state` comes from. */
   addressOf({ view }: StandbyState): NodeAddress {
     return this.#clients.nodes.find(({ id }) => id === view.node) as NodeAddress;
@@ -62,7 +80,8 @@ export class StandbyClient implements AsyncDisposable {
   /** Returns false if the change was refused or its outcome is unknown. The next look shows what the log holds. */
   async change({ view }: StandbyState, to: string): Promise<boolean> {
     try {
-      const outcome = await this.#clients.get(view.node)?.changeSource({ from: view.source ?? '', to }, CHANGE_MS);
+      const change = { from: view.source ?? '', to, epoch: view.epoch };
+      const outcome = await this.#clients.get(view.node)?.changeSource(change, CHANGE_MS);
       if (outcome?.accepted === true) return true;
     } catch (error) {
       if (!(error instanceof PhxError) || !error.retryable) throw error;
@@ -71,9 +90,16 @@ export class StandbyClient implements AsyncDisposable {
     return false;
   }
 
-  /** Asks for the source `to` from the next master on, or withdraws that with ''. Returns why it is not confirmed, or ''. */
-  async requestDemotion({ view }: StandbyState, operation: string, to: string): Promise<string> {
-    const request = { operation, demotions: view.sites?.demotions ?? 0, to };
+  /** Asks for a source from the next master on, or withdraws that with null. Returns why it is not confirmed, or ''. */
+  async requestDemotion({ view }: StandbyState, operation: string, asked: DemotionRequest | null): Promise<string> {
+    const request = {
+      operation,
+      demotions: view.sites?.demotions ?? 0,
+      to: '',
+      epoch: 0,
+      lastDefinition: '',
+      ...asked,
+    };
     try {
       const outcome = await this.#clients.get(view.node)?.demote(request, CHANGE_MS);
       return outcome?.accepted ? '' : outcome?.reason || 'the master does not answer';

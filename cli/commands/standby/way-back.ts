@@ -2,20 +2,15 @@
 
 import { internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { LOG_VERSION_OF } from '../../../binlogsvr/state/log-version.ts';
+import { guardsHandOvers } from '../../../binlogsvr/state/log-version.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
+import { isInGroup } from '../../../migrate/source/source-upstream.ts';
+import { WRITABLE_AFTER_RESTART } from '../../../migrate/source/source-watch.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { askSite } from '../../../mysqld/host/connections/site-session.ts';
 import { ownSiteOf } from '../../../mysqld/site-facts.ts';
 import { foreignObstacle } from '../../../mysqld/site-rules.ts';
-import {
-  type Source,
-  skippedOf,
-  sourceIn,
-  sourceName,
-  WAY_BACK_HOLD,
-  wayBackIn,
-} from '../../../mysqld/standby-source.ts';
+import { pastOf, type Source, sourceIn, sourceName, WAY_BACK_HOLD, wayBackIn } from '../../../mysqld/standby-source.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
@@ -36,14 +31,13 @@ type WayBackFlags = Where & Readonly<{ printSql?: true; json?: true }>;
 const ASK_MS = 5_000;
 const CONNECT_MS_MAX = 15_000;
 const STEADY_MS = 600;
-const WRITABLE_AFTER_RESTART = 'It does not load persisted settings, so add super_read_only = ON to its options.';
 const HOSTED = 'For a hosted server, add --print-sql. The command then prints the statements that its owner must run.';
 
 export const noWayBack = (hint = '`phxsql promote --stop-source-writes --keep-source` sets one up.'): PhxError =>
   new PhxError('MEMBER_REFUSED', 'Nothing was changed: the cluster keeps no old server as a way back.', { hint });
 
-export function requireLogVersion4({ view }: StandbyState, refusal: string): void {
-  if ((view.logVersion ?? 0) >= LOG_VERSION_OF.demote && view.sites) return;
+export function requireThisRelease({ view }: StandbyState, refusal: string): void {
+  if (guardsHandOvers(view)) return;
   throw new PhxError('MEMBER_REFUSED', `${refusal}: not every node is known to run this release.`, {
     hint: 'Upgrade and start all nodes first.',
   });
@@ -54,26 +48,40 @@ export async function checkKeeping(standby: StandbyClient, flags: KeepFlags): Pr
   const refused = (why: string, hint: string): PhxError =>
     new PhxError('MEMBER_REFUSED', `Nothing was promoted: ${why}.`, { hint });
   const state = await standby.poll();
-  requireLogVersion4(state, 'Nothing was promoted');
+  requireThisRelease(state, 'Nothing was promoted');
   const { source, logged, upkeep } = ownSiteOf(state.view);
   if (source?.kind !== 'mysql') throw refused('--keep-source needs a MySQL source', 'Run `phxsql swap` at the source.');
-  if (!skippedOf(source).isEmpty)
-    throw refused(
-      `the cluster has skipped ${source.skipped}, so the source has other data`,
-      'Leave out --keep-source.',
-    );
+  requireNothingSkipped(state);
   using server = await OldServer.open(source, standby.security);
+  if (await isInGroup(server.session))
+    throw refused(
+      'the source uses Group Replication, which decides by itself who takes writes',
+      'Leave out --keep-source. Or make it a single server first: stop its group, and restart it without the plugin.',
+    );
   if ((await server.session.query('SHOW REPLICA STATUS')).length > 0)
     throw refused(
       'the source is a replica of another server',
       'Point the standby at the primary with `phxsql follow`.',
     );
-  const faults = [...(flags.printSql ? [] : await server.privilegeFaults()), ...(await server.replicaFaults(say))];
+  const faults = [
+    ...(flags.printSql ? [] : await server.privilegeFaults()),
+    ...(await server.replicaFaults(say)),
+    ...(await server.settingFaults(standby, true, say)),
+  ];
   requireNoFaults('Nothing was promoted, because the source could not follow the cluster:', faults, HOSTED);
   const own = logged.subtract(await server.session.gtids('executed'));
   const foreign = own.subtract(upkeep).subtract(GtidSet.parse(flags.harmless?.join(',') ?? ''));
   if (!foreign.isEmpty) throw refused(...foreignObstacle('this cluster', 'the source', foreign));
   return { isKept: true, upkeep: own.toString() };
+}
+
+/** @throws PhxError if the cluster lacks a transaction that the source has */
+export function requireNothingSkipped({ view }: StandbyState): void {
+  const { source, skipped } = ownSiteOf(view);
+  const lacks = skipped.subtract(GtidSet.parse(source?.sharedSkips ?? ''));
+  if (lacks.isEmpty) return;
+  const why = `the cluster has skipped ${lacks}, so the source has other data`;
+  throw new PhxError('MEMBER_REFUSED', `Nothing was promoted: ${why}.`, { hint: 'Leave out --keep-source.' });
 }
 
 export type Kept = Readonly<{
@@ -91,7 +99,11 @@ export async function startWayBack(cluster: ClusterClient, state: StandbyState, 
   const name = sourceName(source);
   const { nodes, holds } = await cluster.status(ASK_MS);
   if (!holds.some((hold) => hold.name === WAY_BACK_HOLD)) await new LogReaders(cluster).hold(WAY_BACK_HOLD, '');
-  const ports = nodes.filter(({ kind }) => kind !== 'witness').map(({ dump }) => dump);
+  // The server begins with the first one, and only the master is sure to have everything.
+  const ports = nodes
+    .filter(({ kind }) => kind !== 'witness')
+    .sort((a, b) => Number(b.id === view.node) - Number(a.id === view.node))
+    .map(({ dump }) => dump);
   const upkeep = GtidSet.parse(source.upkeep ?? '').union(GtidSet.parse(view.sites?.upkeep ?? ''));
   using server = await OldServer.open(source, cluster.source.security);
   if (printSql) {
@@ -100,7 +112,13 @@ export async function startWayBack(cluster: ClusterClient, state: StandbyState, 
     return { server: name, follows: false, statements, lines: [intro, ...statementLines(statements)] };
   }
   const added = await server.follow(upkeep, ports, internalPassword(cluster.source.security.clusterSecret, 'replica'));
-  const faultNow = async (): Promise<string> => (await askSite('mysql', server.session))?.master?.fault ?? '';
+  const had = await server.session.gtids('executed');
+  const faultNow = async (): Promise<string> => {
+    const { master, executed = '' } = (await askSite(source, server.session)) ?? {};
+    const has = GtidSet.parse(executed);
+    const isGettingOn = state.logged.isSubsetOf(has) || !has.equals(had) || (master?.lagMs ?? 0) > 0;
+    return master?.fault || (isGettingOn ? '' : 'it gets none of the transactions that it lacks');
+  };
   // A receiver counts as connected for a moment before the dump port refuses it.
   const lastingFault = (): Promise<string> => cluster.until(faultNow, (seen) => seen !== '', STEADY_MS);
   const fault = await cluster.until(lastingFault, (seen) => seen === '', CONNECT_MS_MAX);
@@ -136,25 +154,33 @@ export async function resumeWayBack(
     const given = await GivenSource.examine(url, flags.passwordFile ?? '');
     if (given.kind !== 'mysql' || (await given.position()).executed.intersect(state.logged).isEmpty)
       throw new PhxError('MYSQL_UNSUITABLE', `Nothing was changed: ${given.name} is not the old server.`);
-    const to = given.encode(standby.security.clusterSecret, before.ignoredTables, { upkeep: before.upkeep });
+    const to = given.encode(standby.security.clusterSecret, before.ignoredTables, pastOf(before));
     using server = await OldServer.open(sourceIn({ source: to }) as Source, standby.security);
-    await requireReadOnly(server);
+    await requireFit(standby, server);
     await standby.setWayBack(to);
   } else {
     using server = await OldServer.open(before, standby.security);
-    await requireReadOnly(server);
+    await requireFit(standby, server);
   }
+  await cluster.confirmTurn();
   const { lines, ...kept } = await startWayBack(cluster, await standby.poll(), flags.printSql);
   await (flags.json ? printJson(kept) : print(lines));
   return 0;
 }
 
 /** Somebody may be using a server that takes writes. */
-async function requireReadOnly(server: OldServer): Promise<void> {
-  if (await server.isReadOnly()) return;
-  throw new PhxError('MEMBER_REFUSED', 'Nothing was changed: the old server takes writes.', {
-    hint: 'If no application needs that, run SET GLOBAL super_read_only = ON there, and repeat the command.',
-  });
+async function requireFit(standby: StandbyClient, server: OldServer): Promise<void> {
+  if (!(await server.isReadOnly())) {
+    throw new PhxError('MEMBER_REFUSED', 'Nothing was changed: the old server takes writes.', {
+      hint: 'If no application needs that, run SET GLOBAL super_read_only = ON there, and repeat the command.',
+    });
+  }
+  const faults = await server.settingFaults(standby, false, say);
+  requireNoFaults(
+    'Nothing was changed, because the old server would get other data:',
+    faults,
+    'Do that there, and repeat the command.',
+  );
 }
 
 function requireNotMovingBack({ source }: StandbyState): void {

@@ -2,8 +2,10 @@
 
 import { PhxError } from '../../../base/errors.ts';
 import type { Security } from '../../../base/topology.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Row } from '../../mysqld-admin.ts';
 import { parseSiteFacts, SITE_VARIABLE, type SiteFacts } from '../../site-facts.ts';
+import { copyFactsOf } from '../../site-rules.ts';
 import type { Source } from '../../standby-source.ts';
 import { unsealPassword } from './sealed-password.ts';
 import { SourceSession } from './source-session.ts';
@@ -18,16 +20,19 @@ export function openSite(source: Source, security: Security): Promise<[SourceSes
   return SourceSession.openAll(source.addresses, { ...source, password });
 }
 
+/** @throws PhxError MYSQL_DOWN */
+export const askSite = (site: Source, session: SourceSession): Promise<SiteFacts | null> =>
+  site.kind === 'mysql' ? askServer(site, session) : askCluster(session);
+
 /** Returns null for a cluster that has not moved to log version 4. @throws PhxError MYSQL_DOWN */
-export async function askSite(kind: Source['kind'], session: SourceSession): Promise<SiteFacts | null> {
-  if (kind === 'mysql') return await askServer(session);
+export async function askCluster(session: SourceSession): Promise<SiteFacts | null> {
   const [row] = await session.query(`SHOW GLOBAL VARIABLES LIKE '${SITE_VARIABLE}'`);
   return row === undefined ? null : parseSiteFacts(String(row['Value']));
 }
 
 /** Returns the answer of the master, or else that of the node which is furthest. @throws PhxError if none answers */
-export async function askSiteAt(kind: Source['kind'], sessions: readonly SourceSession[]): Promise<SiteFacts | null> {
-  const answers = await Promise.allSettled(sessions.map((session) => askSite(kind, session)));
+export async function askSiteAt(site: Source, sessions: readonly SourceSession[]): Promise<SiteFacts | null> {
+  const answers = await Promise.allSettled(sessions.map((session) => askSite(site, session)));
   const known = answers.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
   if (known.length === 0) throw (answers[0] as PromiseRejectedResult).reason;
   const rank = (facts: SiteFacts): number => 2 * Number(facts.master !== null) + Number(facts.isCurrent);
@@ -35,7 +40,8 @@ export async function askSiteAt(kind: Source['kind'], sessions: readonly SourceS
   return sorted.sort((a, b) => rank(b) - rank(a) || b.history.index - a.history.index)[0] ?? null;
 }
 
-async function askServer(session: SourceSession): Promise<SiteFacts> {
+/** What is known about the server's data is in the cluster's record of it. */
+async function askServer(site: Source, session: SourceSession): Promise<SiteFacts> {
   const channel = await channelOf(session);
   const [row] = await session.query('SELECT @@GLOBAL.server_uuid AS uuid, @@GLOBAL.read_only AS readOnly');
   if (row === undefined) throw new PhxError('MYSQL_DOWN', 'The server does not give its server_uuid.');
@@ -49,8 +55,7 @@ async function askServer(session: SourceSession): Promise<SiteFacts> {
     demotions: 0,
     demotion: null,
     upkeep: '',
-    skipped: '',
-    differs: false,
+    ...copyFactsOf(site, GtidSet.parse(site.sharedSkips ?? '')),
     master: {
       follows: null,
       fault: isReadOnly ? channelFault(channel) : 'it has read_only = OFF, so clients can write there',

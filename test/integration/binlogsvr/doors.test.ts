@@ -234,7 +234,7 @@ test("only a node's own components may make its internal calls, and only an admi
       busySessions: await outcome(client.busySessions({}, 15_000)),
       changeMember: await outcome(client.changeMember(CHANGE, 500)),
       changeSettings: await outcome(client.changeSettings({ version: 99, set: [], unset: [] }, 500)),
-      changeSource: await outcome(client.changeSource({ from: '', to: '' }, 500)),
+      changeSource: await outcome(client.changeSource({ from: '', to: '', epoch: 0 }, 500)),
       keepSource: await outcome(client.keepSource('', '', 500)),
       disconnectConsumer: await outcome(client.disconnectConsumer({ user: 'nobody' }, 15_000)),
       finalize: await outcome(client.finalizeUpgrade({}, 500)),

@@ -25,6 +25,8 @@ const HEARTBEAT_DEFAULT_MS = 30_000;
 
 /** The sync account's connection. It runs a few SET statements and then a dump with semi-sync acks. */
 export class SimSource implements SourceConnection {
+  /** It matters only to XA transactions, which the model lacks. */
+  readonly serverUuid = '';
   readonly #connection: Connection;
   #variables = '';
   #dump: DumpThread | null = null;

@@ -8,7 +8,7 @@ import { SOURCE } from './source-case.ts';
 
 test('a promotion stops the channel, records the end, opens writes, and only then removes the channel', async () => {
   const steps: string[] = [];
-  const view = { source: encodeSource({ ...SOURCE, promoting: true }) };
+  const view = { source: encodeSource({ ...SOURCE, promoting: true }), gtidSet: '' };
   const watch = {
     standby: true,
     channel: {} as object | null,

@@ -12,7 +12,7 @@ function standbyOf(ask: () => Promise<unknown>, pauseMs: number) {
   let now = 0;
   const sites = { id: 'own', demotions: 0, upkeep: '', sourceHistory: '' };
   const source = encodeSource({ ...SOURCE, kind: 'phxsql', promoting: false });
-  const view = { source, sites, gtidSet: '', open: true, master: 1, epoch: 1 };
+  const view = { source, sites, gtidSet: '', skipped: '', open: true, master: 1, epoch: 1 };
   const watch = new SiteWatch({
     clock: { now: () => now, after: () => () => {} },
     options: {
@@ -40,7 +40,7 @@ async function noteAfter(markAt: (question: number) => number) {
     view.gtidSet = `${UUID}:1-${asked}`;
     const history = { id: 'source', since: 1, index: 10 * asked, marks: [{ instance: 1, digest: markAt(asked) }] };
     const executed = `${UUID}:1-${asked + 1}`;
-    return { history, lastTransaction: 10 * asked, isCurrent: true, executed, demotion: null };
+    return { history, lastTransaction: 10 * asked, isCurrent: true, executed, demotion: null, skipped: '' };
   }, 1000);
   await look();
   await look();
@@ -67,6 +67,7 @@ function factsOf(log: Value[]) {
     executed: `${UUID}:1-${log.filter(({ isTransaction }) => isTransaction).length}`,
     isCurrent: true,
     demotion: null,
+    skipped: '',
   };
 }
 

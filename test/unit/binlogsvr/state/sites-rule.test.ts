@@ -107,7 +107,7 @@ test.each<[string, LogValue]>([
 test('a saved state with a demotion, a way back and the history of a source stays readable', () => {
   const text = readFileSync(new URL('../../../fixtures/log-version-4/sites-state.txt', import.meta.url), 'utf8');
   const state = stateFromJson(text);
-  const view = { source: state.source, gtidSet: '', sites: { id: '', ...state.sites } };
+  const view = { source: state.source, gtidSet: '', skipped: '', sites: { id: '', ...state.sites } };
   expect(stateToJson(state)).toBe(text);
   expect(ownSiteOf(view).source).toMatchObject({ demotion: { heir: 'b', heirDemotions: 1, isSwap: true } });
   expect([wayBackIn(view)?.user, sourceHistoryIn(view)?.history.index]).toEqual(['mover', 7]);

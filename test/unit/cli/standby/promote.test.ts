@@ -46,12 +46,13 @@ class Site {
         step();
         [hasStopped, this.isReadOnly] = [true, true];
       },
+      stayReadOnly: async () => [],
       resumeWrites: async () => {
         if (hasStopped) this.isReadOnly = false;
         return hasStopped;
       },
       [Symbol.dispose]: () => {},
-    } as SourceWatch);
+    } as unknown as SourceWatch);
     const replies = () => {
       step();
       return [master({ source: this.source, gtidSet: GTIDS }), up(2), up(3)];
@@ -62,7 +63,8 @@ class Site {
       this.source = sourceIn({ source: to })?.promoting ? '' : to;
       return { accepted: true } as never;
     };
-    const cluster = fakeCluster(replies, () => ({ changeSource }), abort.signal);
+    const setOperation = async () => ({ result: 'done' }) as never;
+    const cluster = fakeCluster(replies, () => ({ changeSource, setOperation }), abort.signal);
     await promote(cluster, { dir: '.', timeout: 30, stopSourceWrites: true }).catch((error: unknown) => {
       if (!(error instanceof Interrupted)) throw error;
     });
