@@ -158,6 +158,8 @@ export const RULES = {
   'other-history-is-kept': "the agent leaves data alone that has another history than its node's log",
   'data-waits-for-its-log': 'data whose note is ahead of the log is not attached to it, whatever its GTIDs are',
   'founding-needs-empty-data': 'a node whose data directory has been in a cluster helps to found no other',
+  'a-cluster-is-founded-once': 'a node that remembers having been in a cluster helps to found no other',
+  'a-copy-has-seen-its-original': 'a node calls itself a copy only if an original was seen running',
   'copy-stands-still': 'a node whose original still runs talks to no peer, and routes no client',
   'only-a-member-is-believed': 'a node gives up its store only on the word of a member with the same history',
   'errant-data-is-kept':

@@ -71,8 +71,8 @@ export type BinlogsvrOptions = Readonly<{
   repairsItself?: () => boolean;
   /** Voters that are permanently lost (force-quorum.ts). By default there are none. */
   lost?: readonly StoreName[];
-  /** What the data directory says, and how to look for an original. By default the node knows of neither. */
-  history?: Pick<ReplicatedLogOptions, 'dataNote' | 'hasEarlierData' | 'lookAt'>;
+  /** What the host remembers of a cluster, and how to look for an original. By default the node knows of neither. */
+  history?: Pick<ReplicatedLogOptions, 'dataNote' | 'hasEarlierData' | 'wasInCluster' | 'lookAt'>;
   /** Called when the store has failed. The process must then exit with a non-zero status, which is the default. */
   onFatal?: (error: unknown) => void;
 }>;

@@ -12,6 +12,7 @@ import type {
   MemberChange,
   MemberOutcome,
   NodeStatus,
+  NotACopyRequest,
   Outcome,
   SetAsideRequest,
   SwitchoverOutcome,
@@ -299,9 +300,8 @@ export class NodeServices {
 
   /** Takes the operator's choice of a history. `dropStore` is that of GivingUp. @throws PhxError MEMBER_REFUSED */
   async setAside(request: SetAsideRequest, dropStore: () => void): Promise<void> {
-    const { self, history, removal } = this.replicatedLog;
-    if (request.storeId !== self.storeId)
-      throw new PhxError('MEMBER_REFUSED', `node ${self.node} has another store now`);
+    const { history, removal } = this.replicatedLog;
+    this.#requireStore(request.storeId);
     if (request.data || request.store) {
       this.#givingUp.begin(request, dropStore);
       history.isGivenUp = this.#givingUp.dropsStore;
@@ -309,6 +309,21 @@ export class NodeServices {
     }
     removal.forgetReport();
     await history.forgetOthers();
+  }
+
+  /** Returns the reason why this node remains a copy, or ''. `restart` ends this process. @throws PhxError MEMBER_REFUSED */
+  async notACopy({ storeId, checkOnly }: NotACopyRequest, restart: () => void): Promise<string> {
+    const { history } = this.replicatedLog;
+    this.#requireStore(storeId);
+    if (!history.isCopy) return '';
+    const refusal = await history.withdrawCopy(checkOnly);
+    if (refusal === '' && !checkOnly) restart();
+    return refusal;
+  }
+
+  #requireStore(storeId: string): void {
+    const { self } = this.replicatedLog;
+    if (storeId !== self.storeId) throw new PhxError('MEMBER_REFUSED', `node ${self.node} has another store now`);
   }
 
   /** Returns the reason why these voters may not be declared permanently lost, or '' if they may. */

@@ -71,6 +71,8 @@ export type ReplicatedLogOptions = RetentionOptions &
     dataNote?: string;
     /** True if the data directory holds the data of an earlier cluster, so that this node must not found a new one. */
     hasEarlierData?: boolean;
+    /** True if the host remembers that this node has been in a cluster, so that it must not found a new one. */
+    wasInCluster?: boolean;
     /** Without this, a node that has moved does not look for its original. */
     lookAt?: LookAt;
     /** The software versions that this node reports to its peers. */

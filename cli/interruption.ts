@@ -38,7 +38,7 @@ const ROWS: readonly Row[] = [
     '`phxsql status` shows whether this cluster still takes writes. If it does not, repeat the command to continue.',
   ],
   [
-    'keep-history, secret rotate, ca rotate, account wildcards enable, scheduler resume, way-back resume, way-back end, backup archive, backup prune, verify, cluster destroy',
+    'keep-history, not-a-copy, secret rotate, ca rotate, account wildcards enable, scheduler resume, way-back resume, way-back end, backup archive, backup prune, verify, cluster destroy',
     'The finished steps are kept. Repeat the command to continue.',
   ],
   [

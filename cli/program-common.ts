@@ -11,7 +11,8 @@ const CHANGING: ReadonlySet<string> = new Set([
   ...['config apply', 'config set', 'config unset', 'log level', 'ca rotate', 'secret rotate'],
   ...['account admin set', 'account admin restore', 'account wildcards enable', 'account replica set'],
   ...['account cdc add', 'account cdc remove', 'account cdc hold', 'account cdc release'],
-  ...['keep-history', 'import', 'scheduler resume', 'backup prune', 'disk free', 'disk drop', 'disk truncate'],
+  ...['keep-history', 'not-a-copy'],
+  ...['import', 'scheduler resume', 'backup prune', 'disk free', 'disk drop', 'disk truncate'],
 ]);
 
 const SWITCHING: ReadonlySet<string> = new Set([
@@ -52,7 +53,7 @@ export async function noteIfChanging(command: Command): Promise<void> {
     Where & Readonly<{ dryRun?: true; into?: string; othersAreLostForEver?: true; yes?: true }>
   >();
   if (name === 'force-quorum' && !flags.othersAreLostForEver) return;
-  if (name === 'keep-history' && !flags.yes) return;
+  if ((name === 'keep-history' || name === 'not-a-copy') && !flags.yes) return;
   // Without --into, a restore makes a new cluster.
   if (flags.dryRun || !(CHANGING.has(name) || (name === 'restore' && flags.into !== undefined))) return;
   await (await import('./command-note.ts')).noteCommand(name, command.args, flags);

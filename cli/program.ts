@@ -7,7 +7,7 @@ import { addConfigCommands } from './commands/cluster/program-config.ts';
 import { addDiskCommands } from './commands/cluster/program-disk.ts';
 import { addImportCommand } from './commands/cluster/program-import.ts';
 import { addInitCommand } from './commands/cluster/program-init.ts';
-import { addHistoryCommand } from './commands/member/program-history.ts';
+import { addHistoryCommands } from './commands/member/program-history.ts';
 import { addMemberCommands } from './commands/member/program-member.ts';
 import { addSkipCommand } from './commands/member/program-skip.ts';
 import {
@@ -110,7 +110,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addMemberCommands(program);
   addForceCommand(program);
   addSkipCommand(program);
-  addHistoryCommand(program);
+  addHistoryCommands(program);
   addConfigCommands(program);
   addUpgradeCommand(program);
   addInitCommand(program);

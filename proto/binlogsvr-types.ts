@@ -197,6 +197,7 @@ export type HistoryView = Message<
     givesUp: '' | 'data' | 'store';
   }
 >;
+export type NotACopyRequest = Message<Wire.NotACopyRequest>;
 export type SetAsideRequest = Message<Wire.SetAsideRequest>;
 
 export type View = Message<

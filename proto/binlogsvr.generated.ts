@@ -906,6 +906,15 @@ export interface NodeStatus {
   'operation': (Operation | null);
 }
 
+export interface NotACopyReply {
+  'refusal': (string);
+}
+
+export interface NotACopyRequest {
+  'storeId': (string);
+  'checkOnly': (boolean);
+}
+
 export interface NoteVerifyReply {
 }
 
@@ -1626,6 +1635,7 @@ export interface AdminCalls {
   finalizeUpgrade: [FinalizeRequest, MemberOutcome];
   forceQuorum: [ForceQuorumRequest, ForceQuorumReply];
   setAside: [SetAsideRequest, SetAsideReply];
+  notACopy: [NotACopyRequest, NotACopyReply];
   skipTransactions: [SkipRequest, Outcome];
   changeSource: [SourceChange, Outcome];
   demote: [DemoteRequest, Outcome];

@@ -46,7 +46,7 @@ export function writeAtomically(path: string, text: string, durability: 'durable
 }
 
 /** A file's name is durable only after its folder has been synced. */
-function syncDirectorySync(path: string): void {
+export function syncDirectorySync(path: string): void {
   const folder = openSync(path, 'r');
   try {
     fsyncSync(folder);

@@ -134,6 +134,8 @@ export type NodeTools = Readonly<{
   forceQuorum: (lost: readonly StoreName[]) => void;
   /** Marks the store to be set aside, and restarts the node. */
   dropStore?: () => void;
+  /** Ends this process once the response has been sent. */
+  restart?: () => void;
   hold: (request: HoldRequest) => Promise<HoldReply>;
   endHold: (id: number) => boolean;
   holdForSnapshot?: (request: SnapshotHoldRequest) => Promise<number>;
@@ -275,6 +277,9 @@ export function registerRpc(
       await services.setAside(request, () => tools?.dropStore?.());
       return {};
     }),
+    notACopy: unary('administrators', async (request) => ({
+      refusal: await services.notACopy(request, () => tools?.restart?.()),
+    })),
     logs: unary('administrators', async (request) => ({ pageJson: await toolsOf(tools).logs(request) })),
     logLevel: unary('administrators', ({ level, process }) => {
       toolsOf(tools).logLevel(level, process);

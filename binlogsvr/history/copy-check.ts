@@ -3,6 +3,8 @@
 import type { NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
+import type { PeerHello } from '../peers/peer-transport.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { PeerAddress } from '../state/values.ts';
 import type { LogStore } from '../store/store-port.ts';
@@ -10,11 +12,16 @@ import type { LogStore } from '../store/store-port.ts';
 /** This key is stored, so it must not be renamed. */
 const META = 'copy';
 
-/**
- * Asks whether that node of this cluster runs at that address, by its own configuration. It never rejects. The answer
- * is 'copy' if the node there knows that it is one.
- */
-export type LookAt = (node: NodeId, address: PeerAddress) => Promise<'nobody' | 'node' | 'copy'>;
+/** A node that knows that it is a copy is no original. Nor is one without a log, such as a host whose disk has moved. */
+export type Sighting = 'nobody' | 'node' | 'copy' | 'empty';
+
+/** Asks whether that node of this cluster runs at that address, by its own configuration. It never rejects. */
+export type LookAt = (node: NodeId, address: PeerAddress) => Promise<Sighting>;
+
+export function sightingOf({ baseline, history }: Pick<View, 'baseline' | 'history'>): Sighting {
+  if (history?.trouble === 'copy') return 'copy';
+  return baseline || !ruleHolds('a-copy-has-seen-its-original') ? 'node' : 'empty';
+}
 
 export type CopyCheckOptions = Readonly<{
   self: NodeId;
@@ -26,7 +33,7 @@ export type CopyCheckOptions = Readonly<{
 /**
  * A copy has the same log, secret and stores as its original, and looks like a cluster that has moved. The only
  * difference is that the original still runs. The finding is in the store, so that a copy does not wake up when its
- * original stops.
+ * original stops. Only an operator withdraws it.
  */
 export class CopyCheck {
   readonly #options: CopyCheckOptions;
@@ -51,6 +58,12 @@ export class CopyCheck {
     return this.#moves(state).some(({ node }) => node === this.#options.self);
   }
 
+  /** Returns whether the peer runs where this node's configuration has it, or null if that does not list it. */
+  isAsConfigured({ node, address }: PeerHello): boolean | null {
+    const configured = this.#options.addresses?.get(node);
+    return configured === undefined || address === undefined ? null : rpcAddress(configured) === rpcAddress(address);
+  }
+
   /** Returns the evidence that this node is a copy, or ''. It asks no node unless this one has moved. */
   async look(state: ReplicatedState): Promise<string> {
     const { self, lookAt } = this.#options;
@@ -60,8 +73,9 @@ export class CopyCheck {
         lookAt(node, logged),
         node === self ? 'node' : lookAt(node, configured),
       ]);
-      if (present === 'copy') return `node ${node} at ${rpcAddress(configured)} is a copy`;
-      return old === 'node' && present === 'node' ? `the original node ${node} runs at ${rpcAddress(logged)}` : '';
+      if (present === 'copy' && !ruleHolds('a-copy-has-seen-its-original')) return `node ${node} is a copy`;
+      // If nobody is at the new address, the file may only be ahead of a node that has yet to move.
+      return old === 'node' && present !== 'nobody' ? `the original node ${node} runs at ${rpcAddress(logged)}` : '';
     });
     return (await Promise.all(findings)).find((finding) => finding !== '') ?? '';
   }
@@ -70,6 +84,11 @@ export class CopyCheck {
   async found(reason: string): Promise<void> {
     this.#reason = reason;
     await this.#options.store.putMeta(META, reason);
+  }
+
+  /** Takes the finding off the disk. This process has closed its connections, so it goes on standing still. */
+  async withdraw(): Promise<void> {
+    await this.#options.store.putMeta(META, '');
   }
 
   #moves({

@@ -137,16 +137,21 @@ export class HistoryGuard {
     const state = this.#port.state();
     const differs = this.#meets(peer);
     const isMember = standingInHello(peer).stores.length > 0 && !wasRemoved(state, peer.node, peer.storeId);
+    const hasMoved = this.#copy.hasMoved(state);
     if (twin) this.#becomeCopy(`node ${peer.node} is connected to the original node ${this.#port.self.node}`);
-    else if (seen !== null && !differs && this.#copy.hasMoved(state))
+    else if (seen !== null && !differs && hasMoved && !ruleHolds('a-copy-has-seen-its-original'))
       this.#becomeCopy(`the original node ${this.#port.self.node} has run since this data was copied`);
     if (!ruleHolds('only-a-member-is-believed')) return { seen, removed };
     // A store that force-quorum has given up may have gone further than the survivors, and must still learn of that.
     const isSameFounding =
       (peer.lineages?.[0]?.id || state.history.id) === (state.history.id || peer.lineages?.[0]?.id);
     const isBelieved = isMember && peer.hasMoved !== true && !this.isCopy;
+    // A node that has moved may be a copy, which with a new store would take its original's place among the old peers.
+    // So it believes the peers that are where its own configuration has them, whether those have moved with it or not.
+    const isNeighbour = hasMoved ? this.#copy.isAsConfigured(peer) : null;
+    const hasGoneBack = isNeighbour === null ? isBelieved : isNeighbour && isMember && !this.isCopy;
     return {
-      seen: isBelieved && !differs ? seen : null,
+      seen: hasGoneBack && !differs ? seen : null,
       removed: removed && isBelieved && (!differs || isSameFounding),
     };
   }
@@ -181,6 +186,18 @@ export class HistoryGuard {
   async forgetOthers(): Promise<void> {
     await this.#others.forget();
     this.#port.changed();
+  }
+
+  /**
+   * Takes an operator's word that this node is no copy, unless an original answers now. Returns the reason for a refusal,
+   * or ''. The next process goes on as the node, and looks for an original like any other.
+   */
+  async withdrawCopy(checkOnly: boolean): Promise<string> {
+    const evidence = await this.#copy.look(this.#port.state());
+    if (evidence !== '' || checkOnly) return evidence;
+    await this.#copy.withdraw();
+    this.#options.log.event('store', 'an operator has said that this node is no copy, so this process restarts');
+    return '';
   }
 
   view(): Omit<HistoryView, 'givesUp'> {

@@ -48,6 +48,8 @@ export type BootstrapFacts = Readonly<{
   forgot: boolean;
   /** True if the data directory holds the data of an earlier cluster. */
   hasEarlierData?: boolean;
+  /** True if the node's host remembers that it has been in a cluster, whatever its data directory holds. */
+  wasInCluster?: boolean;
   /** The last hello of each peer that was admitted since this process started. */
   met: ReadonlyMap<NodeId, PeerHello>;
 }>;
@@ -70,6 +72,9 @@ const REJOINING_REASON =
 
 const EARLIER_DATA_REASON =
   'its store is empty, but its MySQL holds the data of an earlier cluster, so it helps to bootstrap no new one';
+
+const WAS_IN_CLUSTER_REASON =
+  'its store is empty, but it has been in a cluster, so it waits for that one. Read "Disks that are not mounted" in docs/RECOVERY.md';
 
 export function decideBootstrap(bootstrap: Bootstrap, facts: BootstrapFacts): BootstrapStep {
   if (bootstrap.kind === 'confirmed') return { next: null, reason: '' };
@@ -121,6 +126,8 @@ export function decideBootstrap(bootstrap: Bootstrap, facts: BootstrapFacts): Bo
   }
   if (facts.hasEarlierData && ruleHolds('founding-needs-empty-data'))
     return { next: null, reason: EARLIER_DATA_REASON };
+  if (facts.wasInCluster && ruleHolds('a-cluster-is-founded-once'))
+    return { next: null, reason: WAS_IN_CLUSTER_REASON };
   return { next: { kind: 'bound', founders: list }, reason: 'bootstrap: recording the first voters' };
 }
 

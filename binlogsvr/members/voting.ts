@@ -50,6 +50,7 @@ export type VotingOptions = Readonly<{
   /** Voters in the log that were declared lost and no longer count. */
   lost?: readonly StoreName[];
   hasEarlierData?: boolean;
+  wasInCluster?: boolean;
 }>;
 
 /** Carries out the bootstrap (bootstrap.ts) and knows at all times whose votes count. */
@@ -62,6 +63,7 @@ export class Voting {
   readonly #addresses: VotingOptions['addresses'];
   readonly #listenMs: number | undefined;
   readonly #hasEarlierData: boolean;
+  readonly #wasInCluster: boolean;
   #startedAt: MonoMs | null = null;
   #listened = false;
   readonly #met = new Map<NodeId, PeerHello>();
@@ -93,6 +95,7 @@ export class Voting {
     this.#addresses = options.addresses;
     this.#listenMs = options.listenMs;
     this.#hasEarlierData = options.hasEarlierData === true;
+    this.#wasInCluster = options.wasInCluster === true;
     this.#bootstrap = founding;
     this.#forgot = forgot;
     this.#sets = sets;
@@ -301,6 +304,7 @@ export class Voting {
       joining: this.#join !== undefined,
       forgot: this.#forgot !== null,
       hasEarlierData: this.#hasEarlierData,
+      wasInCluster: this.#wasInCluster,
       ...(this.#listenMs === undefined ? {} : { listened: this.#listened }),
       met: this.#met,
     });

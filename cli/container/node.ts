@@ -8,6 +8,7 @@ import { readNodeConfig } from '../../node/config/config.ts';
 import { includedFiles } from '../../node/config/input/settings-file.ts';
 import { watchRollbacks } from '../../node/config/mysqld/last-good.ts';
 import { hostMemoryBytes } from '../../node/config/server-schema.ts';
+import { FoundingRecord } from '../../node/main/founding-record.ts';
 import { runNode } from '../commands/node/node.ts';
 import { say } from '../output.ts';
 import { warnOfUnusedFiles } from './mounted-options.ts';
@@ -44,6 +45,16 @@ export async function runContainerNode(args: readonly string[]): Promise<void> {
   const zone = timeZoneIn(dirname(file));
   if (zone !== '') process.env['TZ'] ||= zone;
   const config = readNodeConfig(file);
+  if (
+    config.join === null &&
+    config.dataDir === DATA_DIR &&
+    !hasInDataDir('store') &&
+    new FoundingRecord(config).exists
+  ) {
+    say(
+      `Node ${config.node} has been in a cluster, but its volume has no log, so it waits for the other nodes. If they have none either, read "Disks that are not mounted" in docs/RECOVERY.md.`,
+    );
+  }
   if (underCompose && config.join?.kind === 'voter') {
     if (!hasInDataDir('mysql')) {
       say(

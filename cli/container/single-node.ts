@@ -13,6 +13,7 @@ import { includedFiles } from '../../node/config/input/settings-file.ts';
 import { newPassword } from '../../node/config/secret-file.ts';
 import { lockAndMakeRoom } from '../../node/disk/leftovers.ts';
 import { checkMysqldSettings } from '../../node/install/config-check.ts';
+import { FoundingRecord } from '../../node/main/founding-record.ts';
 import { provideReadToken } from '../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '../../node/pki/paths.ts';
@@ -78,6 +79,8 @@ export async function prepareSingleNode(args: readonly string[]): Promise<void> 
   if (variables.hasEmptyPassword) noteEmptyPassword(PASSWORD_FILE);
   else if (variables.rootPassword === '' && !adopts) say(`Root's generated password is in ${PASSWORD_FILE}.`);
   await configure();
+  // As with the mysql image, an empty volume asks for a new database. A tmpfs is empty at every start.
+  new FoundingRecord(readNodeConfig(CONFIG_FILE)).forget();
   if (adopts) return await adoptOfficialVolume(readNodeConfig(CONFIG_FILE));
   await createFirstData(readNodeConfig(CONFIG_FILE), variables, stepFile);
   rmSync(stepFile);

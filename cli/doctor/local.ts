@@ -13,6 +13,7 @@ import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { encryptedText, findEncrypted, KEYRING_ADVICE } from '../../mysqld/objects/encrypted-tables.ts';
 import { memorySettings } from '../../mysqld/settings/memory-sizing.ts';
+import type { FoundingRecord } from '../../node/main/founding-record.ts';
 import { findProgram } from '../../node/process/launcher.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 import { judgeCascades } from './logged-cascades.ts';
@@ -65,6 +66,17 @@ export async function judgeSetAside(node: number, dataDir: string): Promise<read
       `keeps ${(bytes / GIB).toFixed(1)} GiB of data from before a re-clone in ${path}`,
       'Delete it when you need none of its rows.',
     ),
+  );
+}
+
+/** `node` serves, so it has tried to write the record. */
+export function judgeFoundingRecord(node: number, { exists, folders }: FoundingRecord): Finding {
+  if (exists) return ok('founded', node, 'bootstraps no other cluster if its disk is missing');
+  return warning(
+    'founded',
+    node,
+    'has not recorded that it is in a cluster, so it could bootstrap another one if its disk is missing',
+    `Let the node's user write to ${folders[0]}, and restart the node. Under systemd, use the unit of this release.`,
   );
 }
 

@@ -14,6 +14,7 @@ import type { JoinConfig } from '../../node/config/config.ts';
 import { renderNodeConfig } from '../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../node/config/config-schema.ts';
 import { newPassword, parseSecret, readSecret } from '../../node/config/secret-file.ts';
+import { FOUNDED_FOLDER } from '../../node/main/founding-record.ts';
 import { lastBootstrapDay } from '../../node/main/lone-bootstrap.ts';
 import { commandTls, NODE_TLS, nodeFileOf } from '../../node/pki/paths.ts';
 import type { StatusSource } from '../../node/status/status-collector.ts';
@@ -26,6 +27,7 @@ import { readSharedSettings, SETTINGS_FILE } from './shared-settings.ts';
  *    DIR/cluster.json     the nodes (written last: without it the directory is not a cluster)
  *        cluster.secret   root.password   mysql.json   settings.toml (if it was made with some)
  *        ca/              the authority of its certificates (pki/certificates.ts)
+ *        founded/         the nodes that have been in the cluster (main/founding-record.ts)
  *        template/        a fresh MySQL data directory the nodes copy
  *        lock/            held by the manager            run/manager.json   log/manager.log
  *        node-1/          node.toml  lock/  run/pids.json  log/  and what the components keep
@@ -271,21 +273,23 @@ export function ensureNodes(dir: string, cluster: Cluster): void {
   for (const { id } of cluster.nodes) ensureNode(dir, cluster, id);
 }
 
-/** With `join`, the node joins the existing nodes. */
-export function ensureNode(dir: string, cluster: Cluster, id: NodeId, join?: JoinConfig): void {
+/** With `joins`, the node joins the existing nodes. */
+export function ensureNode(dir: string, cluster: Cluster, id: NodeId, joins?: JoinConfig): void {
   mkdirSync(nodeDirOf(dir, id), { recursive: true, mode: 0o700 });
   if (existsSync(configFileOf(dir, id))) return;
   const self = cluster.nodes.find((node) => node.id === id);
   invariant(self !== undefined, `node ${id} is not of this cluster`);
+  // A new date would let a node whose directory is missing bootstrap a second cluster.
+  const isNewAndAlone = cluster.nodes.length === 1 && !existsSync(join(dir, FOUNDED_FOLDER));
   const text = renderNodeConfig({
     cluster: cluster.name,
     node: id,
-    ...(join === undefined
+    ...(joins === undefined
       ? {
           nodes: cluster.nodes,
-          ...(cluster.nodes.length > 1 ? {} : { foundUntil: lastBootstrapDay(systemClock.wall()) }),
+          ...(isNewAndAlone ? { foundUntil: lastBootstrapDay(systemClock.wall()) } : {}),
         }
-      : { join, nodes: [...cluster.nodes.filter((node) => node.id !== id).slice(1 - NODES_MAX), self] }),
+      : { join: joins, nodes: [...cluster.nodes.filter((node) => node.id !== id).slice(1 - NODES_MAX), self] }),
     dataDir: '.',
     secretFile: '../cluster.secret',
     rootPasswordFile: '../root.password',

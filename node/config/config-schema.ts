@@ -531,7 +531,7 @@ export const fileSchema = z.strictObject({
     .date('must be a day, as "2027-01-31"')
     .optional()
     .describe(
-      'For a node that is alone in [[nodes]]: the last day (UTC) on which it creates a cluster if data_dir is empty. After that, for example with a new disk, it waits for the members of its existing cluster. Without this setting it always creates one.',
+      'For a node that is alone in [[nodes]]: the last day (UTC) on which it creates a cluster if data_dir is empty. After that, for example with a new disk, it waits for the members of its existing cluster. A node that has been in a cluster creates another only if you give it a new date.',
     ),
   root_password_file: path
     .optional()

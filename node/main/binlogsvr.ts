@@ -48,7 +48,8 @@ import { WorkerSessions } from '../process/worker-sessions.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
 import { DumpSource } from './dump-source.ts';
-import { dropStore, lookerOf, readDataFacts } from './history-tools.ts';
+import { FoundingRecord } from './founding-record.ts';
+import { dropStore, lookerOf, readDataFacts, recordOnceFounded } from './history-tools.ts';
 import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
 import { mysqldClients } from './mysqld-clients.ts';
@@ -131,13 +132,16 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
   // An adopted server bootstraps its cluster alone, so that an empty node can never propose the baseline first.
   const adopted = (await readAdopted(dataDir)) !== null;
   const nodes = adopted ? [self] : config.nodes;
+  const alone = config.join === null && nodes.length === 1;
   const bootstrap = new SingleNodeBootstrap({
     dataDir,
-    alone: config.join === null && nodes.length === 1,
+    alone,
     adopted,
     until: config.foundUntil,
     wallMs: clock.wall(),
   });
+  const record = new FoundingRecord(config);
+  const wasInCluster = record.forbidsBootstrap(alone, clock.wall());
   const binlogsvr: Binlogsvr = await startBinlogsvr({
     cluster,
     self,
@@ -159,7 +163,7 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
     suspectStore: process.env[DIED_OF] !== undefined,
     waitForStore: true,
     lost: readLostVoters(dataDir),
-    history: { ...(await readDataFacts(dataDir, adopted)), lookAt: lookerOf(config) },
+    history: { ...(await readDataFacts(dataDir, adopted)), wasInCluster, lookAt: lookerOf(config) },
     repairsItself: () => live.now.check?.repair === 'auto',
     tools,
     clients: mysqldClients(
@@ -174,13 +178,16 @@ async function openLog({ config, live, log, mysqlVersion }: Process, tools: Node
     },
   });
   binlogsvr.replicatedLog.events.onChange(() => bootstrap.poll(binlogsvr.replicatedLog.state.baseline !== null));
+  recordOnceFounded(binlogsvr.replicatedLog, record, log);
   return binlogsvr;
 }
 
 /** Returns what commands may ask of this node, apart from holds. */
 function operatorTools({ config, log }: Process): Omit<NodeTools, 'hold' | 'endHold' | 'holdForSnapshot'> {
   const { dataDir } = config;
+  const restart = (): void => void clock.after(ANSWER_MS, () => process.exit(1));
   return {
+    restart,
     events: async (since, max) =>
       (await readJournal(dataDir, since, Math.min(max, EVENTS_MAX))).map((entry) => JSON.stringify(entry)),
     logs: async (request) => JSON.stringify(await readLogs(dataDir, request)),
@@ -192,7 +199,7 @@ function operatorTools({ config, log }: Process): Omit<NodeTools, 'hold' | 'endH
     forceQuorum: (lost) => {
       writeLostVoters(dataDir, lost);
       log.event('member', 'voters were declared lost: this process restarts without them', { lost });
-      clock.after(ANSWER_MS, () => process.exit(1));
+      restart();
     },
   };
 }

@@ -12,6 +12,9 @@ const dayOf = (wallMs: number): string => new Date(wallMs).toISOString().slice(0
 /** Returns the last day on which a node may bootstrap a cluster if its one-node configuration is written now. */
 export const lastBootstrapDay = (wallMs: number): string => dayOf(wallMs + FOUND_MS);
 
+/** Today counts as a future day. */
+export const isFutureDay = (day: string, wallMs: number): boolean => dayOf(wallMs) <= day;
+
 export type LoneFacts = Readonly<{
   dataDir: string;
   /** True if the configuration lists only this node and does not say that it joins a cluster. */
@@ -27,7 +30,7 @@ export type LoneFacts = Readonly<{
  * A node whose configuration lists only itself bootstraps its cluster without asking any other node. Others join later,
  * and the file need not change. If the node then loses its store, it must not bootstrap a second cluster. A marker file
  * outside the store records that a cluster exists, and from then on the node joins instead. A new disk loses the marker
- * too, and then the configuration's `found_until` prevents the bootstrap.
+ * too. Then founding-record.ts prevents the bootstrap, and on a new host the configuration's `found_until` does.
  */
 export class SingleNodeBootstrap {
   readonly #mark: string;
@@ -40,7 +43,7 @@ export class SingleNodeBootstrap {
     this.#mark = join(dataDir, 'founded');
     this.#alone = alone;
     this.#adopted = adopted;
-    this.#mayFound = adopted || until === null || dayOf(wallMs) <= until;
+    this.#mayFound = adopted || until === null || isFutureDay(until, wallMs);
     this.#founded = existsSync(this.#mark);
   }
 

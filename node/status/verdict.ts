@@ -6,7 +6,7 @@ import { ADDRESS_ADVICE } from './address-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { alarmOf, checkWarnings } from './data/check-status.ts';
 import { damageAdvice } from './data/damage-status.ts';
-import { COPY_ADVICE, historyAdvice } from './data/history-status.ts';
+import { copyAdvice, historyAdvice } from './data/history-status.ts';
 import { lowDiskAdvice, refusalAdvice } from './disk-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
 import { hasTrouble } from './node-troubles.ts';
@@ -143,7 +143,7 @@ function historyProblems({ histories, nodes }: ClusterStatus, where: string): re
   const copies = nodes.filter(({ copy }) => copy !== undefined).map(({ id }) => id);
   if (copies.length === 0) return histories === undefined ? [] : [{ ...problem, ...historyAdvice(histories, where) }];
   const what = `${nodeList(copies)} ${copies.length === 1 ? 'stands' : 'stand'} still, because this is a copy of a cluster that runs elsewhere`;
-  return [{ ...problem, what, next: COPY_ADVICE }];
+  return [{ ...problem, what, next: copyAdvice(where) }];
 }
 
 /** The advice for an ordinary outage, such as force-quorum, would be wrong then. */

@@ -155,7 +155,8 @@ await step('logrotate rotates the slow query log', async () => {
 });
 
 await step('Ansible refuses a faulty node.toml, and the files of another cluster', async () => {
-  const state = (): Promise<string[]> => onAll('sha256sum /etc/phxsql/*[^~]; systemctl show -p MainPID phxsql@node');
+  const state = (): Promise<string[]> =>
+    onAll("find /etc/phxsql -type f ! -name '*~' | sort | xargs sha256sum; systemctl show -p MainPID phxsql@node");
   const before = await state();
   await hosts.run(ADMIN, "cp -a prod typo; sed -i 's/^memory/memroy/' typo/node-*/node.toml");
   await hosts.run(ADMIN, 'phxsql init --hosts db1,db2,db3 --out ./other');
@@ -217,6 +218,23 @@ await step('systemctl stop of the master switches over first', async () => {
     await hosts.run(master, 'systemctl start phxsql@node');
     await healthy();
   });
+});
+
+await step('Hosts that all boot without their disks wait for them', async () => {
+  const before = await sql('db1', 'SELECT COUNT(*) FROM shop.orders');
+  await onAll('systemctl stop phxsql@node');
+  await onAll('mkdir /var/lib/phxsql/.disk; mv /var/lib/phxsql/* /var/lib/phxsql/.disk; systemctl start phxsql@node');
+  for (const host of HOSTS) {
+    const waits = new RegExp(`Node ${host.at(-1)} does not vote: .*has been in a cluster`);
+    const look = async (): Promise<boolean> =>
+      waits.test((await hosts.attempt(host, `phxsql doctor ${CONFIG}`)).output);
+    await eventually(`${host} waits for its cluster`, look, { everyMs: 1000 });
+  }
+  await onAll('systemctl stop phxsql@node; cd /var/lib/phxsql; rm -r ./*; mv .disk/* .; rmdir .disk');
+  await onAll('systemctl start phxsql@node');
+  await healthy();
+  assert.equal(await sql('db1', 'SELECT COUNT(*) FROM shop.orders'), before);
+  assert.match(await hosts.run('db1', `phxsql doctor --all ${CONFIG}`), /^ok +founded/m);
 });
 
 await step('Removing and purging stop the node and keep its data, and it returns with that data', async () => {

@@ -77,6 +77,22 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'histories-do-not-mix', by: 'together', world: 'history', seeds: 6, among: tells('not mounted') },
   { rule: 'data-waits-for-its-log', by: 'together', world: 'history', seeds: 3, among: tells('newer data') },
   { rule: 'copy-stands-still', by: 'together', world: 'history', seeds: 6, among: tells('a copy') },
+  {
+    rule: 'a-cluster-is-founded-once',
+    by: 'together',
+    saying: /second cluster/,
+    world: 'history',
+    seeds: 4,
+    among: tells('remember'),
+  },
+  {
+    rule: 'a-copy-has-seen-its-original',
+    by: 'together',
+    saying: /calls itself a copy/,
+    world: 'history',
+    seeds: 3,
+    among: tells('older snapshot'),
+  },
   { rule: 'clone-is-no-copy-yet', by: 'ledger', world: 'history', seeds: 10, among: tells('at its cap') },
 ];
 

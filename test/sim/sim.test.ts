@@ -112,6 +112,7 @@ it(
     for (const { result } of outcomes) counts.merge(result?.counts ?? {});
     const happens = ['keep-history', 'force-quorum', 'roll back', 'copy that stood still', 'snapshot installed'];
     for (const what of [...happens, ...Object.keys(STORIES)]) expect(counts.of(what), what).toBeGreaterThan(2);
+    expect(counts.of('not-a-copy')).toBeGreaterThan(0);
     expect(counts.of('healthy in the end')).toBeGreaterThan(HISTORY_SEEDS / 2);
   },
   TEST_MS_MAX,
@@ -123,6 +124,7 @@ const RULES_OF_HISTORY: readonly Rule[] = [
   'other-history-is-kept',
   'data-waits-for-its-log',
   'founding-needs-empty-data',
+  'a-cluster-is-founded-once',
   'copy-stands-still',
   'only-a-member-is-believed',
   'errant-data-is-kept',
@@ -130,7 +132,8 @@ const RULES_OF_HISTORY: readonly Rule[] = [
   'clone-is-no-copy-yet',
 ];
 
-it.each(Object.keys(STORIES))(
+// Without these rules no node calls itself a copy, so a move is harmless. Its stories have a canary instead.
+it.each(Object.keys(STORIES).filter((story) => !story.startsWith('all nodes move')))(
   'without the rules of one history, the simulator finds a loss or a mix in the story: %s',
   async (story) => {
     const noticed = [];

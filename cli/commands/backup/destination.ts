@@ -17,6 +17,7 @@ import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import { FIXED_NAMES, type FixedSettings, fixedSettingsOf } from '../../../node/config/mysqld/fixed-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { FoundingRecord } from '../../../node/main/founding-record.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
@@ -153,7 +154,10 @@ async function asConfigured(file: string, action: Action): Promise<Destination> 
     return removingAfterFailure(nodeDir, async () => {
       await using _lock = await DirLock.take(nodeDir, () => readLivePids(nodeDir).supervisor);
       const { clusterSecret } = config.security;
-      return await data.provide({ nodeDir, install, clusterSecret, rootPassword }, fixedSettingsOf(config.mysqld));
+      const node = { nodeDir, install, clusterSecret, rootPassword };
+      const provided = await data.provide(node, fixedSettingsOf(config.mysqld));
+      new FoundingRecord(config).forget();
+      return provided;
     });
   };
   const next = [

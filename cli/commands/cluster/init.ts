@@ -17,6 +17,7 @@ import { readNodeConfig } from '../../../node/config/config.ts';
 import { ignoredInput } from '../../../node/config/ignored-input.ts';
 import type { Settings } from '../../../node/config/input/lenient-toml.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { FoundingRecord } from '../../../node/main/founding-record.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
@@ -150,6 +151,7 @@ async function adoptRemote(flags: NodeFlags, data: FirstData, file: string): Pro
   const adopted = await data.provide(
     firstNode(config.dataDir, install, config.security.clusterSecret, config.mysqld, config.server.partialRevokes),
   );
+  new FoundingRecord(config).forget();
   await tell(flags, data, adopted, [
     `If it has no account root@'%', the cluster creates one with the password in ${config.rootPasswordFile}`,
     `Next, run \`phxsql node --config ${shellWord(config.file)}\`, and then \`phxsql member add --config FILE\` on each further host.`,

@@ -5,7 +5,7 @@ import { noteFromText } from '../../../base/history/data-note.ts';
 import { conflict, diverge, type Standing } from '../../../base/history/lineage.ts';
 import { nodeList } from '../../../base/text/wording.ts';
 import { SURVIVORS_MAX } from '../../../binlogsvr/members/force-quorum.ts';
-import { COPY_ADVICE } from '../../../node/status/data/history-status.ts';
+import { copyAdvice } from '../../../node/status/data/history-status.ts';
 import type { MemberStatus, SetAsideRequest, View } from '../../../proto/binlogsvr-types.ts';
 import { lineageIn, standingIn } from '../../../proto/view-history.ts';
 
@@ -57,7 +57,7 @@ function keptView(views: readonly View[], keep: number): View {
   const older = views.find(({ history }) => !history);
   if (older) refuse(`node ${older.node} runs an older release`, 'Upgrade that node first.');
   const copy = views.find(({ history }) => history?.trouble === 'copy');
-  if (copy) refuse(`node ${copy.node} is a copy of a node that runs elsewhere`, COPY_ADVICE);
+  if (copy) refuse(`node ${copy.node} is a copy of a node that runs elsewhere`, copyAdvice());
   const kept =
     views.find(({ node }) => node === keep) ??
     refuse(`node ${keep} does not answer`, 'Start it, or name another node.');

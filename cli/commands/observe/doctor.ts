@@ -4,6 +4,7 @@ import { countOf } from '../../../base/text/wording.ts';
 import { isLoopback } from '../../../base/topology.ts';
 import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { hostMemoryBytes } from '../../../node/config/server-schema.ts';
+import { FoundingRecord } from '../../../node/main/founding-record.ts';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import { readConfigOfNode } from '../../../node/process/config-of-node.ts';
 import { failedReply, type Reply } from '../../../node/status/reply.ts';
@@ -20,7 +21,7 @@ import { judgeLastDay } from '../../doctor/incidents.ts';
 import { askForJournals } from '../../doctor/journals.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeStatus, SEE_WARNING } from '../../doctor/judge-status.ts';
-import { judgeDisk, judgeMysql, judgePrograms, judgeSetAside } from '../../doctor/local.ts';
+import { judgeDisk, judgeFoundingRecord, judgeMysql, judgePrograms, judgeSetAside } from '../../doctor/local.ts';
 import { judgeLogs } from '../../doctor/log-causes.ts';
 import { judgeMysqlSeries } from '../../doctor/mysql-series.ts';
 import { judgePorts } from '../../doctor/ports.ts';
@@ -90,7 +91,7 @@ export async function doctor(cluster: ClusterClient, flags: DoctorOptions): Prom
   for (const [id, dir] of source.nodeDirs) {
     const isNamed = findings.some(({ check, node }) => check === 'disk' && node === id);
     for (const disk of isNamed ? [] : await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
-    findings.push(...(await judgeSetAside(id, dir)));
+    findings.push(...(await judgeSetAside(id, dir)), ...(serves(id) ? judgeFounder(flags) : []));
     const reply = replies.get(id);
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';
     if (socket !== '' && serves(id))
@@ -100,6 +101,14 @@ export async function doctor(cluster: ClusterClient, flags: DoctorOptions): Prom
   if (flags.json) await printJson(findings);
   else await print(findingsText(findings, flags.all === true, paintFor(process.stdout)));
   return findings.some(({ level }) => level === 'error') ? 1 : 0;
+}
+
+/** Only a host can be given a place for the record, and only a node without [join] ever bootstraps a cluster. */
+function judgeFounder({ config: file }: Where): readonly Finding[] {
+  if (file === undefined || process.env['PHXSQL_IN_CONTAINER'] === '1') return [];
+  const config = readConfigOfNode(file);
+  const record = new FoundingRecord(config);
+  return config.join === null && record.folders.length > 0 ? [judgeFoundingRecord(config.node, record)] : [];
 }
 
 /** Returns the memory that the node on this host could use, or null if several nodes share the machine. */

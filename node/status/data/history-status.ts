@@ -98,7 +98,7 @@ export function historyAdvice(
   };
 }
 
-export const COPY_ADVICE =
-  'Stop the copy. To make a cluster of its own from it, run `phxsql init --from-copy` with its directory, and with a new ' +
-  '--dir and --port-offset ("Make a copy for staging" in docs/RECOVERY.md). If a node was meant to move, stop its ' +
-  'original, and start it with an empty data_dir.';
+export const copyAdvice = (where = ''): string =>
+  'If this is a copy, stop it. To make a cluster of its own from it, run `phxsql init --from-copy` with its directory, and ' +
+  'with a new --dir and --port-offset ("Make a copy for staging" in docs/RECOVERY.md). If the nodes were meant to move, ' +
+  `stop the original for good, keep every data_dir, and run \`phxsql not-a-copy${where}\`.`;

@@ -110,6 +110,7 @@ describe('a hardened cluster', () => {
       );
     });
     await type(near, 'keep-history', '1', '--yes');
+    await type(near, 'not-a-copy', '--yes');
     for (const { ro } of (await near.converged()).nodes) expect(await rowsAt(near, ro)).toEqual(rows);
   });
 

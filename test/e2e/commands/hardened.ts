@@ -24,7 +24,7 @@ const REFUSAL =
   /insecure transport|Access denied|policy requirements|cannot tell whether|could not be checked|has no effect until/i;
 /** These need a second site or a lost majority, so hardened-sites.full.test.ts runs them. */
 export const ELSEWHERE = [
-  ...['init', 'follow', 'promote', 'force-quorum', 'keep-history', 'skip-transaction'],
+  ...['init', 'follow', 'promote', 'force-quorum', 'keep-history', 'not-a-copy', 'skip-transaction'],
   ...['swap', 'demote', 'way-back resume', 'way-back end'],
 ];
 

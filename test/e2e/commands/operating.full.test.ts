@@ -35,6 +35,7 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'config list': ['test/e2e/commands/settings.full.test.ts', /'config', 'list'/],
   'force-quorum': ['test/e2e/failures/force-quorum.full.test.ts', /'force-quorum', '1'/],
   'keep-history': ['test/e2e/history/one-history.test.ts', /'keep-history', '1'/],
+  'not-a-copy': ['test/e2e/history/one-history.test.ts', /'not-a-copy', '--yes'/],
   'skip-transaction': ['test/e2e/failures/unappliable.full.test.ts', /'skip-transaction', gtid/],
   'account admin restore': ['test/e2e/accounts/new-cluster.full.test.ts', /'account', 'admin', 'restore'/],
   'account wildcards enable': ['test/e2e/accounts/wildcard-switch.full.test.ts', /'account', 'wildcards', 'enable'/],

@@ -360,6 +360,7 @@ done`,
     [{ command: 'phxsql force-quorum 1', codes: [0, 1] }, ...plain('phxsql force-quorum 1 --others-are-lost-for-ever')],
   ],
   [['db1'], [...plain('phxsql keep-history 1'), ...plain('phxsql keep-history 1 --yes')]],
+  [['db1'], [...plain('phxsql not-a-copy'), ...plain('phxsql not-a-copy --yes')]],
   [['db7'], [...INSTALL, CONFIG, ...plain('phxsql member add')]],
 ];
 

@@ -60,7 +60,7 @@ describe.runIf(canRun(await dockerMissing()))('a Compose cluster', () => {
     await cluster.docker(['start'], node);
   }
 
-  test('keeps both histories apart, also with a distant and a hung node', async () => {
+  test('begins anew only when told to, and keeps both histories apart, also with a distant and a hung node', async () => {
     await cluster.up();
     const original = await createLedger(1);
 
@@ -72,6 +72,12 @@ describe.runIf(canRun(await dockerMissing()))('a Compose cluster', () => {
 
     await cluster.compose(['stop']);
     for (const node of cluster.nodes) change(node, TAKE_AWAY);
+    await cluster.compose(['up', '--detach']);
+    await eventually('the nodes wait for their cluster', async () =>
+      (await cluster.status()).nodes.every(({ reason }) => /has been in a cluster/.test(reason)),
+    );
+    await cluster.exec(1, ['rm', '-r', '/passwords/founded']);
+    await cluster.compose(['stop']);
     await cluster.up();
     const accidental = await createLedger(1000);
 

@@ -43,6 +43,16 @@ export function moveDisks(cluster: TestCluster, id: number, from: string, to: st
   for (const disk of DISKS) renameSync(join(cluster.nodeDir(id), disk + from), join(cluster.nodeDir(id), disk + to));
 }
 
+export function untilItWaitsForItsCluster(cluster: TestCluster, ids: readonly number[]): Promise<unknown> {
+  return eventually(`nodes ${ids} wait for their cluster`, async () => {
+    const nodes = (await cluster.status()).nodes.filter(({ id }) => ids.includes(id));
+    return nodes.every(({ notes }) => notes.some(({ text }) => text.includes('it has been in a cluster')));
+  });
+}
+
+/** Makes the nodes forget that they have run, as those of an installation with no place for that record do. */
+export const forgetFounding = (cluster: TestCluster): void => rmSync(join(cluster.dir, 'founded'), { recursive: true });
+
 export function snapshot(cluster: TestCluster, id: number): void {
   for (const disk of DISKS) execFileSync('cp', ['-a', disk, `${disk}.snapshot`], { cwd: cluster.nodeDir(id) });
 }

@@ -1,6 +1,6 @@
 // Nodes never mix two histories (docs/SAFETY.md, I10). One cluster meets its own copy, and then a snapshot of a node.
 
-import { cpSync, mkdtempDisposableSync } from 'node:fs';
+import { cpSync, mkdtempDisposableSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -9,7 +9,9 @@ import { eventually } from '../../support/wait.ts';
 import {
   check,
   copyWithOtherPorts,
+  forgetFounding,
   insert,
+  moveDisks,
   NODES,
   rollBack,
   rowsAt,
@@ -18,6 +20,7 @@ import {
   startNodes,
   stopNodes,
   TABLE,
+  untilItWaitsForItsCluster,
 } from './disks.ts';
 
 let cluster: TestCluster;
@@ -46,6 +49,7 @@ test('a copy that starts beside its original stands still, takes no write, and s
   await eventually('/ready says so', async () => /^503 .*is a copy/s.test(await check(http, '/ready')));
   await copy.refused('switchover');
   expect(await copy.refused('doctor')).not.toMatch(/Open the rpc port|restart the nodes/);
+  expect(await copy.refused('not-a-copy', '--yes')).toMatch(/is still a copy: the original node \d runs/);
   await copy.cli(['cluster', 'stop']);
 
   const after = await cluster.converged();
@@ -64,6 +68,27 @@ test("a command does not reach the original through a copy that still has the or
   await twin.refused('sql', '-e', 'INSERT INTO d.ledger VALUES (999)');
   expect(await twin.refused('status')).toContain('of which this one is a copy');
   expect(await rowsAt(cluster, (await cluster.master()).rw)).toEqual(rows);
+});
+
+test('nodes that all boot without their disks wait for them, also if an earlier release has founded the cluster', async () => {
+  // That release has written no record, so each node does so when it next starts.
+  await stopNodes(cluster, NODES);
+  forgetFounding(cluster);
+  await startNodes(cluster, NODES);
+  await stopNodes(cluster, NODES);
+  for (const id of NODES) moveDisks(cluster, id, '', '.disk');
+  await startNodes(cluster, NODES);
+  await untilItWaitsForItsCluster(cluster, NODES);
+  expect(await cluster.refused('doctor')).toMatch(/Disks that are not mounted/);
+  await stopNodes(cluster, NODES);
+  for (const id of NODES) {
+    for (const disk of ['store', 'mysql']) rmSync(join(cluster.nodeDir(id), disk), { recursive: true, force: true });
+    moveDisks(cluster, id, '.disk', '');
+  }
+  await startNodes(cluster, NODES);
+  const { nodes, histories } = await cluster.converged();
+  expect(histories).toBeUndefined();
+  for (const { ro } of nodes) expect(await rowsAt(cluster, ro)).toEqual(rows);
 });
 
 test('after snapshots have returned, the two histories stay apart until the operator keeps the one of the minority', async () => {
@@ -100,4 +125,22 @@ test('after snapshots have returned, the two histories stay apart until the oper
     for (const port of [rw, ro]) expect(await rowsAt(cluster, port)).toEqual([...rows, ...onlyFirst]);
   const kept = [expect.stringMatching(/^mysql\.set-aside-/), expect.stringMatching(/^acceptor\.set-aside-/)];
   expect(NODES.map((id) => setAsideOn(cluster, id))).toEqual([[], kept, kept]);
+});
+
+test('the copy stands still after its original has stopped, until the operator says that it is the cluster', async () => {
+  const { id } = (await cluster.viewAt((await cluster.master()).rpc)).history!;
+  await cluster.cli(['cluster', 'stop']);
+  const advice = await copy.refused('cluster', 'start', '--detach');
+  expect(advice).toMatch(/keep every data_dir, and run `phxsql not-a-copy/);
+  expect(await copy.refused('not-a-copy')).toMatch(/two clusters.*Nothing was changed/s);
+  expect((await copy.status()).nodes.filter(({ copy: why }) => why !== undefined)).toHaveLength(3);
+
+  await copy.cli(['not-a-copy', '--yes']);
+  const more = await insert(copy, 300, 10);
+  for (const { ro, rpc } of (await copy.converged()).nodes) {
+    expect(await rowsAt(copy, ro)).toEqual([...rows, ...more]);
+    expect(await copy.viewAt(rpc)).toMatchObject({ voting: true, history: { id } });
+  }
+  expect(NODES.flatMap((node) => setAsideOn(copy, node))).toEqual([]);
+  expect(JSON.parse(await copy.cli(['not-a-copy', '--yes', '--json']))).toEqual({ nodes: [] });
 });

@@ -5,7 +5,18 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
-import { check, insert, moveDisks, NODES, rowsAt, setAsideOn, startNodes, stopNodes, TABLE } from './disks.ts';
+import {
+  check,
+  forgetFounding,
+  insert,
+  moveDisks,
+  NODES,
+  rowsAt,
+  setAsideOn,
+  startNodes,
+  stopNodes,
+  TABLE,
+} from './disks.ts';
 
 const ERASING = '[recovery]\ndiverged_data = "erase"';
 
@@ -16,6 +27,7 @@ test('a cluster that was founded on empty mount points never mixes with the one 
   await cluster.converged();
   await stopNodes(cluster, NODES);
   for (const id of NODES) moveDisks(cluster, id, '', '.disk');
+  forgetFounding(cluster);
   await startNodes(cluster, NODES);
   await cluster.sql((await cluster.master()).rw, TABLE);
   const onMountPoints = await insert(cluster, 1000, 35);

@@ -247,6 +247,7 @@ test("only a node's own components may make its internal calls, and only an admi
       logs: await outcome(client.logs({ lines: 1, process: '', cursor: '' }, 15_000)),
       processList: await outcome(client.processList({}, 15_000)),
       logLevel: await outcome(client.logLevel({ level: 'info', process: '' }, 15_000)),
+      notACopy: await outcome(client.notACopy({ storeId: '', checkOnly: true }, 15_000)),
       forceQuorum: await outcome(client.forceQuorum({ lost: [], configVersion: 0 }, 15_000)),
     };
   };
@@ -266,6 +267,7 @@ test("only a node's own components may make its internal calls, and only an admi
       'logs',
       'processList',
       'logLevel',
+      'notACopy',
       'forceQuorum',
     ],
   ];

@@ -36,6 +36,8 @@ const SETTLE_MS = 12_000;
 const ROUNDS_MAX = 8;
 /** The hosts of a copy have the numbers of their nodes plus this. */
 const COPY_PLACES = 10;
+/** Likewise the hosts to which the nodes move. */
+const NEW_PLACES = 20;
 
 /** The founders, and the role of each node that joins them. */
 const SHAPES = {
@@ -68,6 +70,10 @@ export class HistoryWorld {
   readonly #upSince = new WeakMap<object, number>();
   /** The nodes that force-quorum has given up. What they acknowledge afterwards is given up too. */
   readonly #givenUp = new Set<number>();
+  /** The hosts from which the nodes have moved, and the one that was left running. */
+  readonly #left = new Set<Host>();
+  #forgotten: Host | undefined;
+  readonly #foundings = new Set<string>();
   #survivor: Host | null = null;
   #rows = 0;
   #acknowledged = 0;
@@ -78,7 +84,10 @@ export class HistoryWorld {
     this.kernel = kernel;
     const random = kernel.fork();
     this.#random = random;
-    const shape = random.pick(['three', 'three', 'three', 'five', 'learner', 'witness', 'lone founder'] as const);
+    const isAboutFounding = storyOf(seed)?.includes('remember') === true;
+    const shape = isAboutFounding
+      ? random.pick(['three', 'lone founder'] as const)
+      : random.pick(['three', 'three', 'three', 'five', 'learner', 'witness', 'lone founder'] as const);
     this.#shape = SHAPES[shape];
     this.#tally.add(`cluster with ${shape}`);
     const isCapped = storyOf(seed)?.includes('cap') || random.chance(1, 2);
@@ -98,6 +107,7 @@ export class HistoryWorld {
       divergedData: random.pick(['set-aside', 'erase'] as const),
       cloneMs: random.pick([300, 6_000]),
       syncMaster: random.chance(1, 3) || storyOf(seed)?.includes('newer data') === true,
+      remembers: isAboutFounding || (random.chance(1, 2) && storyOf(seed)?.includes('not mounted') !== true),
     };
     kernel.trace(
       'world',
@@ -162,7 +172,7 @@ export class HistoryWorld {
   }
 
   #makeStage(): Stage {
-    const originals = (): readonly Host[] => this.#hosts.filter((host) => !isCopy(host));
+    const originals = (): readonly Host[] => this.#hosts.filter((host) => !isCopy(host) && !this.#left.has(host));
     const members = (): readonly Host[] => originals().filter(({ node }) => node.inUse);
     return {
       random: this.#random,
@@ -196,6 +206,8 @@ export class HistoryWorld {
         this.#givenUp.delete(survivor.id);
       },
       runCopy: () => this.#runCopy(),
+      moveAll: (stays) => this.#moveAll(stays),
+      endOldHost: () => this.#forgotten?.node.takeOut(),
     };
   }
 
@@ -297,6 +309,22 @@ export class HistoryWorld {
       : '';
   }
 
+  #moveAll(stays: Host | undefined): void {
+    const away = (id: NodeId): NodeId => nodeId(id + NEW_PLACES);
+    for (const old of this.#stage.members()) {
+      old.stop();
+      const host = this.#addHost(old.id, { place: away(old.id), configured: away });
+      host.put(old.volume);
+      host.wasInCluster = old.wasInCluster;
+      this.#left.add(old);
+      if (old !== stays) old.node.takeOut();
+    }
+    this.#forgotten = stays;
+    stays?.start();
+    // The old host goes on voting, so the disk that has moved goes out of date.
+    if (stays !== undefined) this.#stage.hurts += 1;
+  }
+
   /** A copy has other addresses, or else the original's names on other hosts. */
   async #runCopy(): Promise<void> {
     const { originals, members } = this.#stage;
@@ -305,7 +333,8 @@ export class HistoryWorld {
     const isRenamed = this.#random.chance(2, 3);
     const away = (id: NodeId): NodeId => nodeId(id + COPY_PLACES);
     const copies = members().map((original) => {
-      const copy = this.#addHost(original.id, { place: away(original.id), configured: isRenamed ? away : (id) => id });
+      const configured = isRenamed ? away : original.node.site.configured;
+      const copy = this.#addHost(original.id, { place: away(original.id), configured });
       copy.put(original.volume);
       return copy;
     });
@@ -354,8 +383,17 @@ export class HistoryWorld {
       if (server === null) return [];
       if (!this.#upSince.has(server)) this.#upSince.set(server, now);
       const { state } = server.services.replicatedLog;
-      const copied = state.members.find(({ address }) => address !== undefined && placeOf(address) > COPY_PLACES);
+      const copied = state.members.find(({ address }) => address !== undefined && isPlaceOfCopy(placeOf(address)));
       checkTogether(copied === undefined, () => `node ${host.id} has made the copy of node ${copied?.node} a member`);
+      if (state.history.id !== '') this.#foundings.add(state.history.id);
+      checkTogether(
+        this.#foundings.size <= 1 || !this.#context.remembers,
+        () => `node ${host.id} is in a second cluster, although the hosts remember the first`,
+      );
+      checkTogether(
+        !server.services.replicatedLog.history.isCopy || this.#forgotten !== undefined,
+        () => `node ${host.id} calls itself a copy, although it has never had an original`,
+      );
       return now - (this.#upSince.get(server) as number) >= MEET_MS ? [{ host, server, state }] : [];
     });
     for (const [i, one] of met.entries()) {
@@ -381,4 +419,5 @@ export class HistoryWorld {
   }
 }
 
-const isCopy = ({ id, place }: Host): boolean => id !== place;
+const isPlaceOfCopy = (place: number): boolean => place > COPY_PLACES && place <= NEW_PLACES;
+const isCopy = ({ place }: Host): boolean => isPlaceOfCopy(place);

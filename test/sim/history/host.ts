@@ -2,6 +2,7 @@
 
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
+import { type Sighting, sightingOf } from '../../../binlogsvr/history/copy-check.ts';
 import type { StoreName } from '../../../binlogsvr/state/store-name.ts';
 import type { PeerAddress } from '../../../binlogsvr/state/values.ts';
 import { DEFAULT_RECLONE_POLICY, type RecloneJournal, type ReclonePolicy } from '../../../mysqld/clone/reclone-plan.ts';
@@ -39,6 +40,8 @@ export type HostContext = NodeContext &
     divergedData: ReclonePolicy['divergedData'];
     cloneMs: number;
     syncMaster: boolean;
+    /** True if the hosts have a place for node/main/founding-record.ts. */
+    remembers: boolean;
   }>;
 
 export class Host {
@@ -51,6 +54,8 @@ export class Host {
   /** The proper disk, while it is not mounted. */
   unmounted: Volume | null = null;
   lost: readonly StoreName[] = [];
+  /** This is kept outside data_dir, so it stays whatever happens to the volume. */
+  wasInCluster = false;
   #hasFounded = false;
   #bootsAt = 0;
   readonly #context: HostContext;
@@ -68,6 +73,7 @@ export class Host {
     node.hostFacts = () => ({
       ...ofData(),
       ...(isAlone && (this.#hasFounded ? { join: own } : { listenMs: LISTEN_MS })),
+      wasInCluster: this.wasInCluster,
       lost: this.lost,
       lookAt: (other, address) => this.#lookAt(other, address),
     });
@@ -75,6 +81,7 @@ export class Host {
       onServer?.(server);
       server.services.replicatedLog.onApplied(() => {
         this.#hasFounded = true;
+        this.wasInCluster = context.remembers;
       });
     };
   }
@@ -163,6 +170,14 @@ export class Host {
     return '';
   }
 
+  /** Does what the call NotACopy does. */
+  notACopy(): void {
+    const { server, status } = this;
+    const request = { storeId: status?.view.history?.storeId ?? '', checkOnly: false };
+    const restart = (): void => void this.#context.kernel.post(1, () => server?.process.kill('not-a-copy'));
+    server?.process.deliver(() => void server.services.notACopy(request, restart).catch(() => {}));
+  }
+
   #addMysql(): MysqlSide {
     const { node } = this;
     const { kernel, network, tally, lease, hosts, divergedData, cloneMs, syncMaster } = this.#context;
@@ -201,12 +216,12 @@ export class Host {
     return side;
   }
 
-  async #lookAt(id: NodeId, address: PeerAddress): Promise<'nobody' | 'node' | 'copy'> {
+  async #lookAt(id: NodeId, address: PeerAddress): Promise<Sighting> {
     const { hosts, network } = this.#context;
     const own = this.node.processes.get('binlogsvr');
     if (own !== undefined) await delay(own.clock, 2);
     const host = hosts().find(({ place }) => place === placeOf(address));
     const view = host?.id === id && !network.isBlocked(this.place, host.place) ? host.status?.view : undefined;
-    return view === undefined ? 'nobody' : view.history?.trouble === 'copy' ? 'copy' : 'node';
+    return view === undefined ? 'nobody' : sightingOf(view);
   }
 }

@@ -81,12 +81,41 @@ export const STORIES: Readonly<Record<string, (operator: Mistakes) => Promise<vo
     if (one !== undefined) operator.replace([one], 'data', () => newer);
   },
   'a copy starts beside its original': (operator) => operator.do('start a copy'),
+  'hosts that remember their cluster boot without disks': async (operator) => {
+    const { members, pass, random } = operator.stage;
+    for (const host of members()) host.stop();
+    operator.unmount(random.chance(1, 2) ? members() : members().slice(0, 1));
+    await pass(8_000);
+    for (const host of members()) host.start();
+    await pass(5_000);
+  },
+  'all nodes move, and one comes from an older snapshot': async (operator) => {
+    const { members, moveAll, pass, random } = operator.stage;
+    // Nodes that have joined a lone founder know only its address, so they would not find each other without it.
+    const { id, volume } = random.pick(members().slice(1));
+    await pass(3_000);
+    moveAll();
+    operator.replace(
+      members().filter((host) => host.id === id),
+      'both',
+      () => volume,
+    );
+    await operator.startInTurn();
+    await pass(8_000);
+  },
+  'all nodes move, and an old host is forgotten': async (operator) => {
+    const { members, moveAll, endOldHost, pass, random } = operator.stage;
+    moveAll(random.pick(members()));
+    await operator.startInTurn();
+    await pass(5_000);
+    endOldHost();
+  },
 };
 
 export class Mistakes {
   readonly stage: Stage;
   readonly #random: Prng;
-  readonly #snapshots = new Map<Host, Volume>();
+  readonly #snapshots = new Map<number, Volume>();
 
   constructor(stage: Stage) {
     this.stage = stage;
@@ -105,13 +134,13 @@ export class Mistakes {
         for (const host of some) host.stop();
         return;
       case 'snapshot':
-        for (const host of some) this.#snapshots.set(host, host.volume);
+        for (const host of some) this.#snapshots.set(host.id, host.volume);
         return;
       case 'roll back':
         return this.replace(
-          some.filter((host) => this.#snapshots.has(host)),
+          some.filter((host) => this.#snapshots.has(host.id)),
           part,
-          (host) => this.#snapshots.get(host),
+          (host) => this.#snapshots.get(host.id),
         );
       case 'lose':
         return this.replace(some, part);
@@ -153,6 +182,13 @@ export class Mistakes {
   /** Starts some of the nodes that are stopped. */
   startSome(): void {
     for (const host of this.stage.members()) if (this.#random.chance(2, 3)) host.start();
+  }
+
+  async startInTurn(): Promise<void> {
+    for (const host of this.stage.members()) {
+      await this.stage.pass(this.#random.pick([0, 0, 2_500]));
+      host.start();
+    }
   }
 
   /** Destroys that part of these hosts, and starts them with what `volumeOf` gives, or with nothing. */

@@ -7,7 +7,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import { type ClusterStatus, mergeStatus } from '../../../node/status/status.ts';
 import { problemsOf } from '../../../node/status/verdict.ts';
-import { addressOf } from '../machine/addresses.ts';
+import { addressAt } from '../machine/addresses.ts';
 import { type Host, POISON } from './host.ts';
 import { keysInUse } from './ledger.ts';
 import { CALL_MS, type Stage } from './stage.ts';
@@ -16,7 +16,7 @@ export function statusOf(hosts: readonly Host[]): ClusterStatus {
   const replies = new Map(
     hosts.map(({ id, status }): [NodeId, Reply] => [id, status ? { status } : { error: 'down' }]),
   );
-  return mergeStatus({ cluster: 'sim', nodes: hosts.map(({ id }) => addressOf(id)) }, replies, new Map());
+  return mergeStatus({ cluster: 'sim', nodes: hosts.map(({ id, place }) => addressAt(id, place)) }, replies, new Map());
 }
 
 /** Returns 'new cluster' if the advice is to make one from a data directory or a backup, which ends the run. */
@@ -30,6 +30,11 @@ export async function followAdvice(stage: Stage): Promise<'new cluster' | 'done'
   const choices = [...advice.matchAll(/phxsql keep-history (\d+)/g)].map(([, id]) => Number(id));
   const withLog = hosts.filter((host) => host.status?.view.baseline);
   if (withLog.length === 0) return 'new cluster';
+  if (advice.includes('phxsql not-a-copy')) {
+    stage.say('not-a-copy', 'not-a-copy');
+    for (const host of hosts) host.notACopy();
+    return 'done';
+  }
   if (choices.length > 0) return await keepAny(stage, choices);
   if (!withLog.some((host) => host.status?.view.quorum))
     return await keepAny(
@@ -47,6 +52,7 @@ export async function followAdvice(stage: Stage): Promise<'new cluster' | 'done'
 /** Without such a node, only a backup has the start of the history. */
 function canFollowLog({ status, mysqld }: Host): boolean {
   const view = status?.view;
+  if (view?.membership?.kind === 'removed') return false;
   if (!view?.voting || mysqld === null || mysqld.disk.journal?.step === 'clone') return false;
   const { gtidSet } = mysqld.disk.engine;
   const isDiverged = view.agent?.role === 'failed' && !view.agent.reason.includes('cannot be applied');

@@ -27,4 +27,8 @@ export type Stage = {
   readonly forced: (survivor: Host, lost: readonly number[]) => void;
   /** Copies all hosts, and runs the copy beside them for a while. */
   readonly runCopy: () => Promise<void>;
+  /** Stops the members, and puts their disks into hosts at new addresses. `stays` goes on running for a while. */
+  readonly moveAll: (stays?: Host) => void;
+  /** Ends the host that has stayed. */
+  readonly endOldHost: () => void;
 };

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { noteToText } from '../../../../base/history/data-note.ts';
+import { sightingOf } from '../../../../binlogsvr/history/copy-check.ts';
 import { decideBootstrap } from '../../../../binlogsvr/members/bootstrap.ts';
 import { mastered, without } from '../../../script/steps.ts';
 
@@ -84,4 +85,19 @@ test('a node with the data of an earlier cluster helps to bootstrap no new one',
   });
   without('founding-needs-empty-data');
   expect(decideBootstrap({ kind: 'unbound' }, facts).next).toMatchObject({ kind: 'bound' });
+});
+
+test('a node that remembers its cluster helps to bootstrap no new one', () => {
+  const self = { node: nodeId(1), storeId: 'new' };
+  const facts = { self, nodes: [self.node], empty: true, forgot: false, met: new Map(), wasInCluster: true };
+  expect(decideBootstrap({ kind: 'unbound' }, { ...facts, listened: true })).toEqual({
+    next: null,
+    reason: expect.stringContaining('has been in a cluster'),
+  });
+  without('a-cluster-is-founded-once');
+  expect(decideBootstrap({ kind: 'unbound' }, facts).next).toMatchObject({ kind: 'bound' });
+});
+
+test('an old host that runs without the disk that has moved is no original', () => {
+  expect([true, false].map((baseline) => sightingOf({ baseline }))).toEqual(['node', 'empty']);
 });
