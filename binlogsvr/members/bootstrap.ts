@@ -160,7 +160,7 @@ export function electorate(
 /** Returns the reason why this store has no vote, or '' if the log names it as an acceptor. */
 function noVoteReason(state: ReplicatedState, self: Member): string {
   if (wasRemoved(state, self.node, self.storeId)) {
-    return 'this node was removed from the cluster: to join again it must start with an empty data directory';
+    return 'this node was removed from the cluster: to join again it must start with an empty data directory, so move the old one aside';
   }
   const member = memberAt(state, self.node);
   if (member === undefined) return 'this node is not a member of the cluster';

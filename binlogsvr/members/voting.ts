@@ -182,7 +182,7 @@ export class Voting {
     const { node, storeId, joins, logVersion = 0 } = hello;
     const { baseline } = state;
     if (wasRemoved(state, node, storeId)) {
-      return `node ${node} was removed from the cluster: to join again it must start with an empty data directory`;
+      return `node ${node} was removed from the cluster: to join again it must start with an empty data directory, so move the old one aside`;
     }
     if (logVersion < state.logVersion) {
       return `node ${node} runs a build that is too old for what the log holds now: install a newer build on that node`;

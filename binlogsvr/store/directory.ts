@@ -227,7 +227,7 @@ async function readIdentity(db: Database, path: string, options: StoreOptions): 
       'STORE_FORMAT',
       `open store ${path}: format version ${format}, this program knows ${STORE_FORMAT}`,
       {
-        hint: 'it was written by a newer version of the program; run that version, or give this node an empty directory',
+        hint: 'it was written by a newer version of the program; run that version, or move the store aside while the other nodes are healthy',
       },
     );
   }

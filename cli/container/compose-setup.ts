@@ -120,7 +120,7 @@ async function createCluster(task: 'init' | 'restore', args: readonly string[], 
   const restores = task === 'restore';
   if (!restores && stepIn(STEP_FILE) === RESTORE_STEP) {
     throw new PhxError('CONFIG_INVALID', 'The restore into this Compose project did not finish.', {
-      hint: "Run it again. For an empty cluster, remove the project's volumes first.",
+      hint: 'Run it again. For an empty cluster, name a new project with `docker compose -p NAME`.',
     });
   }
   if (!existsSync(ADOPTION_MARK)) refuseUsedData(DATA_DIR);

@@ -44,7 +44,7 @@ export async function runPod(release: Release): Promise<void> {
     config = configure(existsSync(adoptedFileOf(DATA_DIR)) ? 'founder' : 'member');
   }
   if (creates === '' && !existsSync(DATA_DIR)) {
-    const renew = 'If all volumes are lost, uninstall the release and install it again from a backup.';
+    const renew = 'If all volumes are lost for good, uninstall the release and install it again from a backup.';
     say(`This volume is empty, so node ${node} waits to copy the data of the other nodes. ${renew}`);
   }
   const logs = await LogFollower.start(DATA_DIR, node, systemClock, (text) => process.stdout.write(text));

@@ -143,7 +143,7 @@ function refuseRemoved(seen: Seen, node: number): void {
     'MEMBER_REFUSED',
     `Cannot add node ${node}: it was removed, and cannot return with its old data.`,
     {
-      hint: 'Stop it, empty its data_dir, and start it again.',
+      hint: 'Stop it, move its data_dir aside, and start it again.',
     },
   );
 }

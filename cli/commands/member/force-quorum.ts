@@ -58,7 +58,9 @@ export async function forceQuorum(
   if (flags.json) await printJson(memberList(last));
   else await print(listText(last));
   say('Next, run `phxsql member add` until there are enough voters.');
-  say('A host that returns needs an empty data_dir, and the line [join] at the end of its node.toml.');
+  say(
+    'If a host returns, move its data_dir aside, because it may have the only copy of the lost commits. Then add the line [join] at the end of its node.toml.',
+  );
   return 0;
 }
 

@@ -304,7 +304,7 @@ async function joinInPlaceOf(cluster: ClusterClient, old: number, by: number | u
 function requireJoin(config: NodeConfig, { kind, election }: AddOptions): JoinConfig {
   if (config.join === null) {
     throw new PhxError('CONFIG_INVALID', `Node ${config.node} is not a new node: ${config.file} has no [join] table.`, {
-      hint: `Run this command on the new host. \`phxsql init --hosts NEW_HOST --out ./prod\` creates its files (docs/OPERATIONS.md, "Members"). If this node was removed from the cluster, stop it, empty its data_dir, add the line [join] at the end of that file, and start it.`,
+      hint: `Run this command on the new host. \`phxsql init --hosts NEW_HOST --out ./prod\` creates its files (docs/OPERATIONS.md, "Members"). If this node was removed from the cluster, stop it, move its data_dir aside, add the line [join] at the end of that file, and start it.`,
     });
   }
   const wrong =

@@ -10,7 +10,7 @@ export function parseJournal(text: string, path: string): RecloneJournal {
   return parseDurable<RecloneJournal>(text, {
     path,
     what: 're-clone journal',
-    remedy: 'remove this file and the data directory, and the node clones again',
+    remedy: 'while another node is healthy, move this file and the folder mysql aside, and the node clones again',
     sound: (journal) =>
       journal?.version === 1 &&
       STEPS.includes(journal.step) &&
