@@ -7,6 +7,7 @@
  */
 import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import type { Security } from '../../base/topology.ts';
+import { NO_PASSWORD } from '../../mysqld/accounts/lost-passwords.ts';
 import { WILDCARD_MARKER } from '../../mysqld/accounts/partial-revokes.ts';
 import { hashMatches, hashMatchesInSteps } from '../../mysqld/accounts/password-hash.ts';
 import {
@@ -41,9 +42,6 @@ const IS_SERVICE_HOST = `Host IN (${[...new Set(SERVICE_ACCOUNTS.map(({ host }) 
  */
 const REPAIR_DONE = 'BINLOG_ENCRYPTION_ADMIN';
 export const FINISH_REPAIR = `GRANT ALL PRIVILEGES ON *.* TO ${accountName(AGENT_ACCOUNT)} WITH GRANT OPTION`;
-
-/** What MySQL stores for its locked accounts. No password has this hash. */
-export const NO_PASSWORD = '$A$005$THISISACOMBINATIONOFINVALIDSALTANDPASSWORDTHATMUSTNEVERBRBEUSED';
 
 /** They fail with error 1146 if a grant table is missing, and with error 1205 while a restore keeps one locked. */
 export const GRANT_ROWS_SQL: readonly string[] = [

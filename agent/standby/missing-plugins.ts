@@ -4,7 +4,7 @@
  */
 import { ddlIn, hasBackslashEscapes, withDdl } from '../../mysql/binlog/ddl-event.ts';
 import { type Token, textOf, tokensOf } from '../../mysql/sql/tokenizer.ts';
-import { NO_PASSWORD } from '../mysqld/grant-tables.ts';
+import { WITHOUT_PASSWORD } from '../../mysqld/accounts/lost-passwords.ts';
 
 export const ER_PLUGIN_IS_NOT_LOADED = 1524;
 export const PLUGINS_SQL =
@@ -24,7 +24,7 @@ export function withLoadedPlugins(event: Buffer, loaded: readonly unknown[], cha
     if (at?.key !== '@' || identified?.key !== 'IDENTIFIED' || preposition?.key !== 'WITH') continue;
     if (loaded.includes(textOf(bytes, plugin, mode).toLowerCase())) continue;
     const last = (next?.key === 'AS' ? hash : plugin) as Token;
-    sql = `${sql.slice(0, preposition.to)} 'caching_sha2_password' AS '${NO_PASSWORD}'${sql.slice(last.to)}`;
+    sql = `${sql.slice(0, preposition.to)} ${WITHOUT_PASSWORD}${sql.slice(last.to)}`;
     changed.add(bytes.toString('utf8', user?.from, host?.to));
   }
   return sql === logged ? event : withDdl(event, sql);

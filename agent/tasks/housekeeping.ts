@@ -15,6 +15,7 @@ import { HistoryNoteKeeper } from './upkeep/history-note.ts';
 import { type FollowingNow, WaitWatch } from './waits/wait-watch.ts';
 import { ActivityWatch } from './watches/activity.ts';
 import { ConnectionWatch } from './watches/connections.ts';
+import { LostPasswordWatch } from './watches/lost-passwords.ts';
 import { ObjectCheck } from './watches/object-check.ts';
 import { MasterDdlWatch, StageConsumer } from './watches/running-ddl.ts';
 import { SetupWarnings } from './watches/setup-warnings.ts';
@@ -66,6 +67,7 @@ export class Housekeeping {
       { name: 'running_ddl', task: this.#masterDdl, slowestMs: 5_000 },
       { name: 'activity', task: this.#activity, slowestMs: 30_000 },
       { name: 'service_accounts', task: new AccountGuard(context), slowestMs: 2_000 },
+      { name: 'lost_passwords', task: new LostPasswordWatch(context), slowestMs: 30_000 },
       { name: 'object_check', task: this.#objects, hasOwnConnection: true },
     ];
   }

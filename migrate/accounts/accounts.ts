@@ -4,6 +4,7 @@ import { PhxError } from '../../base/errors.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../mysql/restrictions/privileges.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { utf8Of } from '../../mysql/sql/token-edits.ts';
+import { WITHOUT_PASSWORD } from '../../mysqld/accounts/lost-passwords.ts';
 import { PRIVILEGE_COLUMNS } from '../../mysqld/accounts/service-accounts.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Report } from '../shared/report.ts';
@@ -95,7 +96,7 @@ export function planAccounts(
       where: `user = ${sqlText(user)} AND host = ${sqlText(host)}`,
       create: `CREATE USER ${name} ${identified(oldest)} ${options}`,
       addCurrentPassword: retained ? `ALTER USER ${name} ${identified(row)} RETAIN CURRENT PASSWORD` : null,
-      createWithoutPassword: `CREATE USER ${name} IDENTIFIED BY RANDOM PASSWORD ${options}`,
+      createWithoutPassword: `CREATE USER ${name} IDENTIFIED WITH ${WITHOUT_PASSWORD} ${options}`,
       grants: [...kept, ...objectGrants(rowsOf, name), ...roleGrants(rowsOf, name)],
       restrictions: [
         ...(attributes.Restrictions ?? []).flatMap(({ Database, Privileges }) => {

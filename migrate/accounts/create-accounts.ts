@@ -1,17 +1,22 @@
 /** Creates the accounts that accounts.ts has planned. */
 
 import { utf8Of } from '../../mysql/sql/token-edits.ts';
+import { NEW_PASSWORD_SQL } from '../../mysqld/accounts/lost-passwords.ts';
 import { type ByteSession, refusalIn } from '../shared/byte-session.ts';
 import type { Report } from '../shared/report.ts';
 import { FIRST_CHARSET } from '../shared/session.ts';
 import { type AccountPlan, IS_UNFINISHED, UNFINISHED } from './accounts.ts';
 
-/** It creates all accounts before it grants anything, because any of them may be another's role. */
+/**
+ * It creates all accounts before it grants anything, because any of them may be another's role. In a standby, an account
+ * without its password is not locked, because the source's next ALTER USER would not unlock it.
+ */
 export async function createAccounts(
   session: ByteSession,
   plans: readonly AccountPlan[],
   charset: string,
   report: Report,
+  isStandby = false,
 ): Promise<void> {
   const refusalOf = (sql: string): Promise<string | null> =>
     session.run(sql).then(
@@ -33,8 +38,11 @@ export async function createAccounts(
       report.warn(`${plan.label} could not be created (${refusal}).`);
       continue;
     }
+    const hasNoPassword = refusal !== null;
     if (plan.addCurrentPassword !== null) refusal ??= await refusalOf(plan.addCurrentPassword);
-    if (refusal !== null) lockOut(plan, `Its password could not be carried over (${refusal}). Give it a new one.`);
+    if (hasNoPassword && isStandby)
+      report.warn(`Nobody can log in as ${plan.label} (${refusal}). Run ${NEW_PASSWORD_SQL} on the source.`);
+    else if (refusal !== null) lockOut(plan, `Its password could not be carried over (${refusal}). Give it a new one.`);
     if (plan.hasSecondFactor) lockOut(plan, 'Its second factor was not carried over. Add that again.');
     created.push(plan);
   }

@@ -21,10 +21,15 @@ export async function readAccounts(session: ByteSession): Promise<GrantTables> {
 }
 
 /** Root and anonymous accounts are copied too, because stored code and later statements may name them. */
-export async function copyAccounts(session: ByteSession, tables: GrantTables, report: Report): Promise<void> {
+export async function copyAccounts(
+  session: ByteSession,
+  tables: GrantTables,
+  report: Report,
+  isStandby = false,
+): Promise<void> {
   const { hasAccount } = await readExisting(session);
   const plans = planAccounts(tables, hasAccount, report, () => false);
-  await createAccounts(session, plans, tables.charset, report);
+  await createAccounts(session, plans, tables.charset, report, isStandby);
 }
 
 /**
@@ -40,7 +45,7 @@ export async function copyAccountsExactly(
   const byStatement = new GrantTables();
   for (const table of MYSQL_GRANT_TABLES)
     if (!OBJECT_GRANTS.includes(table)) byStatement.set(table, tables.rowsOf(table));
-  await copyAccounts(copy, byStatement, report);
+  await copyAccounts(copy, byStatement, report, true);
   const { hasAccount } = await readExisting(copy);
   const isCopied = ({ user = '', host = '' }: GrantRow): boolean => !isInternal(user) && hasAccount(user, host);
   const literal = (value?: string): string => (value === undefined ? 'NULL' : `_binary${sqlText(value)}`);
