@@ -86,7 +86,7 @@ export function definitionOf(rows: readonly Row[]): Map<string, string> {
   for (const { kind, name, facts } of rows) {
     if (name === null) continue;
     const part = name === '' ? String(kind) : `${kind} ${quotedName(String(name))}`;
-    parts.set(part, `${parts.get(part) ?? ''}${unquoted(normalised(String(facts)))}`);
+    parts.set(part, `${parts.get(part) ?? ''}${plainFacts(facts)}`);
   }
   return parts;
 }
@@ -129,6 +129,13 @@ function plainText(value: unknown): string {
   return encoded === undefined ? String(value ?? '') : Buffer.from(encoded, 'base64').toString();
 }
 
+const plainFacts = (facts: unknown): string =>
+  unquoted(
+    normalised(
+      String(facts).replaceAll(/"base64:type\d+:[^"]*"/g, (text) => JSON.stringify(plainText(JSON.parse(text)))),
+    ),
+  );
+
 /** MySQL 8.4 and 9.7 store a view with one of these in different words, and an upgrade does not rewrite it. */
 const REWORDED = /\b(?:exists|md5|sha1?)\(| (?:except|intersect) /;
 const FILLERS: ReadonlySet<string> = new Set(['and', 'false', 'is', 'not', 'null', 'where']);
@@ -149,7 +156,7 @@ export function objectsOf(rows: readonly Row[]): Definition {
   const objects = [...Map.groupBy(rows, ({ name }) => String(name))].sort(([a], [b]) => (a < b ? -1 : 1));
   const textOf = (own: readonly Row[]): string =>
     own
-      .map(({ facts }) => evenedOut(unquoted(normalised(String(facts)))))
+      .map(({ facts }) => evenedOut(plainFacts(facts)))
       .sort()
       .join();
   return new Map(objects.map(([name, own]) => [name, textOf(own)]));

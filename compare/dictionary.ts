@@ -18,7 +18,7 @@ export type ChangedTable = Subject & Readonly<{ changedMsAgo: number; bytes: num
 /** Tables that changed longer ago than this are compared in their turn. */
 const RECENT_S = 3600;
 /** The schemas that are left out hold no data of users. */
-const USER_TABLES = `information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
+export const USER_TABLES = `information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
   AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 
 export const TABLES_SQL = `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM ${USER_TABLES}`;

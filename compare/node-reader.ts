@@ -1,6 +1,6 @@
 /** Reads one node's data for a comparison, and keeps out of the way of DDL while it does. */
 import type { Connection, ConnectionOptions } from 'mysql2/promise';
-import { INTERNAL_ACCOUNTS, internalLogin } from '../base/accounts.ts';
+import { INTERNAL_ACCOUNTS, type InternalAccount, internalLogin } from '../base/accounts.ts';
 import { delay, unlessAborted } from '../base/async.ts';
 import { type Subject, subjectKey } from '../base/check/check-state.ts';
 import { marked } from '../base/check/damage.ts';
@@ -9,6 +9,7 @@ import type { Clock } from '../base/ports.ts';
 import type { NodeAddress, Security } from '../base/topology.ts';
 import { DESCRIBE_PROCEDURE } from '../mysqld/accounts/describe-procedure.ts';
 import { logInAsClient, logInAtAdminPort } from '../mysqld/host/connections/admin-port.ts';
+import { sqlText } from '../mysqld/sql-text.ts';
 import type { RowHash } from './compare.ts';
 import {
   type Definition,
@@ -320,6 +321,11 @@ export class NodeReader {
     }
   }
 
+  /** Whether `readAhead` has fetched the checksum of the whole table. */
+  hasReadAhead(table: Table): boolean {
+    return this.#ahead.has(wholeSql(table));
+  }
+
   #askDictionary(statements: readonly string[]): Promise<Results> {
     return this.#run(statements.map((sql) => withTimeLimit(sql, STATEMENT_MS_MAX)));
   }
@@ -347,10 +353,23 @@ export class NodeReader {
 
   /** The objects of one of OBJECT_KINDS. */
   async objects(kind: string): Promise<Definition> {
-    const statements = [`CALL mysql.${DESCRIBE_PROCEDURE}(?)`, 'SHOW WARNINGS', UNLOCK_SQL];
-    const [rows = [], , warnings] = await this.#run(statements, [kind]);
-    this.#requireWholeValues(warnings);
-    return objectsOf(rows);
+    return objectsOf(await this.describe(kind));
+  }
+
+  /** Their rows of `name` and `facts`. */
+  async describe(kind: string): Promise<readonly Row[]> {
+    const results = await this.#run([this.describeStatement(kind), 'SHOW WARNINGS', UNLOCK_SQL]);
+    this.#requireWholeValues(results.at(-2));
+    return results[0] ?? [];
+  }
+
+  protected describeStatement(kind: string): string {
+    return `CALL mysql.${DESCRIBE_PROCEDURE}(${sqlText(kind)})`;
+  }
+
+  /** Runs a statement that reads no table of users. */
+  async ask(sql: string): Promise<readonly Row[]> {
+    return (await this.#askDictionary([sql]))[0] ?? [];
   }
 
   /** MySQL only warns when it replaces a long text with NULL, and two different texts would then look equal. */
@@ -524,13 +543,14 @@ function isAnswer(error: unknown): error is Readonly<{ errno: number }> {
   return errno !== undefined && sqlState !== undefined && !SESSION_ENDED.has(errno);
 }
 
-/** Logs in as `phxsql_verify`. */
+/** Logs in as `phxsql_verify`, or as another of the cluster's accounts. */
 export async function logIn(
   { host, mysql: port }: NodeAddress,
   options: Pick<ReaderOptions, 'security' | 'triesAdminPort'>,
+  account: InternalAccount = 'verify',
 ): Promise<Connection> {
   const { tls } = options.security;
-  const login = { connectTimeout: CONNECT_MS_MAX, ...internalLogin(options.security, 'verify'), ...READER_CONNECTION };
+  const login = { connectTimeout: CONNECT_MS_MAX, ...internalLogin(options.security, account), ...READER_CONNECTION };
   const atAdminPort = options.triesAdminPort ? await logInAtAdminPort({ host, port }, tls, login) : null;
   return atAdminPort ?? logInAsClient({ host, port }, tls, login);
 }

@@ -6,7 +6,7 @@ import * as z from 'zod';
 import type { Lineage } from '../base/history/lineage.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { View } from '../proto/binlogsvr-types.ts';
-import { DemotionJson, idOfSource, type Source, sourceIn } from './standby-source.ts';
+import { DemotionJson, idOfSource, lastComparedAt, type Source, sourceIn } from './standby-source.ts';
 
 export const SITE_VARIABLE = 'phxsql_site';
 
@@ -43,6 +43,8 @@ const SiteFactsJson = z.object({
   doubt: z.string().optional(),
   /** A cluster's log version. Release 0.5.0 omits this, and leaves some skips out of `skipped`. */
   logVersion: count.optional(),
+  /** When it was last compared with its source, or copied from it. */
+  comparedAt: z.number().optional(),
   /** Only its master knows this. `follows` is the id of the site that it hears from, or null for a MySQL server. */
   master: z.object({ follows: z.string().nullable(), fault: z.string(), lagMs: z.number() }).nullable(),
 });
@@ -97,6 +99,7 @@ export function siteFactsOf(view: View, { history, ...log }: LogFacts): SiteFact
     differs: source?.differedAt !== undefined,
     doubt: source?.doubt ?? '',
     logVersion: view.logVersion,
+    comparedAt: lastComparedAt(source) || undefined,
     master: masterFactsOf(view),
   };
 }

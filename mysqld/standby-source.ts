@@ -20,10 +20,12 @@ export const DemotionJson = z.object({ heir: z.string(), heirDemotions: z.int(),
 
 export type Demotion = Readonly<z.infer<typeof DemotionJson>>;
 
+const AddressesJson = z.array(z.object({ host: z.string(), port: z.int() })).min(1);
+
 const SourceJson = z.object({
   kind: z.enum(['mysql', 'phxsql']),
   /** Where the binlog is served. The master tries these in turn. */
-  addresses: z.array(z.object({ host: z.string(), port: z.int() })).min(1),
+  addresses: AddressesJson,
   user: z.string(),
   /** It is encrypted with the cluster's secret (host/connections/sealed-password.ts). */
   sealedPassword: z.string(),
@@ -44,6 +46,10 @@ const SourceJson = z.object({
   /** When the last `verify --source` that passed for all tables began, and when one has found a difference since. */
   verifiedAt: z.number().optional(),
   differedAt: z.number().optional(),
+  /** When the copy began, or the proof of the last change of sides. Release 0.5.0 and older did not note that. */
+  comparedAt: z.number().optional(),
+  /** A cluster's read-write ports, and the passwords that a proof needs there (migrate/source/site-reader.ts). */
+  reader: z.object({ addresses: AddressesJson, sealedPasswords: z.string() }).optional(),
   /** The transactions with which the first copy got the cluster's accounts. Release 0.4.0 and older did not note them. */
   upkeep: z.string().optional(),
   /** A demoted cluster has this until the source is promoted, and does not follow it meanwhile. */
@@ -61,12 +67,20 @@ export const encodeSource = (source: Source): string => JSON.stringify(SourceJso
 /** What is known of the data on both sides. It holds whatever address and account the source gets. */
 export type SourcePast = Pick<
   Source,
-  'skipped' | 'sharedSkips' | 'doubt' | 'verifiedAt' | 'differedAt' | 'upkeep' | 'demotion' | 'passedOver'
+  | 'skipped'
+  | 'sharedSkips'
+  | 'doubt'
+  | 'verifiedAt'
+  | 'differedAt'
+  | 'comparedAt'
+  | 'upkeep'
+  | 'demotion'
+  | 'passedOver'
 >;
 
 export function pastOf(source: Source): SourcePast {
-  const { skipped, sharedSkips, doubt, verifiedAt, differedAt, upkeep, demotion, passedOver } = source;
-  return { skipped, sharedSkips, doubt, verifiedAt, differedAt, upkeep, demotion, passedOver };
+  const { skipped, sharedSkips, doubt, verifiedAt, differedAt, comparedAt, upkeep, demotion, passedOver } = source;
+  return { skipped, sharedSkips, doubt, verifiedAt, differedAt, comparedAt, upkeep, demotion, passedOver };
 }
 
 /** Returns null if the cluster is not a standby. */
@@ -89,6 +103,10 @@ export const idOfSource = ({ id, sealedPassword }: Source): string => id ?? hash
 
 export const encodeResealed = (source: Source, sealedPassword: string): string =>
   encodeSource({ ...source, id: idOfSource(source), sealedPassword });
+
+/** A table that no DDL has touched since this time has had equal rows on both sides. It is 0 if that is not known. */
+export const lastComparedAt = (source: Source | null): number =>
+  Math.max(source?.comparedAt ?? 0, source?.verifiedAt ?? 0);
 
 export const skippedOf = ({ skipped = '' }: Source): GtidSet => GtidSet.parse(skipped);
 

@@ -43,7 +43,7 @@ export async function judgeAccountHosts(
 }
 
 /** A connection to any loopback address of IPv4 comes from 127.0.0.1. */
-async function sourceAddress(host: string): Promise<string> {
+export async function sourceAddress(host: string): Promise<string> {
   const { address, family } = await lookup(host);
   return family === 4 && isLoopback(address) ? '127.0.0.1' : address;
 }

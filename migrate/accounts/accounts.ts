@@ -23,6 +23,9 @@ const LIMIT_COLUMNS = {
 };
 const HARMLESS = new Set([...ROOT_PRIVILEGES, ...ROOT_DYNAMIC_PRIVILEGES, GRANT_OPTION]);
 
+/** These plugins are not meant for a login over the network. */
+export const LOCAL_PLUGINS: readonly string[] = ['auth_socket', 'mysql_no_login'];
+
 export const isHarmless = (privilege: string): boolean => HARMLESS.has(privilege);
 
 /** Each character of a name or a statement is one byte. */
@@ -43,6 +46,8 @@ export type AccountPlan = Readonly<{
   restrictions: readonly string[];
   locked: boolean;
   hasSecondFactor: boolean;
+  /** Its plugin allows no login over the network. */
+  isLocal: boolean;
 }>;
 
 export const accountLabel = (user: string, host: string): string => utf8Of(`${user}@${host}`);
@@ -106,6 +111,7 @@ export function planAccounts(
         ...(row['password_expired'] === 'Y' ? [`ALTER USER ${name} PASSWORD EXPIRE`] : []),
       ],
       locked: row['account_locked'] === 'Y',
+      isLocal: LOCAL_PLUGINS.includes(row['plugin'] ?? ''),
       hasSecondFactor: attributes.multi_factor_authentication !== undefined,
     };
   });

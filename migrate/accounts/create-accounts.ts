@@ -40,7 +40,7 @@ export async function createAccounts(
     }
     const hasNoPassword = refusal !== null;
     if (plan.addCurrentPassword !== null) refusal ??= await refusalOf(plan.addCurrentPassword);
-    if (hasNoPassword && isStandby)
+    if (hasNoPassword && isStandby && !plan.isLocal)
       report.warn(`Nobody can log in as ${plan.label} (${refusal}). Run ${NEW_PASSWORD_SQL} on the source.`);
     else if (refusal !== null) lockOut(plan, `Its password could not be carried over (${refusal}). Give it a new one.`);
     if (plan.hasSecondFactor) lockOut(plan, 'Its second factor was not carried over. Add that again.');

@@ -25,6 +25,8 @@ export function comparableParts(parts: Definition, createTable: string, context:
     if (kind === 'foreign key' && !isCopy && own?.leftOut.map(quotedName).includes(name)) continue;
     const label = labelOf(kind, name, context);
     if (kind === 'foreign key') comparable.push([label, foreignKeyText(facts, isCopy ? all : [])]);
+    // A cluster makes an InnoDB table of a MyISAM table, and both keep their rows.
+    else if (kind === 'options') comparable.push([label, facts.replace('"MyISAM"', '"InnoDB"')]);
     else comparable.push([label, kind === 'column' ? columnText(name, facts, createTable) : facts]);
   }
   return new Map(comparable.sort(([a], [b]) => (a < b ? -1 : 1)));

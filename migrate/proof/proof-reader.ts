@@ -9,6 +9,7 @@ import { NodeReader, READER_CONNECTION } from '../../compare/node-reader.ts';
 import { fullName, type Table } from '../../compare/table.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { utf8Of } from '../../mysql/sql/token-edits.ts';
+import { describeSql } from '../../mysqld/accounts/describe-procedure.ts';
 import type { TableName } from '../shared/rows.ts';
 import { type Context, comparableParts, type Renaming, shownParts } from './comparable-parts.ts';
 
@@ -31,6 +32,8 @@ export type Side = Readonly<{
   /** Nobody writes to the compared tables on this server. */
   isPrivate?: true;
   renamings?: readonly Renaming[];
+  /** The account may call mysql.phxsql_describe. Any other must be allowed to read what that reads. */
+  hasProcedure?: boolean;
 }>;
 
 /** The copiers hold a name as bytes, and the engine holds it as text. */
@@ -74,6 +77,10 @@ export class ProofReader extends NodeReader implements Disposable {
     return this.#side.server;
   }
 
+  get side(): Side['node'] {
+    return this.#side.node;
+  }
+
   get serverUuid(): string {
     return this.#serverUuid;
   }
@@ -95,6 +102,16 @@ export class ProofReader extends NodeReader implements Disposable {
     const definition = await super.definition(this.#own(subject));
     const context = this.#contextOf(subject);
     return { ...definition, parts: comparableParts(definition.parts, await this.createTable(subject), context) };
+  }
+
+  /** Returns the parts without SHOW CREATE TABLE, so that equal tables may still look different. */
+  async quickParts(subject: Subject): Promise<Readonly<{ parts: Definition; hasDependentIndex: boolean }>> {
+    const { parts, dependent } = await super.definition(subject);
+    return { parts: comparableParts(parts, '', this.#contextOf(subject)), hasDependentIndex: dependent.length > 0 };
+  }
+
+  protected override describeStatement(kind: string): string {
+    return this.#side.hasProcedure ? super.describeStatement(kind) : describeSql(kind);
   }
 
   override async present(subject: Subject): ReturnType<NodeReader['present']> {

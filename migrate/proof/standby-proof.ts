@@ -20,9 +20,7 @@ export async function proveStandby(
   wanted.sort((a, b) => (subjectText(a) < subjectText(b) ? -1 : 1));
   const proofs: Proof[] = [];
   for (const table of new Map(wanted.map((each) => [fullName(each), each])).values()) {
-    let proof = await proveAtLoad(snapshots, table, load);
-    // A snapshot does not hide a later RENAME or a dropped partition, and a session may have been lost.
-    if (!hasPassed(proof)) proof = await proveAtLoad(snapshots, table, load);
+    const proof = await proveRunning(snapshots, table, { load });
     const fault = proof.differences.length > 0 ? 'differs' : 'could not be compared';
     say(`${subjectText(table)}: ${hasPassed(proof) ? countOf(proof.rows, 'row') : fault}`);
     proofs.push(proof);
@@ -30,7 +28,20 @@ export async function proveStandby(
   return sumOf(proofs);
 }
 
-function proveAtLoad(snapshots: StandbySnapshots, table: Subject, load: number): Promise<Proof> {
+type Terms = Readonly<{ load: number; withoutRows?: boolean }>;
+
+/** Compares one table while writes and DDL go on. */
+export async function proveRunning(snapshots: StandbySnapshots, table: Subject, terms: Terms): Promise<Proof> {
+  const proof = await proveAtLoad(snapshots, table, terms);
+  // A snapshot does not hide a later RENAME or a dropped partition, and a session may have been lost.
+  return hasPassed(proof) ? proof : await proveAtLoad(snapshots, table, terms);
+}
+
+function proveAtLoad(
+  snapshots: StandbySnapshots,
+  table: Subject,
+  { load, withoutRows = false }: Terms,
+): Promise<Proof> {
   let readingSince = clock.now();
   const snapshot = async (isExact: boolean): Promise<PairSnapshot> => {
     if (load < 100) await delay(clock, ((clock.now() - readingSince) * (100 - load)) / load);
@@ -38,5 +49,5 @@ function proveAtLoad(snapshots: StandbySnapshots, table: Subject, load: number):
     readingSince = clock.now();
     return taken;
   };
-  return proveTable(table, { snapshot, isStandby: true });
+  return proveTable(table, { snapshot, isStandby: true, withoutRows });
 }

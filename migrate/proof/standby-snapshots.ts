@@ -1,5 +1,6 @@
 /**
- * Opens snapshots on a running source and on its standby. It never stops the standby, and writes to neither.
+ * Opens snapshots on a running source and on its standby. It never stops the standby, and writes to neither. The
+ * source is whichever side takes the writes.
  *
  *   source   [lock one table] ──► snapshot, GTID set G ─────────────────────────► [unlock]
  *   standby                                        has executed G ──► snapshot
@@ -7,16 +8,15 @@
  * Without the lock the two snapshots are only close, so rows that are being written look different. With it, nothing
  * after G touches that table. Rows that look equal need no second look, so most tables are never locked.
  */
-import type { ConnectionOptions } from 'mysql2/promise';
 import { delay } from '../../base/async.ts';
 import type { Subject } from '../../base/check/check-state.ts';
 import { PhxError } from '../../base/errors.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
-import { COMMAND_LIMITS } from '../../compare/snapshot.ts';
+import { durationText, sentence } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { THE_SOURCE } from './proof.ts';
-import { COPY, connectWith, ORIGIN, onBoth, type Pair, ProofReader, type Side } from './proof-reader.ts';
-import { LOCK_MS_MAX, whileLocked } from './source-lock.ts';
+import { COPY, ORIGIN, onBoth, type Pair, type ProofReader } from './proof-reader.ts';
+import { readerAt, type Sides } from './sides.ts';
+import { LOCK_MS_MAX } from './source-lock.ts';
 import { type PairSnapshot, pairSnapshot } from './table-proof.ts';
 
 /** A snapshot is renewed after this time, because it keeps InnoDB from purging old row versions. */
@@ -26,28 +26,31 @@ const ATTEMPTS = 10;
 const PAUSE_MS = 1_000;
 const POLL_MS = 5;
 const SLOW_POLL_MS = 500;
-const CATCH_UP_MS_MAX = 600_000;
-
-export type Standby = Readonly<{
-  /** Returns the means to log in at the node that is the master now. */
-  master: () => Promise<Side['connect']>;
-  /** It is called while the standby is behind, and throws if waiting is useless. */
-  requireFollowing: () => Promise<void>;
-}>;
 
 export class StandbySnapshots implements Disposable {
-  /** How often a table of the source was locked, and the longest that a writer can have waited. */
+  /** How often the source's writers were kept waiting, and the longest that one can have waited. */
   readonly locks = { count: 0, heldMsMax: 0 };
-  readonly #source: ConnectionOptions;
-  readonly #standby: Standby;
+  readonly sides: Sides;
   readonly #say: (line: string) => void;
   #readers: Pair | null = null;
   #current: Readonly<{ snapshot: PairSnapshot; until: number }> | null = null;
+  #isDisposed = false;
 
-  constructor(source: ConnectionOptions, standby: Standby, say: (line: string) => void) {
-    this.#source = source;
-    this.#standby = standby;
+  constructor(sides: Sides, say: (line: string) => void) {
+    this.sides = sides;
     this.#say = say;
+  }
+
+  /** Opens new snapshots, of which the standby's has all that the source had committed before this call. */
+  async fresh(): Promise<PairSnapshot> {
+    this.#current = null;
+    return await this.take(null);
+  }
+
+  /** Closes the snapshots, and keeps the sessions. */
+  async leave(): Promise<void> {
+    this.#current = null;
+    if (this.#readers !== null) await onBoth(this.#readers, (reader) => reader.leave());
   }
 
   /**
@@ -60,7 +63,7 @@ export class StandbySnapshots implements Disposable {
     this.#current = null;
     for (let attempt = 1; ; attempt += 1) {
       try {
-        const snapshot = await this.#attempt(exactFor, attempt % 2 === 1 ? 'READ' : 'WRITE');
+        const snapshot = await this.#attempt(exactFor, attempt);
         this.#current = { snapshot, until: clock.now() + SNAPSHOT_MS_MAX };
         return snapshot;
       } catch (error) {
@@ -73,8 +76,8 @@ export class StandbySnapshots implements Disposable {
     }
   }
 
-  async #attempt(exactFor: Subject | null, mode: 'READ' | 'WRITE'): Promise<PairSnapshot> {
-    if (this.#readers !== null) await onBoth(this.#readers, (reader) => reader.leave());
+  async #attempt(exactFor: Subject | null, attempt: number): Promise<PairSnapshot> {
+    await this.leave();
     const readers = await this.#open();
     const [source, standby] = readers;
     await this.#catchUp(readers);
@@ -85,15 +88,15 @@ export class StandbySnapshots implements Disposable {
     }
     // Writers wait for as long as the standby is behind, so a lock that would run out is not taken.
     const behindMs = await this.#catchUp(readers);
-    if (behindMs > LOCK_MS_MAX * 0.7) throw new PhxError('BUSY', `the standby is ${Math.round(behindMs)} ms behind`);
+    const { steady, copy, copyMayLead } = this.sides;
+    if (behindMs > LOCK_MS_MAX * 0.7) throw new PhxError('BUSY', `${copy.name} is ${Math.round(behindMs)} ms behind`);
     const lockedAt = clock.now();
     try {
-      return await whileLocked(this.#source, exactFor, mode, async (ended) => {
+      return await steady({ table: exactFor, attempt, origin: source }, async (ended) => {
         const gtids = GtidSet.parse(await source.snapshot());
-        while (!(await has(standby, gtids))) await delay(clock, POLL_MS, ended);
-        // If the standby follows another server of a group, it can be ahead of this one.
+        while (!(await this.#has(standby, gtids))) await delay(clock, POLL_MS, ended);
         const applied = withSidsOf(gtids, GtidSet.parse(await standby.snapshot()));
-        while (!(await has(source, applied))) await delay(clock, POLL_MS, ended);
+        while (copyMayLead && !(await this.#has(source, applied))) await delay(clock, POLL_MS, ended);
         return pairSnapshot(readers, gtids, beganAt);
       });
     } finally {
@@ -104,19 +107,24 @@ export class StandbySnapshots implements Disposable {
 
   /** Waits until the standby has what the source has now, and returns how long that took. */
   async #catchUp([source, standby]: Pair): Promise<number> {
+    const { copy, catchUpMs, requireFollowing } = this.sides;
     const gtids = GtidSet.parse(await source.executed());
     const began = clock.now();
-    for (let isSlow = false; !(await has(standby, gtids)); await delay(clock, isSlow ? SLOW_POLL_MS : POLL_MS)) {
+    for (let isSlow = false; !(await this.#has(standby, gtids)); await delay(clock, isSlow ? SLOW_POLL_MS : POLL_MS)) {
       if (clock.now() - began < 2 * LOCK_MS_MAX) continue;
-      await this.#standby.requireFollowing();
-      if (!isSlow) this.#say('waiting for the standby to catch up');
+      await requireFollowing();
+      if (!isSlow) this.#say(`waiting for ${copy.name} to catch up`);
       isSlow = true;
-      if (clock.now() - began < CATCH_UP_MS_MAX) continue;
-      throw new PhxError('MYSQL_DOWN', 'The standby has not caught up with its source in ten minutes.', {
+      if (clock.now() - began < catchUpMs) continue;
+      throw new PhxError('MYSQL_DOWN', sentence(`${copy.name} has not caught up in ${durationText(catchUpMs)}`), {
         hint: '`phxsql status` shows how far behind it is.',
       });
     }
     return clock.now() - began;
+  }
+
+  async #has(reader: ProofReader, gtids: GtidSet): Promise<boolean> {
+    return gtids.subtract(this.sides.upkeep).isSubsetOf(GtidSet.parse(await reader.executed()));
   }
 
   get #isOpen(): boolean {
@@ -126,18 +134,16 @@ export class StandbySnapshots implements Disposable {
   async #open(): Promise<Pair> {
     if (this.#isOpen) return this.#readers as Pair;
     this.#close();
-    const both = { givesWay: true, chunkMs: COMMAND_LIMITS.chunkMs } as const;
-    const connect = await this.#standby.master();
+    if (this.#isDisposed) throw new PhxError('CANCELLED', 'the comparison has ended');
+    const { origin, copy } = this.sides;
     using opened = new DisposableStack();
-    this.#readers = [
-      opened.use(
-        await ProofReader.of({ ...both, node: ORIGIN, server: THE_SOURCE, connect: connectWith(this.#source) }),
-      ),
-      opened.use(await ProofReader.of({ ...both, node: COPY, server: 'the standby', connect })),
-    ];
+    this.#readers = [opened.use(await readerAt(origin, ORIGIN)), opened.use(await readerAt(copy, COPY))];
     const [source, standby] = this.#readers;
     if (source.serverUuid === standby.serverUuid)
-      throw new PhxError('CONFIG_INVALID', "The source's address leads to the standby itself.");
+      throw new PhxError(
+        'CONFIG_INVALID',
+        `The address of ${origin.name} leads to the same server as that of ${copy.name}.`,
+      );
     opened.move();
     return this.#readers;
   }
@@ -148,12 +154,10 @@ export class StandbySnapshots implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#isDisposed = true;
     this.#close();
   }
 }
-
-const has = async (reader: ProofReader, gtids: GtidSet): Promise<boolean> =>
-  gtids.isSubsetOf(GtidSet.parse(await reader.executed()));
 
 /** Leaves out the standby's own transactions, which the source never has. */
 const withSidsOf = (source: GtidSet, standby: GtidSet): GtidSet =>

@@ -30,6 +30,8 @@ export type ProofOptions = Readonly<{
   snapshot: (isExact: boolean) => PairSnapshot | Promise<PairSnapshot>;
   /** The copy applies the origin's binlog. */
   isStandby: boolean;
+  /** Only the definitions are compared. */
+  withoutRows?: boolean;
 }>;
 
 /** A table that cannot be read is listed as skipped, so that a finished copy is not lost to an error here. */
@@ -99,6 +101,7 @@ class TableProof {
       isSuspect = needsSnapshot;
       if (rows === undefined) {
         if (mismatch !== undefined) await this.#outsideRows(readers, mismatch);
+        if (this.#options.withoutRows && comparison.outcome.has('definition')) return;
         continue;
       }
       const chunk = comparison.lastChunk as Chunk;

@@ -12,6 +12,7 @@ import { type Login, SourceSession } from '../../mysqld/host/connections/source-
 import type { Donor } from '../../mysqld/host/offline/copy-source.ts';
 import { encodeSource, type Source, type SourcePast, sourceName } from '../../mysqld/standby-source.ts';
 import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
+import { siteReader } from './site-reader.ts';
 import { binlogFaults, grantee, hasPrivilege, type SourceFacts } from './source-faults.ts';
 import { parseSourceUrl, type SourceUrl } from './source-url.ts';
 
@@ -26,6 +27,7 @@ export class GivenSource {
   readonly #url: SourceUrl;
   /** The account that reads the binlog. */
   readonly #login: Login & Pick<Donor, 'sslMode'>;
+  readonly #reader: Source['reader'];
 
   private constructor(
     url: SourceUrl,
@@ -33,7 +35,9 @@ export class GivenSource {
     donor: Donor,
     facts: SourceFacts,
     connection: ConnectionOptions,
+    reader: Source['reader'],
   ) {
+    this.#reader = reader;
     this.connection = connection;
     this.name = sourceName(url);
     this.facts = facts;
@@ -61,7 +65,9 @@ export class GivenSource {
       variables: Object.fromEntries(EQUAL_FOR_CLONE.map((name) => [name, variables[name] ?? ''])),
       plugins,
     };
-    return new GivenSource(url, { ...reads, sslMode: binlog.sslMode }, donor, facts, sql.options);
+    const secret = logins.secrets[logins.copies.indexOf(copies)];
+    const reader = secret === undefined ? undefined : siteReader(url.sqlAddresses, secret, reads.password);
+    return new GivenSource(url, { ...reads, sslMode: binlog.sslMode }, donor, facts, sql.options, reader);
   }
 
   get kind(): SourceUrl['kind'] {
@@ -104,28 +110,33 @@ export class GivenSource {
       sslCa,
       promoting: false,
       ignoredTables,
+      reader: this.#reader,
       ...history,
     });
   }
 }
 
-/** The secret of a PhxSQL source is used for deriving two passwords, and is not kept. */
-function loginsOf(url: SourceUrl, passwordFile: string): Readonly<Record<'copies' | 'reads', readonly Login[]>> {
+/** A cluster has one login of each kind for each of its `secrets`. */
+type Logins = Readonly<Record<'copies' | 'reads', readonly Login[]> & { secrets: readonly string[] }>;
+
+/** The secret of a PhxSQL source is used for deriving passwords, and is not kept. */
+function loginsOf(url: SourceUrl, passwordFile: string): Logins {
   const { user, sslMode, sslCa } = url;
   const text = readSecret(passwordFile);
   if (url.kind === 'mysql') {
     const login = { user, password: parsePassword(text, passwordFile), sslMode, sslCa };
-    return { copies: [login], reads: [login] };
+    return { copies: [login], reads: [login], secrets: [] };
   }
   const { clusterSecret, otherSecrets = [] } = parseSecret(text, passwordFile, true);
+  const secrets = [clusterSecret, ...otherSecrets];
   const as = (account: 'clone' | 'replica'): readonly Login[] =>
-    [clusterSecret, ...otherSecrets].map((secret) => ({
+    secrets.map((secret) => ({
       user: INTERNAL_ACCOUNTS[account],
       password: internalPassword(secret, account),
       sslMode,
       sslCa,
     }));
-  return { copies: as('clone'), reads: as('replica') };
+  return { copies: as('clone'), reads: as('replica'), secrets };
 }
 
 /** While the source's secret is being replaced, an account may have the password from either secret. */

@@ -44,6 +44,29 @@ export function privilegeFaults(
   return when(missing !== '', `${facts.account} lacks ${missing}`, `GRANT ${missing} ON *.* TO ${facts.account}`);
 }
 
+/** Without one of these, information_schema silently leaves something out. */
+export const TO_READ_ALL: readonly string[] = ['SELECT', 'SHOW VIEW', 'TRIGGER', 'EVENT'];
+
+/** What keeps the account from seeing all rows, definitions and accounts. */
+export function readerFaults(
+  facts: Pick<SourceFacts, 'account' | 'grants'>,
+  needed: readonly string[],
+): readonly Fault[] {
+  return [
+    ...privilegeFaults(facts, needed),
+    // information_schema would not even list such a schema.
+    ...when(
+      facts.grants.some(
+        (line) =>
+          /^REVOKE .*\b(SELECT|SHOW VIEW|TRIGGER|EVENT)\b.* ON (?!`(mysql|sys)`)/.test(line) ||
+          /^REVOKE .*\bSELECT\b.* ON `mysql`/.test(line),
+      ),
+      `${facts.account} has a partial revoke, so it cannot read everything`,
+      'use an account without one',
+    ),
+  ];
+}
+
 /** What keeps a MySQL server's binlog from being followed. A PhxSQL cluster has none of these faults. */
 export function binlogFaults(facts: SourceFacts, password: string): readonly Fault[] {
   const { log_bin, gtid_mode, binlog_format, log_replica_updates, replica_preserve_commit_order } = facts.variables;
@@ -109,17 +132,7 @@ export function logicalCopyFaults(facts: SourceFacts, ours: string): readonly Fa
       `${what}, but MySQL replicates only to the next long-term release`,
       `set PHXSQL_MYSQLD to a mysqld ${next}, and upgrade the cluster after the move`,
     ),
-    ...privilegeFaults(facts, ['SELECT', 'SHOW VIEW', 'TRIGGER', 'EVENT', 'LOCK TABLES']),
-    // information_schema would not even list such a schema.
-    ...when(
-      facts.grants.some(
-        (line) =>
-          /^REVOKE .*\b(SELECT|SHOW VIEW|TRIGGER|EVENT)\b.* ON (?!`(mysql|sys)`)/.test(line) ||
-          /^REVOKE .*\bSELECT\b.* ON `mysql`/.test(line),
-      ),
-      `${facts.account} has a partial revoke, so it cannot read everything`,
-      'use an account without one',
-    ),
+    ...readerFaults(facts, [...TO_READ_ALL, 'LOCK TABLES']),
     ...foreignTableFaults(facts.foreignTables),
   ];
 }

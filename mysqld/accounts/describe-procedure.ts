@@ -43,32 +43,43 @@ const PRIVILEGES = Object.values(PRIVILEGE_COLUMNS);
  * The dynamic privileges that every supported MySQL has. GRANT ALL and an upgrade of MySQL hand out the others by the
  * version and the plugins that a node has at that moment.
  */
-const DYNAMIC_PRIVILEGES = `APPLICATION_PASSWORD_ADMIN AUDIT_ADMIN BACKUP_ADMIN BINLOG_ADMIN BINLOG_ENCRYPTION_ADMIN
+export const DYNAMIC_PRIVILEGES: readonly string[] =
+  `APPLICATION_PASSWORD_ADMIN AUDIT_ADMIN BACKUP_ADMIN BINLOG_ADMIN BINLOG_ENCRYPTION_ADMIN
   CLONE_ADMIN CONNECTION_ADMIN ENCRYPTION_KEY_ADMIN FLUSH_OPTIMIZER_COSTS FLUSH_STATUS FLUSH_TABLES FLUSH_USER_RESOURCES
   GROUP_REPLICATION_ADMIN INNODB_REDO_LOG_ARCHIVE INNODB_REDO_LOG_ENABLE PERSIST_RO_VARIABLES_ADMIN REPLICATION_APPLIER
   REPLICATION_SLAVE_ADMIN RESOURCE_GROUP_ADMIN RESOURCE_GROUP_USER ROLE_ADMIN SERVICE_CONNECTION_ADMIN
-  SESSION_VARIABLES_ADMIN SHOW_ROUTINE SYSTEM_USER SYSTEM_VARIABLES_ADMIN TABLE_ENCRYPTION_ADMIN XA_RECOVER_ADMIN`;
+  SESSION_VARIABLES_ADMIN SHOW_ROUTINE SYSTEM_USER SYSTEM_VARIABLES_ADMIN TABLE_ENCRYPTION_ADMIN XA_RECOVER_ADMIN`.split(
+    /\s+/,
+  );
 
-const QUERIES = {
-  accounts: [
-    grants(
-      'user',
-      `${PRIVILEGES.join(', ')}, ssl_type, ssl_cipher, x509_issuer, x509_subject, max_questions, max_updates,
+const OF_USER_TABLE: readonly string[] = [
+  grants(
+    'user',
+    `${PRIVILEGES.join(', ')}, ssl_type, ssl_cipher, x509_issuer, x509_subject, max_questions, max_updates,
        max_connections, max_user_connections, plugin, authentication_string, password_expired, password_lifetime,
        account_locked, Password_reuse_history, Password_reuse_time, Password_require_current,
        JSON_REMOVE(COALESCE(User_attributes, '{}'), '$.Restrictions')`,
-    ),
-    // MySQL writes an account's partial revokes in the order of a hash table.
-    grants(`user, JSON_TABLE(User_attributes, '$.Restrictions[*]' COLUMNS (revoked JSON PATH '$')) AS r`, 'revoked'),
+  ),
+  // MySQL writes an account's partial revokes in the order of a hash table.
+  grants(`user, JSON_TABLE(User_attributes, '$.Restrictions[*]' COLUMNS (revoked JSON PATH '$')) AS r`, 'revoked'),
+];
+
+const onTables = (more: string): readonly string[] => [
+  grants('db', `Db, ${PRIVILEGES.filter((column) => !GLOBAL_ONLY.test(column)).join(', ')}`, undefined, more),
+  grants('tables_priv', 'Db, Table_name, Table_priv', undefined, more),
+  grants('columns_priv', 'Db, Table_name, Column_name, Column_priv', undefined, more),
+];
+
+const QUERIES = {
+  accounts: [
+    ...OF_USER_TABLE,
     grants(
       'global_grants',
       'PRIV, WITH_GRANT_OPTION',
       ['USER', 'HOST'],
-      `AND PRIV IN (${DYNAMIC_PRIVILEGES.split(/\s+/).map(sqlText).join(', ')})`,
+      `AND PRIV IN (${DYNAMIC_PRIVILEGES.map(sqlText).join(', ')})`,
     ),
-    grants('db', `Db, ${PRIVILEGES.filter((column) => !GLOBAL_ONLY.test(column)).join(', ')}`),
-    grants('tables_priv', 'Db, Table_name, Table_priv'),
-    grants('columns_priv', 'Db, Table_name, Column_name, Column_priv'),
+    ...onTables(''),
     grants('procs_priv', 'Db, Routine_name, Routine_type, Proc_priv'),
     grants('proxies_priv', 'Proxied_user, Proxied_host, With_grant'),
     grants('role_edges', 'FROM_USER, FROM_HOST, WITH_ADMIN_OPTION', ['TO_USER', 'TO_HOST']),
@@ -130,6 +141,13 @@ const QUERIES = {
 
 /** The kinds of object that the procedure describes. */
 export const OBJECT_KINDS: readonly string[] = Object.keys(QUERIES);
+
+/** Gives the procedure's rows on a server that lacks it, to an account that may read everything. */
+export const describeSql = (kind: string): string => QUERIES[kind as keyof typeof QUERIES].join(' UNION ALL ');
+
+/** These give those rows of the kind `accounts` that come from mysql.user, and from the grants on schema mysql. */
+export const USER_FACTS_SQL = OF_USER_TABLE.join(' UNION ALL ');
+export const GRANTS_ON_MYSQL_SQL = onTables("AND Db = 'mysql'").join(' UNION ALL ');
 
 /** This further kind is for `switchover --warm`, and is not compared. */
 export const CACHED_INDEXES = 'cached indexes';

@@ -11,13 +11,14 @@ const COUNTED_MAX = 1_000;
  * Selects user tables without a primary key or a unique key that could replace it. A subquery for each table would read
  * the data dictionary thousands of times.
  */
-export const SLOW_TABLES_SQL = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, VERSION() AS version FROM (
+export const KEYLESS_TABLES_SQL = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, VERSION() AS version FROM (
     SELECT TABLE_SCHEMA, TABLE_NAME, 0 AS is_key FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
     UNION ALL SELECT TABLE_SCHEMA, TABLE_NAME, 1 FROM information_schema.STATISTICS WHERE NON_UNIQUE = 0
       GROUP BY TABLE_SCHEMA, TABLE_NAME, INDEX_NAME HAVING SUM(NULLABLE = 'YES') = 0) AS found
  WHERE TABLE_SCHEMA NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')
- GROUP BY TABLE_SCHEMA, TABLE_NAME HAVING MAX(is_key) = 0
- ORDER BY TABLE_SCHEMA, TABLE_NAME LIMIT ${COUNTED_MAX}`;
+ GROUP BY TABLE_SCHEMA, TABLE_NAME HAVING MAX(is_key) = 0`;
+
+export const SLOW_TABLES_SQL = `${KEYLESS_TABLES_SQL} ORDER BY TABLE_SCHEMA, TABLE_NAME LIMIT ${COUNTED_MAX}`;
 
 /**
  * ALTER TABLE is logged as a statement, and each node numbers its rows in the order they happen to lie there (MySQL bug

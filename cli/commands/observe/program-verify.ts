@@ -18,9 +18,12 @@ export function addVerifyCommand(program: Command): void {
     .option('--report-only', 'take no node out of service')
     .option(
       '--source [url]',
-      "compare a standby's tables with its source instead; a mysql:// URL names another account",
+      'compare a standby with its source instead, or a cluster with its old server or with the standby at a phxsql:// URL',
     )
-    .option('--password-file <file>', "with --source URL: a file with that account's password")
+    .option(
+      '--password-file <file>',
+      "with --source URL: a file with that account's password, or that cluster's secret",
+    )
     .option('--json', 'print the result as JSON')
     .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', 'or the configuration of one of its nodes')
@@ -38,12 +41,16 @@ Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but
 stored object could not be compared in full, as during an upgrade of MySQL. Searches in indexes, and histograms that the master
 lacks, only give warnings.
 
---source compares the rows and definitions of a standby's master with the source, while both keep running. It does not compare
-stored code or accounts, takes no node out of service, and does not resume. phxsql promote says when it last passed.
-The account needs SELECT and LOCK TABLES on *.*. If the source is a PhxSQL cluster, give the URL of such an account there.
+--source compares the rows, definitions and stored code of a standby's master with the source, while both keep running, and
+warns of the accounts that would stop a promotion. It takes no node out of service, and does not resume. After a difference,
+phxsql promote and swap refuse until it has passed for all tables. A mysql:// URL names another account on the source.
+The account needs SELECT and LOCK TABLES on *.*, and for stored code and accounts also SHOW VIEW, TRIGGER and EVENT.
 A table that is being written is locked on the source until the standby has reached the same point, for about one second at
 most, and about every ten seconds while it is read. So the standby must be less than 0.7 s behind. A lock can give a
 transaction a deadlock error. If the command is killed or hangs, the source releases the lock within about three seconds.
+
+At a cluster that takes writes, --source compares the old server of promote --keep-source, or the standby cluster whose URL
+and secret you give. In place of a table lock, all commits then wait. The result for a standby cluster is not remembered.
 
 Examples:
   phxsql verify

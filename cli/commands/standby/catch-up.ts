@@ -74,6 +74,13 @@ export class CatchUp {
     this.#deadline = this.#saidAt + options.timeoutMs;
   }
 
+  /** Waits until the standby has what the source has now. Returns that position. */
+  async untilHas(source: Positions): Promise<Position> {
+    const position = await source.position();
+    await this.#untilLogged(position.executed);
+    return position;
+  }
+
   /**
    * Waits until the standby is so close behind that stopping the source's writes costs little time, and no XA transaction
    * stays prepared.

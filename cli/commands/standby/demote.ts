@@ -14,10 +14,12 @@ import type { Where } from '../../status-source.ts';
 import { confirmLongStatements } from '../node/long-statements.ts';
 import { becomeStandby, hasPreparedXa, PREPARED_XA } from './become-standby.ts';
 import { Heir } from './heir.ts';
+import { type ProofFlags, proveOtherSide, type SideProof } from './side-proof.ts';
 import { StandbyClient, type StandbyState } from './standby-client.ts';
 import { requireThisRelease } from './way-back.ts';
 
 export type DemoteFlags = Where &
+  ProofFlags &
   Readonly<{
     passwordFile?: string;
     harmless?: readonly string[];
@@ -90,16 +92,33 @@ async function handOver(
   terms: Terms,
   flags: DemoteFlags,
 ): Promise<void> {
+  await untilClose(cluster, standby, heir, terms);
+  const { comparedAt = heir.source.comparedAt } = await heir.ask();
+  using proof = await proveOtherSide(cluster, standby, { ...heir.source, comparedAt }, flags);
   for (let requests = 1; ; requests += 1) {
-    const { lastDefinition = '' } = (await standby.poll()).view.sites ?? {};
+    const lastDefinition = await proveLastDefinition(cluster, standby, proof, terms);
     const { source, epoch } = await untilClose(cluster, standby, heir, terms);
-    const request = { to: encodeSource(source), epoch, lastDefinition };
+    const request = { to: encodeSource({ ...source, comparedAt: proof.comparedAt }), epoch, lastDefinition };
     const failure = await becomeStandby(cluster, standby, turn, request, flags);
     if (failure === null) return;
     const [why, hint] = failure.obstacle;
     if (failure.wasStored) throw new PhxError('MEMBER_REFUSED', `The cluster was not demoted: ${why}.`, { hint });
     if (requests === REQUESTS_MAX) throw refusal(failure.obstacle);
   }
+}
+
+/** Returns the GTID of the newest DDL once the proof covers it. The log has it a moment before mysqld shows it. */
+async function proveLastDefinition(
+  cluster: ClusterClient,
+  standby: StandbyClient,
+  proof: SideProof,
+  { timeoutMs }: Terms,
+): Promise<string> {
+  const { lastDefinition = '' } = (await standby.poll()).view.sites ?? {};
+  const isProved = (): boolean => lastDefinition === '' || proof.provedAt.contains(lastDefinition);
+  if (!isProved()) await cluster.until(proof.renew, isProved, timeoutMs, POLL_MS);
+  if (isProved()) return lastDefinition;
+  throw refusal([`the master has not finished the statement ${lastDefinition}`, 'Repeat the command.']);
 }
 
 /** The source that the cluster is to get, and the epoch in which it was found fit for that. */

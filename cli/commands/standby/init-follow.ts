@@ -1,6 +1,7 @@
 /** `phxsql init --follow`: copies a running server, which becomes the first node of a standby cluster. */
 
 import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import { copyLogically } from '../../../migrate/copy/logical-copy.ts';
 import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import { KeptCopy } from '../../../migrate/proof/kept-copy.ts';
@@ -95,7 +96,7 @@ async function copy(
     ...node,
     donor: source.donor,
     beforeFirstChange: goOnToTheEnd,
-    source: source.encode(node.clusterSecret, ignoredTables, { sharedSkips }),
+    source: source.encode(node.clusterSecret, ignoredTables, { sharedSkips, comparedAt: systemClock.wall() }),
     ...(isLogical ? { copyInto: (datadir) => provenCopy(source, node, datadir, acceptDifferences === true) } : {}),
     check: async (copied) => {
       const { executed, purged } = await source.position();

@@ -6,6 +6,9 @@ import { SetOption } from '../../set-option.ts';
 
 const HARMLESS = 'say that these transactions, which only the standby has, changed no data';
 
+const ignoreAccount = (): Option =>
+  new SetOption('--ignore-account <name>', 'leave USER@HOST, or USER at any host, out of the comparison of accounts');
+
 export function addStandbyCommands(program: Command): void {
   withWhere(program.command('promote'))
     .description('make a standby cluster stop following its source and accept writes')
@@ -20,11 +23,15 @@ export function addStandbyCommands(program: Command): void {
     .option('--keep-source', 'make a MySQL source a replica of the cluster, so that you can go back to it')
     .option('--print-sql', "with --keep-source, print the statements for a hosted source's owner, and run none")
     .addOption(new SetOption('--harmless <gtids>', `with --keep-source, ${HARMLESS}`))
+    .addOption(ignoreAccount())
     .option('--timeout <seconds>', 'how long to wait until the standby has everything', atLeastOne, 60)
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `
+Without --force, it first compares the accounts, the definitions and the rows of the risky tables with the source's, and
+refuses if something differs or an account could not log in here (docs/MIGRATE.md#the-proof).
+
 The command finishes as soon as the source has read_only = ON and the standby has all of its transactions. A source that
 still replicates from another server does not count as read-only. read_only does not stop accounts with SUPER or
 CONNECTION_ADMIN, so set super_read_only if an application or a scheduled event uses one.
@@ -74,6 +81,7 @@ function addDemotions(program: Command): void {
       .argument('[url]', 'the standby, as phxsql://HOST1,HOST2,HOST3 (default: the server of promote --keep-source)')
       .option('--password-file <file>', "a file with the standby's secret")
       .addOption(new SetOption('--harmless <gtids>', HARMLESS))
+      .addOption(ignoreAccount())
       .addOption(drainOption())
       .option('--timeout <seconds>', 'how long to wait for each step', atLeastOne, 60)
       .option('--json', 'print the result as JSON')

@@ -17,6 +17,7 @@ import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { CatchUp, STOPPED_XA_MS_MAX } from './catch-up.ts';
 import { verifiedJson, verifiedText } from './last-verified.ts';
+import { type ProofFlags, proveOtherSide } from './side-proof.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
 import {
   checkKeeping,
@@ -29,6 +30,7 @@ import {
 
 export type PromoteOptions = Where &
   KeepFlags &
+  ProofFlags &
   Readonly<{
     keepSource?: true;
     force?: true;
@@ -41,6 +43,8 @@ export type PromoteOptions = Where &
 const POLL_MS = 10;
 /** This allows for a failover in the middle of the promotion. */
 const OPEN_MS_MAX = 120_000;
+/** A source that this command has stopped waits at most this long for the comparison of its last DDL. */
+const LAST_PROOF_MS_MAX = 5_000;
 
 export async function promote(cluster: ClusterClient, flags: PromoteOptions): Promise<number> {
   await using standby = await StandbyClient.open(cluster);
@@ -74,7 +78,9 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
     return null;
   });
   if (source.promoting) warnIfGiven(['--stop-source-writes', '--when-read-only'], 'on a promotion that has begun');
-  const last = source.promoting ? await standby.poll() : await catchUp(standby, cluster.clock, watch, flags);
+  const { comparedAt, ...last } = source.promoting
+    ? { ...(await standby.poll()), comparedAt: undefined }
+    : await catchUp(cluster, standby, source, watch, flags);
   // A demoted source is asked before the promotion, because it forgets its demotion soon after that.
   const final =
     source.kind === 'phxsql'
@@ -83,7 +89,7 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
           () => null,
         )
       : null;
-  const end = await openForWrites(standby, cluster.clock, last, kept, first);
+  const end = await openForWrites(standby, cluster.clock, last, { ...kept, comparedAt }, first);
   const todos = flags.stopSourceWrites && !flags.keepSource ? await keepStopped(watch) : [];
   const position = final ?? (await watch?.position().catch(() => null)) ?? null;
   const outcome = outcomeOf(last.source ?? source, end, last.following, position);
@@ -145,27 +151,35 @@ async function keep(cluster: ClusterClient, end: StandbyState, { source }: Outco
 
 /** Returns the state from which the promotion begins. If it fails or is interrupted, the source takes writes again. */
 async function catchUp(
+  cluster: ClusterClient,
   standby: StandbyClient,
-  clock: Clock,
+  source: Source,
   watch: SourceWatch | null,
   flags: PromoteOptions,
-): Promise<StandbyState> {
-  const waits = new CatchUp({ poll: () => standby.poll(), clock, timeoutMs: flags.timeout * 1000, say });
+): Promise<StandbyState & Pick<Source, 'comparedAt'>> {
+  const options = { poll: () => standby.poll(), clock: cluster.clock, timeoutMs: flags.timeout * 1000, say };
   if (watch === null || flags.force) {
-    await waits.asFarAsPossible((await watch?.position())?.executed ?? null);
+    await new CatchUp(options).asFarAsPossible((await watch?.position())?.executed ?? null);
     return await standby.poll();
   }
   try {
+    const positions = { position: () => positionAt(standby, watch) };
+    if (flags.stopSourceWrites) await new CatchUp(options).untilClose(watch);
+    const { isFinal } = await new CatchUp(options).untilHas(positions);
+    // A cluster has made the proof before its demotion.
+    using proof = source.kind === 'phxsql' && isFinal ? null : await proveOtherSide(cluster, standby, source, flags);
+    const waits = new CatchUp(options);
     if (flags.stopSourceWrites) {
+      await proof?.renew();
       await waits.untilClose(watch);
       await watch.stopWrites();
       say('the source has super_read_only = ON now');
     }
-    const xaMsMax = flags.stopSourceWrites ? STOPPED_XA_MS_MAX : undefined;
-    await waits.untilComplete({ position: () => positionAt(standby, watch) }, flags.whenReadOnly, xaMsMax);
+    await waits.untilComplete(positions, flags.whenReadOnly, flags.stopSourceWrites ? STOPPED_XA_MS_MAX : undefined);
+    await proof?.finish(flags.stopSourceWrites ? LAST_PROOF_MS_MAX : undefined);
     const last = await standby.poll();
     if (flags.keepSource) requireNothingSkipped(last);
-    return last;
+    return { ...last, comparedAt: proof?.comparedAt };
   } catch (error) {
     // Another command may have promoted the cluster while this one was suspended.
     if (flags.stopSourceWrites && (await standby.isPromoted())) throw error;

@@ -6,7 +6,7 @@ import type { NodeAddress, Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Source, sourceIn } from '../../../mysqld/standby-source.ts';
 import type { NodeClients } from '../../../node/status/node-clients.ts';
-import type { Following, View } from '../../../proto/binlogsvr-types.ts';
+import type { AdminClient, Following, View } from '../../../proto/binlogsvr-types.ts';
 import {
   ACCEPTED,
   type ClusterClient,
@@ -75,6 +75,14 @@ export class StandbyClient implements AsyncDisposable {
   /** Returns the address of the master that `state` comes from. */
   addressOf({ view }: StandbyState): NodeAddress {
     return this.#clients.nodes.find(({ id }) => id === view.node) as NodeAddress;
+  }
+
+  clientOf({ view }: StandbyState): AdminClient {
+    return this.#clients.get(view.node) as AdminClient;
+  }
+
+  get nodes(): readonly NodeAddress[] {
+    return this.#clients.nodes;
   }
 
   /** Returns false if the change was refused or its outcome is unknown. The next look shows what the log holds. */

@@ -130,6 +130,7 @@ describe.runIf(FULL && noOtherMysql() === '').each([
       false,
     ]);
     if (!hasPlugin) expect(await standby.cli(['events', '--json'])).toMatch(/needs a new password.*legacy/s);
+    if (!hasPlugin) await source.server.query("ALTER USER legacy IDENTIFIED WITH caching_sha2_password BY 'third'");
     await standby.cli(['member', 'add', '--timeout', '150']);
     await untilItHas(standby, await source.executed());
     await standby.cli(['switchover', '--timeout', '60']);

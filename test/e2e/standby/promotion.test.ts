@@ -48,7 +48,8 @@ test('a promoted standby has every row of its source, and runs only the events t
   await eventually('a new relay log', () => globSync(first).length === 1);
   await untilItHas(standby, await source.executed());
 
-  expect(await standby.refused('verify', '--source')).toContain('GRANT SELECT, LOCK TABLES ON *.* TO `mover`@`%`');
+  await source.server.query('REVOKE SELECT, SHOW VIEW, TRIGGER, EVENT, LOCK TABLES ON *.* FROM mover');
+  expect(await standby.refused('verify', '--source')).toContain("GRANT SELECT, LOCK TABLES ON *.* TO 'mover'@'%'");
   await source.server.query('GRANT SELECT, LOCK TABLES ON *.* TO mover');
   expect(await standby.cli(['verify', '--source'])).toMatch(/Compared 2 tables .* and found no difference/);
 
@@ -56,6 +57,12 @@ test('a promoted standby has every row of its source, and runs only the events t
   expect(await standby.refused('config', 'set', 'div_precision_increment=9')).toContain('may be behind its source');
   expect(await standby.refused('skip-transaction', gtid)).toContain('again with --discard-its-changes');
   await standby.cli(['skip-transaction', gtid, '--discard-its-changes']);
+
+  const promote = ['promote', '--stop-source-writes'];
+  expect(await standby.refused(...promote)).toContain("GRANT SHOW VIEW, TRIGGER, EVENT ON *.* TO 'mover'@'%'");
+  await source.server.query('GRANT SHOW VIEW, TRIGGER, EVENT ON *.* TO mover');
+  expect(await standby.refused(...promote)).toContain('the table `shop`.`old` is missing on the standby');
+  await source.server.query('DROP TABLE IF EXISTS shop.old');
 
   application.ports.push(rw.port);
   expect(await standby.cli(['promote', '--stop-source-writes'])).toContain(

@@ -113,10 +113,16 @@ test('promote refuses a secondary of Group Replication while the primary writes,
   const online = "SELECT 1 FROM performance_schema.replication_group_members WHERE MEMBER_STATE = 'ONLINE'";
   await eventually('the group', async () => (await source.server.query(online)).length === 2);
 
+  await primary.server.query('REVOKE SELECT ON *.* FROM mover');
+  await caughtUp();
   const denied = await refusal('--stop-source-writes');
   expect(denied).toContain('may not read the state of the group');
   for (const [table] of denied.matchAll(/performance_schema\.\w+/g))
     await primary.server.query(`GRANT SELECT ON ${table} TO mover`);
+  await caughtUp();
+
+  expect(await refusal('--stop-source-writes')).toContain('GRANT SELECT ON *.* TO');
+  await primary.server.query('GRANT SELECT ON *.* TO mover');
   await caughtUp();
 
   await using cleanup = new AsyncDisposableStack();

@@ -67,6 +67,7 @@ export class StockSource {
     await this.server.query(
       "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
       'GRANT REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN, SYSTEM_VARIABLES_ADMIN ON *.* TO mover',
+      'GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, LOCK TABLES ON *.* TO mover',
     );
   }
 

@@ -82,6 +82,8 @@ test('a single node is demoted, and only the other site can then be promoted', a
   const refusal = await far.refused('demote', ...toNear);
   expect(refusal).toContain('the other site has 1 transaction');
   const harmless = /--harmless '(.*)'/.exec(refusal)?.[1] ?? '';
+  expect(await far.refused('demote', ...toNear, '--harmless', harmless)).toContain('database hidden exists only on');
+  await sql(far, 'DROP DATABASE IF EXISTS hidden');
   expect(await far.cli(['demote', ...toNear, '--harmless', harmless])).toContain('Run `phxsql promote` there');
   await eventually('the warning', async () => (await statusOf(far)).warnings.join().includes('neither site takes'));
   expect(await far.refused('promote')).toContain('has given its writes to the other site');

@@ -128,7 +128,8 @@ test('The promotion tells of both results, also after a new password was given.'
   await Promise.all(writers);
   await standby.cli(['follow', source.url, '--password-file', source.passwordFile]);
   await source.server.query('SET GLOBAL read_only = ON');
-  const { stdout, stderr } = await phxsql('promote', '--json', ...here());
+  expect(await standby.refused('promote')).toContain('Nothing was promoted: phxsql verify --source found a difference');
+  const { stdout, stderr } = await phxsql('promote', '--force', '--json', ...here());
   expect(stderr).toMatch(/warning: phxsql verify --source found a difference at .* It last passed at /);
   const { verifiedAt, differedAt } = JSON.parse(stdout);
   expect(Date.parse(verifiedAt)).toBeLessThan(Date.parse(differedAt));
