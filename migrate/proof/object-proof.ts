@@ -13,6 +13,14 @@ const KINDS: Readonly<Record<string, readonly [word: string, keyword: string]>> 
   events: ['event', 'EVENT'],
 };
 
+/** What a logical copy words differently, because it is made from the text that the source shows. */
+const WORDINGS: Readonly<Record<string, RegExp>> = {
+  // MySQL shows a comma in FROM as a join, and that join, when it is read again, in parentheses.
+  views: /[()]/g,
+  // A parameter from before MySQL 8.0.19 keeps a display width that CREATE no longer stores.
+  routines: /(?<="(?:\w*int|year))\(\d+\)/g,
+};
+
 /** `name` is such as "view shop.named", and `what` completes "it". */
 export type ObjectDifference = Readonly<{ name: string; what: string; todo: string }>;
 
@@ -44,6 +52,6 @@ async function objectsAt(reader: ProofReader, kind: string): Promise<Definition>
   const objects = [...(await reader.objects(kind))].filter(
     ([name]) => kind === 'schemas' || !name.startsWith('mysql.'),
   );
-  // A parameter from before MySQL 8.0.19 keeps a display width that CREATE no longer stores.
-  return new Map(objects.map(([name, facts]) => [name, facts.replaceAll(/(?<="(?:\w*int|year))\(\d+\)/g, '')]));
+  const wording = WORDINGS[kind];
+  return new Map(objects.map(([name, facts]) => [name, wording === undefined ? facts : facts.replaceAll(wording, '')]));
 }
