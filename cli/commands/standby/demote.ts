@@ -14,7 +14,7 @@ import type { Where } from '../../status-source.ts';
 import { confirmLongStatements } from '../node/long-statements.ts';
 import { becomeStandby, hasPreparedXa, PREPARED_XA } from './become-standby.ts';
 import { Heir } from './heir.ts';
-import { type ProofFlags, proveOtherSide, type SideProof } from './side-proof.ts';
+import { type ProofFlags, SideProof } from './side-proof.ts';
 import { StandbyClient, type StandbyState } from './standby-client.ts';
 import { requireThisRelease } from './way-back.ts';
 
@@ -94,7 +94,7 @@ async function handOver(
 ): Promise<void> {
   await untilClose(cluster, standby, heir, terms);
   const { comparedAt = heir.source.comparedAt } = await heir.ask();
-  using proof = await proveOtherSide(cluster, standby, { ...heir.source, comparedAt }, flags);
+  using proof = await SideProof.make(cluster, standby, { ...heir.source, comparedAt }, flags);
   for (let requests = 1; ; requests += 1) {
     const lastDefinition = await proveLastDefinition(cluster, standby, proof, terms);
     const { source, epoch } = await untilClose(cluster, standby, heir, terms);
@@ -116,7 +116,7 @@ async function proveLastDefinition(
 ): Promise<string> {
   const { lastDefinition = '' } = (await standby.poll()).view.sites ?? {};
   const isProved = (): boolean => lastDefinition === '' || proof.provedAt.contains(lastDefinition);
-  if (!isProved()) await cluster.until(proof.renew, isProved, timeoutMs, POLL_MS);
+  if (!isProved()) await cluster.until(() => proof.renew(), isProved, timeoutMs, POLL_MS);
   if (isProved()) return lastDefinition;
   throw refusal([`the master has not finished the statement ${lastDefinition}`, 'Repeat the command.']);
 }

@@ -17,7 +17,7 @@ import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { CatchUp, STOPPED_XA_MS_MAX } from './catch-up.ts';
 import { verifiedJson, verifiedText } from './last-verified.ts';
-import { type ProofFlags, proveOtherSide } from './side-proof.ts';
+import { type ProofFlags, SideProof } from './side-proof.ts';
 import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
 import {
   checkKeeping,
@@ -167,7 +167,7 @@ async function catchUp(
     if (flags.stopSourceWrites) await new CatchUp(options).untilClose(watch);
     const { isFinal } = await new CatchUp(options).untilHas(positions);
     // A cluster has made the proof before its demotion.
-    using proof = source.kind === 'phxsql' && isFinal ? null : await proveOtherSide(cluster, standby, source, flags);
+    using proof = source.kind === 'phxsql' && isFinal ? null : await SideProof.make(cluster, standby, source, flags);
     const waits = new CatchUp(options);
     if (flags.stopSourceWrites) {
       await proof?.renew();

@@ -1,5 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { promote } from '../../../../cli/commands/standby/promote.ts';
+import { SideProof } from '../../../../cli/commands/standby/side-proof.ts';
 import { Interrupted } from '../../../../cli/interruption.ts';
 import { mergeUpstreams } from '../../../../migrate/source/source-upstream.ts';
 import { SourceWatch } from '../../../../migrate/source/source-watch.ts';
@@ -53,6 +54,8 @@ class Site {
       },
       [Symbol.dispose]: () => {},
     } as unknown as SourceWatch);
+    const prove = async () => step();
+    vi.spyOn(SideProof, 'make').mockResolvedValue({ renew: prove, finish: prove, [Symbol.dispose]: () => {} } as never);
     const replies = () => {
       step();
       return [master({ source: this.source, gtidSet: GTIDS }), up(2), up(3)];
