@@ -16,7 +16,8 @@ export type Obstacle = readonly [why: string, hint: string];
 
 const NEW_STANDBY = 'make a new standby with `phxsql init --follow`';
 const KEEP_WRITES = '"Writes that only one site has" in docs/MOVE-BACK.md says how to keep them.';
-const COMPARE = `Run \`phxsql verify --source\` at the standby, or here for the old server. If it does not pass, ${NEW_STANDBY}.`;
+const COMPARE =
+  'Run `phxsql verify --source` at the standby, or here for the old server. Mend what it names (docs/MIGRATE.md#mend-a-table) until it passes.';
 const FIX_FOLLOWING = 'Fix that first. `phxsql status` names the remedy, at the standby or for the old server here.';
 const FORCE = 'Use --force only if you have made sure that the other site takes no writes, and never will.';
 

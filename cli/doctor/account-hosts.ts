@@ -5,6 +5,7 @@ import { agentLogin, INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { isLoopback, type Security } from '../../base/topology.ts';
 import { type AccountName, hostMatches } from '../../mysql/account-match.ts';
+import { sourceIn, wayBackIn } from '../../mysqld/standby-source.ts';
 import { type ProxyConfig, readNodeConfig } from '../../node/config/config.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import type { StatusSource } from '../../node/status/status-collector.ts';
@@ -29,12 +30,14 @@ export async function judgeAccountHosts(
 ): Promise<readonly Finding[]> {
   for (const id of source.nodeDirs.keys()) {
     const reply = replies.get(id);
-    const socketPath = reply !== undefined && 'status' in reply ? reply.status.view.agent?.mysqlSocket : '';
+    const view = reply !== undefined && 'status' in reply ? reply.status.view : undefined;
+    const socketPath = view?.agent?.mysqlSocket;
     if (!socketPath) continue;
+    const hasPlainServer = (sourceIn(view) ?? wayBackIn(view))?.kind === 'mysql';
     try {
       const { proxy } = readNodeConfig(where.config ?? configFileOf(absoluteDir(where.dir), id));
       const addresses = await Promise.all(nodes.map(({ host }) => sourceAddress(host)));
-      return accountHostFindings(await readAccounts(socketPath, source.security), addresses, proxy);
+      return accountHostFindings(await readAccounts(socketPath, source.security), addresses, proxy, hasPlainServer);
     } catch {
       // Other checks report a MySQL, a configuration or a host that cannot be reached.
     }
@@ -54,10 +57,12 @@ async function readAccounts(socketPath: string, security: Security): Promise<rea
   return rows as AccountName[];
 }
 
+/** With `hasPlainServer`, a server without a proxy has the same accounts: the source, or the old server of a move. */
 export function accountHostFindings(
   accounts: readonly AccountName[],
   proxyAddresses: readonly string[],
   { sendsHeader, limits }: Pick<ProxyConfig, 'sendsHeader'> & { limits: Pick<ProxyConfig['limits'], 'allowFrom'> },
+  hasPlainServer = false,
 ): readonly Finding[] {
   if (sendsHeader) return [ok(CHECK, 0, 'MySQL matches user@host against the address in the PROXY header')];
   const addresses = [...new Set(proxyAddresses)];
@@ -71,9 +76,11 @@ export function accountHostFindings(
   const unusable = restricted.filter(({ host }) => matchCount(host) === 0);
   const partial = restricted.filter(({ user, host }) => matchCount(host) > 0 && !reachable(user));
   const open = restricted.filter(({ user, host }) => matchCount(host) > 0 && reachable(user));
-  const rename =
-    `${EXPLANATION} Use RENAME USER to give them a host that matches all nodes (${addresses.join(', ')}), such as '%'. ` +
-    'Limit client networks with [proxy] allow_from.';
+  const nodes = `all nodes (${addresses.join(', ')})`;
+  const change = hasPlainServer
+    ? `The old server has the same accounts and no proxy, so do not widen them. If clients need one, create another for ${nodes} and no other host.`
+    : `Use RENAME USER to give them a host that matches ${nodes}, such as '%'.`;
+  const rename = `${EXPLANATION} ${change} Limit client networks with [proxy] allow_from.`;
   const limit = `${EXPLANATION} Limit client networks with [proxy] allow_from.`;
   const cases = [
     [unusable, 'no client can log in to these accounts through a proxy', rename],

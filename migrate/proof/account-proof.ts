@@ -44,7 +44,7 @@ export async function compareAccounts(
     ],
     host: [
       `could not log in to ${copy.name}, where MySQL sees a client at the address of a node (${copy.cluster?.proxies.join(', ')})`,
-      `on ${origin.name}, give each user an account for all of those addresses, such as '%', with RENAME USER or CREATE USER. ${unused}`,
+      `on ${origin.name}, give each user another account whose host matches all of those addresses. With '%', it would be open to every host there too. ${unused}`,
     ],
   };
   return [...Map.groupBy(found, ([, { fault }]) => fault)].map(([fault, accounts]) => ({

@@ -9,7 +9,7 @@ import { proveStandby } from '../../../migrate/proof/standby-proof.ts';
 import { StandbySnapshots } from '../../../migrate/proof/standby-snapshots.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
 import { privilegeFaults } from '../../../migrate/source/source-faults.ts';
-import { askSiteAt, openSite } from '../../../mysqld/host/connections/site-session.ts';
+import { askSiteOnce } from '../../../mysqld/host/connections/site-session.ts';
 import { ownSiteOf } from '../../../mysqld/site-facts.ts';
 import { encodeSource, idOfSource, type Source, sourceIn, wayBackIn } from '../../../mysqld/standby-source.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
@@ -17,6 +17,7 @@ import { print, printJson, say as sayLines } from '../../output.ts';
 import { type Compared, requireStandbyFollows, sidesWith } from '../standby/compared-sides.ts';
 import { accessFaults } from '../standby/side-proof.ts';
 import { StandbyClient, type StandbyState } from '../standby/standby-client.ts';
+import { applyWithRightSettings } from '../standby/way-back.ts';
 import { EXIT_INCOMPLETE, requireLoad, tablesIn, type VerifyFlags } from './verify.ts';
 
 export type SourceVerifyFlags = VerifyFlags & Readonly<{ source: string | true; passwordFile?: string }>;
@@ -43,6 +44,11 @@ export async function verifySource(cluster: ClusterClient, flags: SourceVerifyFl
   const compared = await sidesWith(standby, other, CATCH_UP_MS_MAX);
   const { origin, copy } = compared.sides;
   requireTableAccess(compared, isStandby);
+  // A standby cluster keeps its results itself, and this cluster cannot write there.
+  const noted = state.source ?? (other.kind === 'mysql' ? wayBackIn(state.view) : null);
+  const only = tablesIn(flags);
+  const sharedSkips = noted === null ? '' : await skipsOfOrigin(standby, state);
+  if (!isStandby && noted?.doubt !== undefined && only.length === 0) await applyWithRightSettings(standby, noted);
   const name = other.addresses.map(addressText).join(', ');
   sayLines(
     isStandby
@@ -51,15 +57,17 @@ export async function verifySource(cluster: ClusterClient, flags: SourceVerifyFl
   );
   const say = (line: string): void => sayLines(oneLine(line));
   using snapshots = new StandbySnapshots(compared.sides, say);
-  const only = tablesIn(flags);
   const ofTables = await proveStandby(snapshots, { only, load: flags.load, say });
   const proof = sumOf([ofTables, ...(only.length === 0 ? [await proveTheRest(snapshots, compared, other)] : [])]);
   const differs = proof.differences.length > 0;
-  // A standby cluster keeps its results itself, and this cluster cannot write there.
-  const noted = state.source ?? (other.kind === 'mysql' ? wayBackIn(state.view) : null);
-  if (noted !== null && differs) await note(standby, noted, { differedAt: cluster.clock.wall() });
-  else if (noted !== null && hasPassed(proof) && only.length === 0)
-    await note(standby, noted, { verifiedAt: began.wall, differedAt: undefined });
+  const passed = ({ doubt }: Source): Partial<Source> => ({
+    verifiedAt: began.wall,
+    differedAt: undefined,
+    sharedSkips,
+    doubt: doubt === noted?.doubt ? undefined : doubt,
+  });
+  if (noted !== null && differs) await note(standby, noted, () => ({ differedAt: cluster.clock.wall() }));
+  else if (noted !== null && hasPassed(proof) && only.length === 0) await note(standby, noted, passed);
   const { count, heldMsMax } = snapshots.locks;
   const tookMs = Math.round(cluster.clock.now() - began.now);
   const got = isStandby
@@ -89,12 +97,17 @@ async function otherSide(standby: StandbyClient, state: StandbyState, flags: Sou
     });
   }
   if (other.kind === 'mysql') return other;
-  using opened = new DisposableStack();
-  const sessions = (await openSite(other, standby.security)).map((each) => opened.use(each));
-  if ((await askSiteAt(other, sessions))?.master?.follows === ownSiteOf(view).id) return other;
+  if ((await askSiteOnce(other, standby.security))?.master?.follows === ownSiteOf(view).id) return other;
   throw new PhxError('MEMBER_REFUSED', 'The cluster at that URL does not follow this one.', {
     hint: '`phxsql status` there shows its source.',
   });
+}
+
+/** A copy that proves equal lacks what its origin had skipped before, and nothing else. */
+async function skipsOfOrigin({ security }: StandbyClient, { source, view }: StandbyState): Promise<string> {
+  if (source === null) return ownSiteOf(view).skipped.toString();
+  const facts = source.kind === 'phxsql' ? await askSiteOnce(source, security) : null;
+  return facts?.skipped ?? source.sharedSkips ?? '';
 }
 
 function requireTableAccess({ sides, reader }: Compared, isStandby: boolean): void {
@@ -127,16 +140,12 @@ async function proveTheRest(snapshots: StandbySnapshots, compared: Compared, oth
 }
 
 /** The result is printed even if the cluster cannot note it. It is dropped if the other side has been replaced since. */
-async function note(
-  standby: StandbyClient,
-  of: Source,
-  times: Pick<Source, 'verifiedAt' | 'differedAt'>,
-): Promise<void> {
+async function note(standby: StandbyClient, of: Source, resultFor: (now: Source) => Partial<Source>): Promise<void> {
   try {
     const state = await standby.poll();
     const now = state.source ?? wayBackIn(state.view);
     if (now?.promoting !== false || (state.source === null && idOfSource(now) !== idOfSource(of))) return;
-    const to = encodeSource({ ...now, ...times });
+    const to = encodeSource({ ...now, ...resultFor(now) });
     const record = { name: 'wayBack', from: state.view.sites?.wayBack ?? '', to } as const;
     const isNoted =
       state.source === null

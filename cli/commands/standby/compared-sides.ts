@@ -8,7 +8,7 @@ import type { Server, Sides } from '../../../migrate/proof/sides.ts';
 import { byHold, byLock, byQuiet } from '../../../migrate/proof/steady-origin.ts';
 import { type ReadingAccount, readerLogin } from '../../../migrate/source/site-reader.ts';
 import { grantee, type SourceFacts } from '../../../migrate/source/source-faults.ts';
-import { askSiteAt, openSite } from '../../../mysqld/host/connections/site-session.ts';
+import { askSiteOnce, openSite } from '../../../mysqld/host/connections/site-session.ts';
 import { SourceSession } from '../../../mysqld/host/connections/source-session.ts';
 import { ownSiteOf } from '../../../mysqld/site-facts.ts';
 import type { Source } from '../../../mysqld/standby-source.ts';
@@ -114,9 +114,7 @@ export function requireStandbyFollows({ source, following }: StandbyState): void
 }
 
 async function requireOtherFollows(name: string, other: Source, security: Security): Promise<void> {
-  using opened = new DisposableStack();
-  const sessions = (await openSite(other, security)).map((each) => opened.use(each));
-  const fault = (await askSiteAt(other, sessions))?.master?.fault ?? '';
+  const fault = (await askSiteOnce(other, security))?.master?.fault ?? '';
   if (fault === '') return;
   throw new PhxError('MYSQL_DOWN', `The cluster is not followed by ${name}, because ${fault}`, {
     hint: 'It can be compared only while it follows. See `phxsql status`.',

@@ -74,7 +74,7 @@ export class Heir implements Disposable {
       requireNoFaults(
         `Nothing was changed, because ${name} may have other data:`,
         unlike,
-        'Then run `phxsql way-back resume`.',
+        'Do that there, and then run `phxsql verify --source`.',
       );
       if (!isSwap) return;
       const hint = 'For a hosted server, run `phxsql demote`, which prints the statements that its owner must run.';

@@ -143,6 +143,10 @@ export class OldServer implements Disposable {
     return lacks;
   }
 
+  async restartApplier(): Promise<void> {
+    await this.#run([`STOP REPLICA SQL_THREAD ${FOR_CHANNEL}`, `START REPLICA SQL_THREAD ${FOR_CHANNEL}`]);
+  }
+
   /** The server stays read-only. */
   async stopFollowing(): Promise<void> {
     if (await this.hasChannel()) await this.#run(STOP_STATEMENTS);

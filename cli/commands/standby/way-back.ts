@@ -9,7 +9,7 @@ import { WRITABLE_AFTER_RESTART } from '../../../migrate/source/source-watch.ts'
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { askSite } from '../../../mysqld/host/connections/site-session.ts';
 import { ownSiteOf } from '../../../mysqld/site-facts.ts';
-import { foreignObstacle } from '../../../mysqld/site-rules.ts';
+import { copyFactsOf, differenceOf, foreignObstacle } from '../../../mysqld/site-rules.ts';
 import { pastOf, type Source, sourceIn, sourceName, WAY_BACK_HOLD, wayBackIn } from '../../../mysqld/standby-source.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, report, say } from '../../output.ts';
@@ -164,6 +164,12 @@ export async function resumeWayBack(
   }
   await cluster.confirmTurn();
   const { lines, ...kept } = await startWayBack(cluster, await standby.poll(), flags.printSql);
+  const copy = copyFactsOf(before, GtidSet.parse(before.sharedSkips ?? ''));
+  const [why, hint = ''] = differenceOf(['the cluster', ownSiteOf(state.view).skipped], ['the old server', copy]) ?? [];
+  if (why !== undefined && kept.follows)
+    throw new PhxError('MEMBER_REFUSED', `${kept.server} follows the cluster, but is no way back yet: ${why}.`, {
+      hint,
+    });
   await (flags.json ? printJson(kept) : print(lines));
   return 0;
 }
@@ -181,6 +187,17 @@ async function requireFit(standby: StandbyClient, server: OldServer): Promise<vo
     faults,
     'Do that there, and repeat the command.',
   );
+}
+
+/** An applier keeps the settings with which it was started, so a comparison can end a doubt only after this. */
+export async function applyWithRightSettings(standby: StandbyClient, source: Source): Promise<void> {
+  using server = await OldServer.open(source, standby.security);
+  await requireFit(standby, server);
+  if ((await server.privilegeFaults()).length === 0) await server.restartApplier();
+  else
+    say(
+      "warning: this comparison counts only if the old server's replication was restarted with its present settings.",
+    );
 }
 
 function requireNotMovingBack({ source }: StandbyState): void {

@@ -40,6 +40,13 @@ export async function askSiteAt(site: Source, sessions: readonly SourceSession[]
   return sorted.sort((a, b) => rank(b) - rank(a) || b.history.index - a.history.index)[0] ?? null;
 }
 
+/** Does the same on connections of its own. */
+export async function askSiteOnce(site: Source, security: Security): Promise<SiteFacts | null> {
+  using opened = new DisposableStack();
+  const sessions = (await openSite(site, security)).map((each) => opened.use(each));
+  return await askSiteAt(site, sessions);
+}
+
 /** What is known about the server's data is in the cluster's record of it. */
 async function askServer(site: Source, session: SourceSession): Promise<SiteFacts> {
   const channel = await channelOf(session);

@@ -28,3 +28,11 @@ it('accepts accounts for the addresses of the nodes once allow_from limits the c
 it('gives no warning if mysqld is told the address of the client', () => {
   expect(warnings(['b@192.0.2.%'], { sendsHeader: true })).toEqual([]);
 });
+
+it('does not advise widening an account that a server without a proxy has too', () => {
+  const proxy = { sendsHeader: false, limits: { allowFrom: [] } };
+  const advice = (hasPlainServer: boolean) =>
+    JSON.stringify(accountHostFindings([{ user: 'backup', host: 'localhost' }], NODES, proxy, hasPlainServer));
+  expect(advice(false)).toContain('RENAME USER');
+  expect(advice(true)).not.toMatch(/RENAME USER|'%'/);
+});
