@@ -92,7 +92,10 @@ function addDemotions(program: Command): void {
     'give the writes to a standby or to the old server, and follow it without a copy',
     `
 Run it at the site that takes the writes. It stops no write unless the other site follows this one, is close behind, and
-has no transaction that this one lacks. A standby cluster then promotes itself, even if this command is interrupted.
+has no transaction that this one lacks. It also compares the accounts, the definitions and the rows of the risky tables
+(docs/MIGRATE.md#the-proof). A standby cluster then promotes itself, even if this command is interrupted.
+
+Pause DDL, changes of accounts and XA transactions meanwhile. Otherwise the cluster may only change its master.
 
 The exit code is 3 if this cluster has become a standby, but does not follow the other site yet.
 
