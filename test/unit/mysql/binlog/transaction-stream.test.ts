@@ -156,3 +156,12 @@ it('an event that begins with EF passes unharmed', () => {
   expect(event[0]).toBe(0xef);
   expect(assemble([rotate, file[0]!, event, ...file.slice(2, 4)])).toHaveLength(2);
 });
+
+it('marks the transactions that may change a definition or an account, on their last chunk', () => {
+  const parts = assemble(eventsOf('dump-plain.bin'), 64).filter((item) => item.kind === 'part');
+  const marked = new Set(parts.filter(({ defines }) => defines).map(({ gtid }) => gtid));
+  const withDdl = join(parts).filter(({ bytes }) => /(CREATE|ALTER) (TABLE|DATABASE|USER)|GRANT /i.test(`${bytes}`));
+  expect(marked.size).toBeGreaterThan(0);
+  expect([...marked]).toEqual(withDdl.map(({ gtid }) => gtid));
+  expect(parts.filter(({ defines, last }) => defines && !last)).toEqual([]);
+});
