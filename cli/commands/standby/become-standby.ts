@@ -84,12 +84,13 @@ async function changeMaster(
 function obstacleIn(end: StandbyState, before: StandbyState, request: DemotionRequest, why: string): Obstacle {
   const again = `${STILL_WRITES} You can repeat the command.`;
   if (end.view.skipped !== before.view.skipped) return ['a transaction has been skipped meanwhile', again];
-  if ((end.view.sites?.lastDefinition ?? '') !== request.lastDefinition) {
-    const hint = `${STILL_WRITES} Pause migrations and changes of accounts, and repeat the command.`;
-    return ['DDL or an account statement has run since the two sides were compared', hint];
-  }
-  if (why !== '' && !hasPreparedXa(end)) return [why, again];
-  return ['an XA transaction was prepared at the hand-over', `${STILL_WRITES} ${PREPARED_XA[1]}`];
+  if (hasPreparedXa(end)) return ['an XA transaction was prepared meanwhile', `${STILL_WRITES} ${PREPARED_XA[1]}`];
+  if (why !== '' && (end.view.sites?.lastDefinition ?? '') === request.lastDefinition) return [why, again];
+  // A new master runs such statements of its own, and an XA transaction may have ended since.
+  return [
+    'DDL, an account statement or an XA transaction has come between the comparison and the hand-over',
+    `${STILL_WRITES} Pause those, and repeat the command.`,
+  ];
 }
 
 /**
