@@ -8,7 +8,9 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The commit of the newest release. */
-export const RELEASE = '3c072071';
+export const RELEASE = '90ced364';
+/** Version 0.4.0, whose log has no history, and whose sites cannot swap. */
+export const FIFTH_RELEASE = '3c072071';
 /** Version 0.3.0, whose master does not revoke the privileges that bypass the log. */
 export const FOURTH_RELEASE = '05b80ba9';
 /** Version 0.2.0, whose master does not drain. */
@@ -34,4 +36,11 @@ export function unpackBuild(commit: string, folder: string): string {
   execFileSync('tar', ['-x', '-C', folder], { input: archive });
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   return join(folder, 'bin', 'phxsql.js');
+}
+
+/** Unpacks and compiles a build, whose processes then start sooner. Returns the path of its command. */
+export function compileBuild(commit: string, folder: string): string {
+  unpackBuild(commit, folder);
+  execFileSync(process.execPath, [join(folder, 'deploy', 'build-dist.ts')]);
+  return join(folder, 'dist', 'cli', 'main.js');
 }

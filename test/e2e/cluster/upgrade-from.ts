@@ -1,15 +1,14 @@
 // Upgrades a running cluster of a release node by node, under load.
 
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { BIN, TestCluster } from '../../support/cluster.ts';
-import { unpackBuild } from '../../support/older-build.ts';
+import { compileBuild } from '../../support/older-build.ts';
 import { STEP_MS_MAX } from '../../support/reference/copies.ts';
 import { Writers } from '../../support/workloads/writers.ts';
-import { RunningNode } from './upgrade-nodes.ts';
+import { RunningNode, untilNewestLogVersion } from './upgrade-nodes.ts';
 
 const THIS_BUILD = process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
 export const IDS = [1, 2, 3];
@@ -38,9 +37,7 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
 
   beforeAll(async () => {
     older = mkdtempSync(join(tmpdir(), 'phx-e2e-release-'));
-    unpackBuild(commit, older);
-    execFileSync(process.execPath, [join(older, 'deploy', 'build-dist.ts')]);
-    const program = join(older, 'dist', 'cli', 'main.js');
+    const program = compileBuild(commit, older);
     const released = await (steps.start?.(program, older) ??
       TestCluster.start({ program, config: steps.config ?? '' }));
     cluster = TestCluster.at(released.dir, released.offset);
@@ -91,6 +88,7 @@ export function upgradeFrom(commit: string, steps: UpgradeSteps): void {
     await upgrade(replica as number);
     await upgrade(master);
     expect(await stillOld()).toEqual([]);
+    await untilNewestLogVersion(cluster);
     await writers.stop();
     await steps.endLoad?.();
     await cluster.converged();

@@ -3,6 +3,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { LOG_VERSION } from '../../../binlogsvr/state/log-version.ts';
+import type { TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 
 /** Runs one node as on a separate host, with the build whose command is `bin`. */
@@ -23,4 +25,12 @@ export class RunningNode {
     if (!this.#ended) this.#child.kill('SIGTERM');
     await eventually('the node ended', () => this.#ended);
   }
+}
+
+export const logVersionOf = async (cluster: TestCluster): Promise<number | undefined> =>
+  (await cluster.viewAt((await cluster.master()).rpc)).logVersion;
+
+/** The log gets there by itself once all members run this build. */
+export async function untilNewestLogVersion(cluster: TestCluster): Promise<void> {
+  await eventually(`log version ${LOG_VERSION}`, async () => (await logVersionOf(cluster)) === LOG_VERSION);
 }

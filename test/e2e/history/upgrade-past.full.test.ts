@@ -1,6 +1,5 @@
-// A released cluster gets its history by a rolling upgrade, and nothing in its past raises an alarm.
+// A cluster of version 0.4.0 gets its history by a rolling upgrade, and nothing in its past raises an alarm.
 
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,23 +9,21 @@ import { configFileOf, existingCluster, writeCluster } from '../../../cli/local/
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { program, TestCluster } from '../../support/cluster.ts';
 import { TEST_ROOT_PASSWORD } from '../../support/evidence/node-logs.ts';
-import { buildUnavailable, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { buildUnavailable, compileBuild, FIFTH_RELEASE } from '../../support/older-build.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { requireInCi } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { RunningNode } from '../cluster/upgrade-nodes.ts';
 import { insert, rowsAt, setAsideOn, TABLE } from './disks.ts';
 
-describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${RELEASE}`, () => {
+describe.runIf(requireInCi(buildUnavailable(FIFTH_RELEASE)))(`a cluster of release ${FIFTH_RELEASE}`, () => {
   let home: string;
   let release: string;
   const rows: number[] = [];
 
   beforeAll(() => {
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-past-'));
-    unpackBuild(RELEASE, join(home, 'release'));
-    execFileSync(process.execPath, [join(home, 'release', 'deploy', 'build-dist.ts')]);
-    release = join(home, 'release', 'dist', 'cli', 'main.js');
+    release = compileBuild(FIFTH_RELEASE, join(home, 'release'));
   });
   afterAll(() => rmSync(home, { recursive: true, force: true }));
 

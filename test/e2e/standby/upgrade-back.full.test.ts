@@ -1,4 +1,4 @@
-// Upgrades two sites of the last release, then the MySQL of the first, and undoes that with a swap.
+// Upgrades two sites of version 0.4.0, then the MySQL of the first, and undoes that with a swap.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,14 +7,17 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
-import { buildUnavailable, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { buildUnavailable, FIFTH_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
+import { untilNewestLogVersion } from '../cluster/upgrade-nodes.ts';
 import { Application } from './application.ts';
 import { APP, statusOf } from './site.ts';
 import { argumentsFor, secretOf, untilItFollows, urlOf } from './two-sites.ts';
 
-describe.runIf(FULL && noOtherMysql() === '' && buildUnavailable(RELEASE) === null)('a standby on MySQL 8.4', () => {
+const CAN_RUN = FULL && noOtherMysql() === '' && buildUnavailable(FIFTH_RELEASE) === null;
+
+describe.runIf(CAN_RUN)('a standby on MySQL 8.4', () => {
   const newest = testMysqlInstall();
   let home = '';
   let near: TestCluster;
@@ -39,7 +42,7 @@ describe.runIf(FULL && noOtherMysql() === '' && buildUnavailable(RELEASE) === nu
 
   beforeAll(async () => {
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-upgrade-back-'));
-    const [build, mysql] = [unpackBuild(RELEASE, join(home, 'release')), (await otherMysql('8.4.2')).root];
+    const [build, mysql] = [unpackBuild(FIFTH_RELEASE, join(home, 'release')), (await otherMysql('8.4.2')).root];
     vi.stubEnv('PHXSQL_MYSQLD', mysql);
     near = await TestCluster.start({ mysql, program: build });
     await sql(
@@ -77,7 +80,7 @@ describe.runIf(FULL && noOtherMysql() === '' && buildUnavailable(RELEASE) === nu
       await site.cli(['cluster', 'stop']);
       const now = TestCluster.at(site.dir, site.offset);
       await now.resume();
-      await eventually('log version 4', async () => (await now.viewAt((await now.master()).rpc)).sites);
+      await untilNewestLogVersion(now);
       return now;
     };
     near = await upgraded(near);
