@@ -38,8 +38,11 @@ function mayUpdateWrongRow(version: string): boolean {
   return parsed !== null && !atLeast(parsed, [9, 7, 0]);
 }
 
-/** Returns the warning, or ''. A replica reads the whole of such a table to find each changed row. */
-export function slowTablesIn(rows: readonly Row[]): string {
+/**
+ * Returns the warning, or ''. A replica reads the whole of such a table to find each changed row. The old server of a
+ * move may run an older MySQL than the cluster.
+ */
+export function slowTablesIn(rows: readonly Row[], hasOldServer = false): string {
   if (rows.length === 0) return '';
   const names = rows.slice(0, NAMED_MAX).map((row) => String(row['name']));
   const more = rows.length - names.length;
@@ -47,5 +50,8 @@ export function slowTablesIn(rows: readonly Row[]): string {
   const risk = mayUpdateWrongRow(String(rows[0]?.['version']))
     ? '; unless this MySQL has the fix for its bug 101828, replicas can also update the wrong row'
     : '';
-  return `${KEYLESS}: ${names.join(', ')}${rest}; replicas apply large changes to them slowly, which delays a failover${risk}; phxsql doctor shows how to add a key`;
+  const ofOldServer = hasOldServer
+    ? '; the old server can update the wrong row unless it has the fix for MySQL bug 101828, and phxsql verify --source finds that'
+    : '';
+  return `${KEYLESS}: ${names.join(', ')}${rest}; replicas apply large changes to them slowly, which delays a failover${risk}${ofOldServer}; phxsql doctor shows how to add a key`;
 }

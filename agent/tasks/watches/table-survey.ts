@@ -1,8 +1,9 @@
 // Measures the master's data, and warns about tables whose changes replicas apply slowly or may get wrong.
 
-import type { OwnConnection, Query } from '../../../mysqld/mysqld-admin.ts';
+import type { OwnConnection, Query, Row } from '../../../mysqld/mysqld-admin.ts';
 import { SLOW_TABLES_SQL, slowTablesIn } from '../../../mysqld/objects/keyless-tables.ts';
 import { findDependent, timeZoneWarning } from '../../../mysqld/objects/session-dependence.ts';
+import { wayBackIn } from '../../../mysqld/standby-source.ts';
 import { openEpoch, type TaskContext } from '../../shared/context.ts';
 import { Interval, type Task, type Work } from '../task.ts';
 
@@ -25,7 +26,7 @@ export class TableSurvey implements Task {
   readonly #connection: OwnConnection;
   /** What mysqld had executed at the last survey. Nothing can have changed while that is the same. */
   #surveyedAt: string | undefined;
-  #slowTables = '';
+  #keylessTables: readonly Row[] = [];
   #zonedTables = '';
   /** The result of DEFINITIONS_SQL for which #zonedTables was found. */
   #definitions = '';
@@ -38,7 +39,9 @@ export class TableSurvey implements Task {
 
   /** All nodes have the same tables, so only the master warns about them. */
   get warnings(): readonly string[] {
-    return this.#context.role() === 'master' ? [this.#slowTables, this.#zonedTables] : [];
+    if (this.#context.role() !== 'master') return [];
+    const { view } = this.#context.views;
+    return [slowTablesIn(this.#keylessTables, view !== null && wayBackIn(view) !== null), this.#zonedTables];
   }
 
   due(): Work | null {
@@ -55,7 +58,7 @@ export class TableSurvey implements Task {
     const [[size] = []] = await connection.run([DATA_BYTES_SQL], STATEMENT_MS_MAX);
     this.dataBytes = Number(size?.['bytes'] ?? 0);
     const [rows = []] = await connection.run([SLOW_TABLES_SQL], STATEMENT_MS_MAX);
-    this.#slowTables = slowTablesIn(rows);
+    this.#keylessTables = rows;
     const query: Query = async (sql) => (await connection.run([sql], STATEMENT_MS_MAX))[0] ?? [];
     const definitions = String((await query(DEFINITIONS_SQL))[0]?.['sum']);
     if (definitions === this.#definitions) return;
