@@ -116,9 +116,9 @@ class TableProof {
 
   async #outsideRows(readers: Pair, { aspect, values }: Mismatch): Promise<void> {
     if (aspect === 'fulltext') {
-      // The origin's index may have been built with settings that its server no longer has.
+      // The origin's index may have been built with settings that its server no longer has, or have lost rows.
       this.#warnings.add(
-        `a FULLTEXT index finds other rows in the copy of ${this.#name}. Compare the FULLTEXT settings.`,
+        `a FULLTEXT index finds other rows in the copy of ${this.#name}. If both have the same FULLTEXT settings, InnoDB has left rows out of an index, and ALTER TABLE … FORCE rebuilds it.`,
       );
     } else if (values.get(ORIGIN) === '' || values.get(COPY) === '') {
       const lacking = readers[values.get(ORIGIN) === '' ? 0 : 1];
