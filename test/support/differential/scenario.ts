@@ -20,9 +20,10 @@ export const STRETCH = 100;
 const IS_PLAIN = [true, true, false, false, true];
 const ER_PARSE_ERROR = 1064;
 
-export function scenarioOf(seed: number): Scenario {
+/** `applier` is the oldest MySQL version that has to apply the changes, if that is not the one under test. */
+export function scenarioOf(seed: number, applier?: string): Scenario {
   const random = new Prng(seed);
-  const schema = randomSchema(random);
+  const schema = randomSchema(random, applier);
   const transactions = IS_PLAIN.flatMap((isPlain, stretch) =>
     Array.from({ length: STRETCH }, (_, i) => transaction(random, schema, `x${seed}_${stretch}_${i}`, isPlain)),
   );

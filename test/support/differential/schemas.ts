@@ -41,12 +41,12 @@ const EXTRAS = [
 const VIRTUAL_INDEX = /VIRTUAL, (KEY|UNIQUE)|KEY \(\(/;
 
 /** An older applier confuses rows of a table that has a functional index and no primary key (docs/LIMITS.md). */
-const CONFUSES_ROWS = !atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 7, 0]);
+const confusesRows = (version: string): boolean => !atLeast(parseMysqlVersion(version) as MysqlVersion, [9, 7, 0]);
 const FUNCTIONAL_INDEX = /KEY \(\(/;
 
 const RULES = ['CASCADE', 'CASCADE', 'CASCADE', 'RESTRICT'];
 
-function table(random: Prng, name: string, isKeyed: boolean, updatesCascade: boolean): string {
+function table(random: Prng, name: string, isKeyed: boolean, updatesCascade: boolean, applier: string): string {
   const id = random.pick(['INT', 'INT', 'INT', 'INT NOT NULL']);
   const text = random.pick(['VARCHAR(40)', 'TEXT', 'VARCHAR(40) CHARSET latin1']);
   const keys = random.pick(KEYS.filter((each) => !isKeyed || each.startsWith('PRIMARY')));
@@ -55,7 +55,8 @@ function table(random: Prng, name: string, isKeyed: boolean, updatesCascade: boo
       PARTITION BY ${random.pick(['HASH', 'KEY'])} (id) PARTITIONS 3`;
   }
   const isAvoided = (extra: string): boolean =>
-    (updatesCascade && VIRTUAL_INDEX.test(extra)) || (CONFUSES_ROWS && !isKeyed && FUNCTIONAL_INDEX.test(extra));
+    (updatesCascade && VIRTUAL_INDEX.test(extra)) ||
+    (confusesRows(applier) && !isKeyed && FUNCTIONAL_INDEX.test(extra));
   const extras = EXTRAS.filter((each) => random.chance(1, 10) && !isAvoided(each));
   return `CREATE TABLE ${name} (${[`id ${id}, a INT, b INT, s ${text}`, ...extras, keys].join(', ')})`;
 }
@@ -85,7 +86,11 @@ function trigger(random: Prng, tables: readonly string[], name: string): string 
     BEGIN ${handler}${body.join('; ')}; END`;
 }
 
-export function randomSchema(random: Prng): Tables & Readonly<{ setup: readonly string[] }> {
+/** `applier` is the oldest MySQL version that has to apply the changes. */
+export function randomSchema(
+  random: Prng,
+  applier: string = testMysqlInstall().version,
+): Tables & Readonly<{ setup: readonly string[] }> {
   const tables = Array.from({ length: 2 + random.below(4) }, (_, i) => `t${i}`);
   const some = (counts: readonly number[], make: (i: number) => string): string[] =>
     Array.from({ length: random.pick(counts) }, (_, i) => make(i));
@@ -93,7 +98,7 @@ export function randomSchema(random: Prng): Tables & Readonly<{ setup: readonly 
   // InnoDB can crash the master if updates cascade in a schema with an index on a virtual column (docs/LIMITS.md).
   const updatesCascade = random.chance(1, 2);
   const setup = [
-    ...tables.map((name) => table(random, name, isKeyed, updatesCascade)),
+    ...tables.map((name) => table(random, name, isKeyed, updatesCascade, applier)),
     ...tables.map((name) => fill(random, name, true)),
     ...some([0, 2, 4, 6, 9], () => foreignKey(random, tables, updatesCascade)),
     ...some([0, 0, 1, 3, 5], (i) => trigger(random, tables, `trigger${i}`)),
