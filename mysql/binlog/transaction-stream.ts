@@ -58,8 +58,12 @@ type Open = {
   defines: boolean;
 };
 
-/** Applications run these all day, and no replica gets another definition from them. */
-const DEFINES_NOTHING = /^\s*(?:TRUNCATE|ANALYZE|FLUSH|DROP\s+TABLE)\s/i;
+/**
+ * Applications run these all day, and no replica gets another definition from them. A master logs the last one whenever
+ * it stops its event scheduler.
+ */
+const DEFINES_NOTHING =
+  /^\s*(?:(?:TRUNCATE|ANALYZE|FLUSH|DROP\s+(?:TABLE|EVENT))\s|CREATE TABLE IF NOT EXISTS mysql\.)/i;
 
 /**
  * Splits a stream of binlog events into transactions.
