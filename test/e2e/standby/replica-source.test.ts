@@ -136,7 +136,9 @@ test('promote refuses a secondary of Group Replication while the primary writes,
   expect(await refusal('--stop-source-writes')).toContain('is not online in a majority of its group');
 
   await standby.cli(['follow', primary.url, '--password-file', primary.passwordFile]);
+  expect(await refusal('--stop-source-writes', '--keep-source')).toContain('the source uses Group Replication');
   expect(await standby.cli(['promote', '--stop-source-writes'])).toContain('It has every transaction of the source.');
+  expect(await primary.server.query('TABLE performance_schema.persisted_variables')).toEqual([]);
   await application.stop();
   const all = 'SELECT w, n FROM shop.orders ORDER BY w, n';
   expect(await standby.sql((await standby.master()).rw, all)).toEqual(await primary.server.query(all));

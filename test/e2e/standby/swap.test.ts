@@ -67,6 +67,26 @@ test('a swap is refused before it stops a write', async () => {
   expect((await near.status()).epoch).toBe(epoch);
 });
 
+test.each([
+  [
+    "XA START 'y'; INSERT INTO shop.orders VALUES (-4, 0); XA END 'y'; XA PREPARE 'y'",
+    'an XA transaction was prepared',
+  ],
+  ['CREATE TABLE shop.late (id INT PRIMARY KEY)', 'DDL, an account statement'],
+])('the log drops a demotion after %s', async (statements, why) => {
+  await near.healthy();
+  const { rpc, rw } = await near.master();
+  const swap = near.refused('swap', ...(await argumentsFor(far)));
+  await eventually('the request', async () => Boolean((await near.viewAt(rpc)).sites?.nextSource), { everyMs: 20 });
+  await near.sql(rw, statements);
+  expect(await swap).toContain(`The cluster was not demoted: ${why}`);
+  if (statements.startsWith('XA')) {
+    await sql(near, "XA COMMIT 'y'");
+    application.acked.add('-4:0');
+  }
+  await takesWrites(near, far);
+});
+
 test('a swap gives the writes to the standby, and the cluster follows it', async () => {
   const swapped = JSON.parse(await near.cli(['swap', ...(await argumentsFor(far)), '--json']));
   expect(swapped).toMatchObject({ sourceIsPromoted: true, follows: true });
