@@ -138,6 +138,11 @@ export class Hosts implements Disposable {
     });
   }
 
+  /** Returns the words before a command that give it the network and the names of a host. */
+  enter(host: string): readonly string[] {
+    return ['nsenter', '--target', String(this.#inits.get(host)), '--net', '--mount'];
+  }
+
   [Symbol.dispose](): void {
     for (const child of this.#processes) child.kill('SIGKILL'); // This also kills everything that ran on the host.
     nodeLogs.release(this.dir);

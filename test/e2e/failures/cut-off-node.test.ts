@@ -2,7 +2,6 @@
 
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { Cut } from '../../../chaos/target/target.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { PartitionedCluster } from '../../support/faults/partitioned-cluster.ts';
 import type { Said } from '../../support/hosts.ts';
@@ -26,19 +25,6 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
   const mysql = (id: number, port: number, sql: string): string =>
     `MYSQL_PWD=$(cat prod/node-1/root.password) mysql --no-defaults -N -n -h db${id} -P ${port} -u root -e "${sql}"`;
   const read = (id: number, sql = 'SELECT @@hostname'): Promise<Said> => cluster.shell(null, mysql(id, 54322, sql));
-  const linksOf = (id: number): readonly Cut[] =>
-    cluster.ids
-      .filter((other) => other !== id)
-      .flatMap((other): Cut[] => [
-        [id, other],
-        [other, id],
-      ]);
-
-  async function succeed(id: number | null, args: string): Promise<string> {
-    const { code, output } = await cluster.phxsql(id, args);
-    expect(code, output).toBe(0);
-    return output;
-  }
 
   /** Heals the network, and returns the master and then the replicas. */
   async function healed(): Promise<readonly [number, number, number]> {
@@ -57,7 +43,7 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
 
   test('a replica counts the time as lag, also after it has returned, until it has applied what it missed', async () => {
     const [master, replica, other] = await healed();
-    await cluster.cut(linksOf(replica));
+    await cluster.cut(cluster.linksOf(replica));
     const cutAt = Date.now();
     await until('/ready fails', async () => (await codeOf(replica, '/ready')) === 503);
     // A transaction that waited behind the lock would be a lag that the node knows of, and would close its port.
@@ -107,8 +93,8 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
 
   test('replicas stay in service without a master, and the former master gets ready only once', async () => {
     const [master, ...replicas] = await healed();
-    await succeed(master, 'pause');
-    await cluster.cut(linksOf(master));
+    await cluster.succeed(master, 'pause');
+    await cluster.cut(cluster.linksOf(master));
     await until('/ready fails', async () => (await codeOf(master, '/ready')) === 503);
     const seen: string[] = [];
     const watch = async (isDone: () => Promise<boolean>, paths: readonly string[]): Promise<void> => {
@@ -125,7 +111,7 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     expect(await lagOf(replicas[0])).toBe(0);
     expect((await read(replicas[0])).output).toContain(`db${replicas[0]}`);
     const resumedAt = Date.now();
-    await succeed(replicas[0], 'resume');
+    await cluster.succeed(replicas[0], 'resume');
     await watch(async () => cluster.writesSince(resumedAt).length > 0, []);
     await cluster.cut([]);
     await watch(
@@ -139,9 +125,9 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
   });
 
   test('without any majority a replica serves reads, unless reads_without_majority is off', async () => {
-    if ((await healed())[0] === 3) await succeed(3, 'switchover 1 --yes');
+    if ((await healed())[0] === 3) await cluster.succeed(3, 'switchover 1 --yes');
     const [, replica] = await healed();
-    await cluster.cut([...linksOf(replica), ...linksOf(3)]);
+    await cluster.cut([...cluster.linksOf(replica), ...cluster.linksOf(3)]);
     await until('node 3 refuses', async () => (await read(3)).output.includes('1053'));
     await until('a lag beyond the limit', async () => (await codeOf(replica, '/replica?lag=11s')) === 503);
     expect((await read(replica)).output).toContain(`db${replica}`);
@@ -152,10 +138,10 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     const url = (...ids: number[]): string =>
       `phxsql://${ids.map((id) => `db${id}`).join()} --password-file prod/node-1/secret ${STANDBY}`;
     const standby = async () => (await statusOf(null, STANDBY)).standby;
-    await succeed(null, `init --follow ${url(replica, master)}`);
-    await succeed(null, `cluster start --detach ${STANDBY}`);
+    await cluster.succeed(null, `init --follow ${url(replica, master)}`);
+    await cluster.succeed(null, `cluster start --detach ${STANDBY}`);
     await until('the standby follows', async () => (await standby())?.state === 'following');
-    await cluster.cut(linksOf(replica));
+    await cluster.cut(cluster.linksOf(replica));
     await until('the standby moves on', async () =>
       (await statusOf(master, '--timeout 1')).consumers.some(({ node }) => node === master),
     );
@@ -167,6 +153,8 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     );
     const { code, output } = await cluster.phxsql(null, `promote --timeout 1 ${STANDBY}`);
     expect([code, output]).toEqual([1, expect.stringContaining('are cut off from its majority')]);
-    expect(await succeed(null, `promote --force ${STANDBY}`)).toContain('It is not known which transactions it lacks');
+    expect(await cluster.succeed(null, `promote --force ${STANDBY}`)).toContain(
+      'It is not known which transactions it lacks',
+    );
   });
 });

@@ -169,7 +169,7 @@ describe.runIf(noOtherMysql() === '')('the proof before a change of sides', () =
     expect(await verify()).toMatchObject({ code: 0, stdout: expect.not.stringContaining('warning') });
   });
 
-  test('a MEMORY table that has lost its rows refuses the swap', async () => {
+  test('a MEMORY table is InnoDB on the old server too, and another engine there refuses the swap', async () => {
     await sql(
       "SET sql_mode = ''",
       'CREATE TABLE shop.cache (id INT PRIMARY KEY) ENGINE=MEMORY',
@@ -181,6 +181,8 @@ describe.runIf(noOtherMysql() === '')('the proof before a change of sides', () =
     await source.server.stop();
     await source.start([...SETTINGS, '--super-read-only=ON']);
     await expect.poll(async () => (await statusOf(cluster)).wayBack?.state).toBe('following');
+    expect(await source.server.query('TABLE shop.cache')).toHaveLength(2);
+    await atOldServer('ALTER TABLE shop.cache ENGINE=MEMORY');
     const refusal = await eventually(
       'the proof',
       async () => /.*not proved.*/s.exec(await cluster.refused('swap'))?.[0],

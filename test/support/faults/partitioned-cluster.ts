@@ -30,9 +30,7 @@ export class PartitionedCluster implements Disposable {
 
   /** `env` holds more variables for each node, in the order of their ids. */
   static async start(size: number, env: NodeJS.ProcessEnv[] = []): Promise<PartitionedCluster> {
-    const ids = Array.from({ length: size }, (_, i) => i + 1);
-    const addresses = Object.fromEntries(ids.map((id) => [hostOf(id), addressOf(id)]));
-    const cluster = new PartitionedCluster(ids, await Hosts.start({ ...addresses, [CLIENT]: addressOf(100) }));
+    const cluster = await PartitionedCluster.onlyHosts(size);
     try {
       await cluster.#launch(env);
       return cluster;
@@ -42,14 +40,26 @@ export class PartitionedCluster implements Disposable {
     }
   }
 
+  /** Makes the hosts, on which the caller starts the nodes. */
+  static async onlyHosts(size: number): Promise<PartitionedCluster> {
+    const ids = Array.from({ length: size }, (_, i) => i + 1);
+    const addresses = Object.fromEntries(ids.map((id) => [hostOf(id), addressOf(id)]));
+    return new PartitionedCluster(ids, await Hosts.start({ ...addresses, [CLIENT]: addressOf(100) }));
+  }
+
+  /** The words before a command that is to run on the host `client`. */
+  get onClient(): readonly string[] {
+    return this.#hosts.enter(CLIENT);
+  }
+
+  async startNode(id: number, env: NodeJS.ProcessEnv = {}): Promise<void> {
+    await this.#run(hostOf(id), `(${PHXSQL} node --config prod/node-${id}/node.toml > node-${id}.log 2>&1 &)`, { env });
+  }
+
   async #launch(env: readonly NodeJS.ProcessEnv[]): Promise<void> {
     const names = this.ids.map(hostOf);
     await this.#run(CLIENT, `${PHXSQL} init --hosts ${names.join(',')} --out prod`);
-    for (const id of this.ids) {
-      await this.#run(hostOf(id), `(${PHXSQL} node --config prod/node-${id}/node.toml > node-${id}.log 2>&1 &)`, {
-        env: env[id - 1] ?? {},
-      });
-    }
+    for (const id of this.ids) await this.startNode(id, env[id - 1]);
     writeFileSync(this.#record, '');
     const writer = `${process.execPath} ${WRITER} ${this.#record} prod/node-1/root.password ${names.join(' ')}`;
     await this.#run(CLIENT, writer, { leaveAfter: /writing/ });
@@ -74,6 +84,23 @@ export class PartitionedCluster implements Disposable {
         return this.#run(hostOf(id), 'iptables-restore -w', { input: ['*filter', ...drops, 'COMMIT', ''].join('\n') });
       }),
     );
+  }
+
+  /** Returns the links between a node and all others. */
+  linksOf(id: number): readonly Cut[] {
+    return this.ids
+      .filter((other) => other !== id)
+      .flatMap((other): Cut[] => [
+        [id, other],
+        [other, id],
+      ]);
+  }
+
+  /** Runs a command as `phxsql` does, and returns its output. It throws if that fails. */
+  async succeed(id: number | null, args: string): Promise<string> {
+    const { code, output } = await this.phxsql(id, args);
+    if (code !== 0) throw new Error(`phxsql ${args} has exited with ${code}: ${output}`);
+    return output;
   }
 
   writesSince(time: number): readonly Write[] {
