@@ -16,6 +16,7 @@ import { nodeList } from '../../../base/text/wording.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { checkUserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { changesValues } from '../../../mysqld/settings/statement-settings.ts';
+import { wayBackIn } from '../../../mysqld/standby-source.ts';
 import { isMysqldSetting, mysqldOptionsOf, withOwnSettings } from '../../../node/config/cluster-wide.ts';
 import { nodeConfigOf, readNodeConfig } from '../../../node/config/config.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
@@ -224,6 +225,11 @@ function requireAllCurrent({ members }: Cluster, changed: readonly string[]): vo
     const why = `${nodeList(behind)} ${behind.length === 1 ? 'is' : 'are'} down or behind, and would ${wronglyApplied(changed)}`;
     throw new PhxError('MEMBER_REFUSED', `Nothing was changed: ${why}.`, {
       hint: 'Wait until `phxsql status` shows all nodes in service. Or give --force, and run `phxsql verify` when they are back.',
+    });
+  }
+  if (views.some((view) => wayBackIn(view) !== null)) {
+    throw new PhxError('MEMBER_REFUSED', `Nothing was changed: the old server would ${wronglyApplied(changed)}.`, {
+      hint: 'Stop the writes to the tables that depend on it, and give --force. Make the same change on the old server, and run `phxsql verify --source` before those writes go on. Or give up that server with `phxsql way-back end`.',
     });
   }
   const following = views.flatMap(({ agent }) => agent?.following ?? []);
