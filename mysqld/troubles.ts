@@ -21,7 +21,8 @@ type Facts = {
   sourceLost: { source: string; error: string; canSkip: boolean };
   /** A demoted cluster does not follow `site` yet, or the other side of a swap cannot promote itself. */
   swapWaits: { site: string; isDemoted: boolean; why: string; remedy: string };
-  wayBackLost: { server: string; fault: string };
+  /** With `needsProof`, the server may replicate, but its data is in doubt. */
+  wayBackLost: { server: string; fault: string; needsProof?: boolean };
   setAside: { folder: string; gtids: string };
   /** Nothing has to tell these apart, and their sentences say what to do. */
   other: { text: string };
@@ -87,8 +88,8 @@ const TROUBLES: { readonly [K in keyof Facts]: Row<Facts[K]> } = {
     level: 'warning',
     check: 'mysql',
     what: ({ server, fault }) => `the way back to ${server} is closed, because ${fault}`,
-    remedy: (_, { where }) =>
-      `fix that (docs/MOVE-BACK.md) and run \`phxsql way-back resume${where}\`, or give it up with \`phxsql way-back end${where}\``,
+    remedy: ({ needsProof }, { where }) =>
+      `fix that (docs/MOVE-BACK.md) and run \`phxsql ${needsProof ? 'verify --source' : 'way-back resume'}${where}\`, or give it up with \`phxsql way-back end${where}\``,
   },
   setAside: {
     level: 'warning',

@@ -61,7 +61,8 @@ const LAG_MS_MAX = 10_000;
 const IN_CONTAINER = process.env['PHXSQL_IN_CONTAINER'] === '1';
 const CONTAINER_ADVICE = 'Start its container. If that runs already, read its log.';
 
-const LOST_LOG_ADVICE = 'If this cluster already had data, read "All nodes have lost the log" in docs/RECOVERY.md.';
+const LOST_LOG_ADVICE =
+  'If this cluster already had data, read "Disks that are not mounted" and "All nodes have lost the log" in docs/RECOVERY.md.';
 
 export const LOST_VOTERS_ADVICE =
   'If a host is gone but its disk is not, start that node on another host (docs/RECOVERY.md). Use `phxsql force-quorum` only if their data is lost for good.';

@@ -29,7 +29,7 @@ export function wayBackText(wayBack: WayBackStatus | undefined): readonly string
   if (wayBack === undefined) return [];
   const doing: Readonly<Record<WayBackStatus['state'], string>> = {
     following: `It follows the cluster, and lags ${durationText(wayBack.lagMs ?? 0)}.`,
-    stopped: 'It does not follow the cluster.',
+    stopped: 'It is closed.',
     unknown: 'Its state is not known yet.',
   };
   return [`The way back is ${wayBack.server}. ${doing[wayBack.state]}`];

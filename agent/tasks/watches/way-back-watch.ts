@@ -34,6 +34,7 @@ export class WayBackWatch implements Task {
   #ownSetup: Setup | null = null;
   #lag = new OldServerLag();
   #report: WayBack | null = null;
+  #needsProof = false;
 
   constructor(context: TaskContext) {
     this.#context = context;
@@ -50,7 +51,7 @@ export class WayBackWatch implements Task {
     const [server, fault = ''] = [this.#watched, this.#report?.fault];
     return server === null || fault === ''
       ? []
-      : [{ kind: 'wayBackLost', facts: { server: sourceName(server), fault } }];
+      : [{ kind: 'wayBackLost', facts: { server: sourceName(server), fault, needsProof: this.#needsProof } }];
   }
 
   due(): Work | null {
@@ -126,7 +127,10 @@ export class WayBackWatch implements Task {
       (error: unknown) => `its settings cannot be compared: ${reasonOf(error)}`,
     );
     const fault = facts.master.fault || ofSettings || difference || lag.fault || (await this.#ownWrites(server, facts));
-    this.#set({ fault, lagMs: Math.floor(lag.lagMs / 1000) * 1000 });
+    this.#set(
+      { fault, lagMs: Math.floor(lag.lagMs / 1000) * 1000 },
+      !facts.master.fault && (ofSettings || difference) !== '',
+    );
     await this.#moveHold(facts);
   }
 
@@ -164,12 +168,13 @@ export class WayBackWatch implements Task {
     await options.client.holdLog?.({ name: WAY_BACK_HOLD, gtidSet: executed, release: false }, STORE_MS_MAX);
   }
 
-  #set(report: WayBack): void {
+  #set(report: WayBack, needsProof = false): void {
     const { log } = this.#context;
     const { fault } = report;
     const hadFault = (this.#report?.fault ?? '') !== '';
     if (fault !== '' && !hadFault) log.event('mysqld', 'the old server does not follow the cluster', { fault });
     if (fault === '' && hadFault) log.event('mysqld', 'the old server follows the cluster', {});
     this.#report = report;
+    this.#needsProof = needsProof;
   }
 }

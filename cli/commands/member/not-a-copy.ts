@@ -26,7 +26,7 @@ export async function notACopy(cluster: ClusterClient, flags: KeepOptions): Prom
   if (copies.length === 0) say('No node that answers takes itself for a copy, so there is nothing to do.');
   else {
     await ask(cluster, copies, true);
-    for (const { view } of copies) say(`Node ${view.node}: ${view.history?.why}.`);
+    for (const { view } of copies) say(`Node ${view.node} has found earlier: ${view.history?.why}.`);
     say(`No original answers now. The cluster will go on with ${nodeList(idsOf(copies))}, and no data is changed.`);
     say(
       '- If the original is only stopped or out of reach, clients could write to two clusters that cannot be merged.',

@@ -60,6 +60,7 @@ export async function demote(
   requireThisRelease(before, 'Nothing was changed');
   using heir = await Heir.open(cluster, before, url, flags.passwordFile);
   if (before.source === null) {
+    say(`Checking that ${sourceName(heir.source)} follows this cluster.`);
     await heir.check(standby, before, isSwap);
     if (hasPreparedXa(before)) throw refusal(PREPARED_XA);
     await confirmLongStatements(cluster, flags);

@@ -87,12 +87,14 @@ test('the settings of the old server are compared before the promotion', async (
 });
 
 test('an old server that has followed with other settings is no way back until it is compared', async () => {
+  expect(await near.refused('config', 'set', 'div_precision_increment=9')).toContain('the old server would apply');
   await source.server.query("SET GLOBAL time_zone = '+05:00'");
   await expect.poll(wayBack).toContain("it has time_zone = '+05:00'");
   expect(await near.refused('swap')).toContain('SET PERSIST time_zone');
   expect(await near.refused('verify', '--source')).toContain('SET PERSIST time_zone');
   await source.server.query('SET GLOBAL time_zone = DEFAULT');
   await expect.poll(wayBack).toContain('has followed with other settings');
+  expect((await statusOf(near)).warnings.join()).toContain('and run `phxsql verify --source');
   expect(await near.refused('swap')).toContain('phxsql verify --source');
   expect(await near.refused('way-back', 'resume')).toContain('phxsql verify --source');
   await near.cli(['verify', '--source', '--load', '100']);
