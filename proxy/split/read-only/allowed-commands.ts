@@ -5,7 +5,7 @@
  */
 
 import { COMMAND } from '../../../mysql/protocol/command.ts';
-import { lex, type TextMode, type Token } from '../sql/lexer.ts';
+import { hasOnlyCertainComments, lex, type TextMode, type Token } from '../sql/lexer.ts';
 
 export type Permission =
   | Readonly<{ kind: 'refused'; what: string }>
@@ -42,11 +42,6 @@ const DIAGNOSTIC_FUNCTIONS = words('FOUND_ROWS ROW_COUNT');
  * Connection ids from here on are the proxy's. A smaller id came from a replica and names somebody else on the master.
  */
 const PROXY_IDS_FROM = 2 ** 31;
-/**
- * Every supported server runs an executable comment up to this version. It might skip a newer one, and we would not.
- */
-const ALWAYS_EXECUTED_VERSION = 80_000;
-
 /** Judges a command that carries no SQL text. */
 export function permissionOfCommand(payload: Buffer): Permission {
   const type = payload[0] ?? -1;
@@ -124,14 +119,6 @@ function setsGlobal(tokens: readonly Token[], text: string): boolean {
     const assigned = !isSign(tokens[i + 1], ',') && !isSign(tokens[i + 1], ')');
     return assigned && (NOT_OF_THE_SESSION.has(token.text) || /@@(GLOBAL|PERSIST)/i.test(text));
   });
-}
-
-/** The lexer reports only its first doubt, so the characters that cause the others are ruled out here. */
-function hasOnlyCertainComments(text: string): boolean {
-  if (/[^\t\n\r -~]|\$/.test(text)) return false;
-  return [...text.matchAll(/\/\*!(\d*)/g)].every(
-    ([, version = '']) => version === '' || (version.length === 5 && Number(version) <= ALWAYS_EXECUTED_VERSION),
-  );
 }
 
 const isSign = (token: Token | undefined, text: string): boolean => token?.kind === 'sign' && token.text === text;

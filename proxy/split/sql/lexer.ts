@@ -143,6 +143,19 @@ function hidesWord(word: string, before: number | undefined, tokens: readonly To
   return (before === PLUS || before === MINUS) && exponent?.kind === 'word' && /^\d+E$/.test(exponent.text);
 }
 
+/**
+ * Every supported server runs an executable comment up to this version. It might skip a newer one, and we would not.
+ */
+const ALWAYS_EXECUTED_VERSION = 80_000;
+
+/** The lexer reports only its first doubt, so the characters that cause the others are ruled out here. */
+export function hasOnlyCertainComments(text: string): boolean {
+  if (/[^\t\n\r -~]|\$/.test(text)) return false;
+  return [...text.matchAll(/\/\*!(\d*)/g)].every(
+    ([, version = '']) => version === '' || (version.length === 5 && Number(version) <= ALWAYS_EXECUTED_VERSION),
+  );
+}
+
 export const isSign = (token: Token | undefined, text: string): boolean =>
   token?.kind === 'sign' && token.text === text;
 
