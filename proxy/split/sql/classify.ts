@@ -2,7 +2,16 @@
 
 import { KEYWORDS } from './keywords.ts';
 import { type KillRequest, parseKill } from './kill-statement.ts';
-import { isSign, isWord, lex, type TextMode, TOO_MANY_TOKENS, type Token, textOf } from './lexer.ts';
+import {
+  hasOnlyCertainComments,
+  isSign,
+  isWord,
+  lex,
+  type TextMode,
+  TOO_MANY_TOKENS,
+  type Token,
+  textOf,
+} from './lexer.ts';
 import { assignedVariables } from './set-statement.ts';
 import {
   FOLLOW_FUNCTIONS,
@@ -204,7 +213,12 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
           : null,
       collation: judged.length === 1 ? judged[0]!.collation : null,
     };
-    if (lexed.doubt === '' || lexed.doubt === 'an executable comment') return all;
+    if (lexed.doubt === '') return all;
+    if (lexed.doubt === 'an executable comment') {
+      // MySQL's ODBC driver puts the QUERY of its KILL into such a comment.
+      const kill = judged.length === 1 ? judged[0]!.kill : null;
+      return kill !== null && hasOnlyCertainComments(sql.toString('latin1')) ? { ...all, kill } : all;
+    }
     if (lexed.doubt === TOO_MANY_TOKENS && !several && isOfRows(firstWord(lexed.tokens)))
       return { ...all, effect: firstWord(lexed.tokens) === 'SELECT' ? 'other' : 'inside' };
     const why = `text with ${lexed.doubt}`;

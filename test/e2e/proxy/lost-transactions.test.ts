@@ -161,6 +161,16 @@ it('KILL still closes a session that is in a transaction, whether it is idle or 
   await killer.end();
 });
 
+it("KILL QUERY in the spelling of MySQL's ODBC driver ends the statement, and not the session", async () => {
+  const [busy, killer] = await Promise.all([connect(), connect()]);
+  const ended = busy.query('INSERT INTO t SELECT SLEEP(99) FROM (SELECT 1 UNION SELECT 2) two').catch((error) => error);
+  await untilRunning('INSERT INTO t SELECT SLEEP(99) FROM (SELECT 1 UNION SELECT 2) two');
+  await killer.query(`KILL /*!50000 QUERY */ ${busy.threadId}`);
+  expect(await ended).toMatchObject({ errno: 1317 });
+  expect(await rowsOf(busy, '1')).toBe(0);
+  await Promise.all([busy.end(), killer.end()]);
+});
+
 it('a transaction that a drain ends gets error 1213, and a single write that it ends does not run again', async () => {
   const [open, single] = await Promise.all([connect(), connect()]);
   for (const sql of ['BEGIN', "INSERT INTO t VALUES ('drained')"]) await open.query(sql);
