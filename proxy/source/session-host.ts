@@ -47,5 +47,7 @@ export function sessionHost(port: SplitPort, pinned: () => Backend | null): Spli
     nextView: (ms) => port.nextView(ms),
     pauseReplica: () => {},
     isPaused: () => false,
+    // Only a port that searches the log repeats a write, and so has to know what has ended it.
+    hasDrainBeenOverdueSince: () => false,
   };
 }

@@ -138,6 +138,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   /** The replicas that are paused, and until when. */
   readonly #paused = new Map<number, number>();
   #view: ProxyView = NO_VIEW;
+  #drainWasOverdueAt = Number.NEGATIVE_INFINITY;
   #successor: Backend | null = null;
   #stopping = false;
   #replicaHealthySince: number | null = null;
@@ -193,6 +194,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   }
 
   setView(view: ProxyView): void {
+    if (this.drain?.overdue) this.#drainWasOverdueAt = this.clock.now();
     this.#view = view;
     const { drain, master, replicas } = view;
     if (drain !== undefined) this.#successor = replicas.find(({ node }) => node === drain.to) ?? this.#successor;
@@ -222,6 +224,10 @@ export class SplitPort implements SplitHost, DrainablePort {
 
   get drain(): ProxyDrain | null {
     return this.#view.drain ?? null;
+  }
+
+  hasDrainBeenOverdueSince(time: number): boolean {
+    return this.drain?.overdue === true || this.#drainWasOverdueAt >= time;
   }
 
   get successor(): Backend | null {

@@ -60,6 +60,8 @@ export interface ServersHost {
   readonly stopping: boolean;
   /** `[split] reads` is "master". */
   readonly readsOnMaster: boolean;
+  /** Whether a drain has been overdue at any moment since `time`, even if it is over by now. */
+  hasDrainBeenOverdueSince(time: number): boolean;
   routeMaster(): Route;
   routeReplica(): Route;
   /** Waits for the next view, but for `ms` at most. */

@@ -46,7 +46,6 @@ export async function fateOf(servers: Servers, lost: LostCommand): Promise<Fate>
 async function find(servers: Servers, { master, statement, reply }: LostCommand, sent: SentCommand): Promise<Fate> {
   const { host, state, position } = servers;
   const isOpen = state.transaction.isLost;
-  const wasEndedByDrain = host.drain?.overdue === true;
   // Nobody will send this transaction a COMMIT any more, even if its server is alive.
   if (statement.effect === 'inside' && isOpen && state.transaction.isStatusCertain) {
     if (master.connection.wasClosedByServer) await servers.master.waitForEndOf(sent.epoch);
@@ -57,6 +56,7 @@ async function find(servers: Servers, { master, statement, reply }: LostCommand,
   if (verdict.kind === 'unknown') return 'unknown';
   if (verdict.kind === 'not committed') {
     if (isOpen) return 'rolled back';
+    const wasEndedByDrain = host.hasDrainBeenOverdueSince(master.usedAt);
     // A function that the port does not know may have done something outside MySQL.
     return reply.passed || wasEndedByDrain || statement.whyOnlyMaster !== '' ? 'unknown' : 'not run';
   }

@@ -1,9 +1,11 @@
 // Tests the doubts and the setting of the answer after a lost master. test/e2e/proxy has the cases with real servers.
 
-import { createConnection } from 'mysql2/promise';
+import type { Socket } from 'node:net';
+import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../../base/rules.ts';
 import { COMMAND } from '../../../../mysql/protocol/command.ts';
+import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import { encodeErr } from '../../../../mysql/protocol/result.ts';
 import { noAnswer } from '../../../../proxy/routing/commit-search.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
@@ -88,6 +90,63 @@ describe('a COMMIT whose master is lost', () => {
     onTestFinished(switchOff('failed-statement-may-have-committed'));
     expect(await answerTo(story)).toBe(1213);
   });
+});
+
+const WRITE = 'INSERT INTO t VALUES (1)';
+
+/** A client of a master that answers a COMMIT or a single write only when the test says so. The log has no commit. */
+async function withSlowMaster(writeWaitMs = 10_000) {
+  const waiting: Socket[] = [];
+  const master = await FakeMysqld.start('master', (sql, socket) => {
+    if (sql.includes('sql_mode=@@SESSION')) return ok([['character_set_client', 'utf8mb4']]);
+    if (sql !== 'COMMIT' && sql !== WRITE) return sql === 'BEGIN' ? IN_TRANSACTION : undefined;
+    waiting.push(socket);
+    return null;
+  });
+  const proxy: TestWorker = await TestWorker.start(
+    { leaseLostMs: 50 },
+    {
+      split: { limits: { ...DEFAULT_SPLIT_LIMITS, writeWaitMs }, settings: DEFAULT_SPLIT_SETTINGS },
+      send: (message) => message.kind === 'lastCommits' && proxy.worker.commitSearch.answered(message.ticket, ABSENT),
+    },
+  );
+  proxy.set({ appends: 3 });
+  proxy.master(1, master.port, 1);
+  const dial = async (): Promise<Connection> => {
+    const connection = await createConnection({ host: '127.0.0.1', port: proxy.worker.ports.split, user: 'app' });
+    onTestFinished(() => connection.destroy());
+    return connection.on('error', () => {});
+  };
+  onTestFinished(async () => {
+    await proxy[Symbol.asyncDispose]();
+    await master[Symbol.asyncDispose]();
+  });
+  const client = await dial();
+  /** Returns once the master has the statement. `reply` makes the master answer it with OK. */
+  const send = async (sql: string) => {
+    const answer = client.query(sql).then(
+      () => 'ok',
+      ({ errno }) => (errno > 0 ? errno : 'closed'),
+    );
+    await until(() => waiting.length > 0, sql);
+    const socket = waiting.pop()!;
+    return { answer, socket, reply: () => void socket.write(encodePacket(ok(), 1)) };
+  };
+  return { master, proxy, client, dial, send };
+}
+
+it('a write that a drain has ended does not run again, even if the port learns of both only afterwards', async () => {
+  const { master, proxy, send } = await withSlowMaster();
+  const { answer } = await send(WRITE);
+  // A worker that was starved gets these views in one go.
+  proxy.set({ drain: { id: 1, from: 1, to: 2, overdue: true } });
+  proxy.endDrain();
+  proxy.master(2, master.port, 2);
+  const runs = (): number => master.statements.filter((sql) => sql === WRITE).length;
+  let outcome: unknown;
+  void answer.then((got) => (outcome = got));
+  await until(() => outcome !== undefined || runs() > 1, 'an answer or a second run');
+  expect([outcome, runs()]).toEqual(['closed', 1]);
 });
 
 it('a session that is killed during a prepare does not take that for a failover', async () => {
