@@ -41,6 +41,11 @@ export class LeaseGuard {
     return epoch === this.#epoch && this.#clock.now() <= this.#untilMs && this.#clock.wall() <= this.#untilWallMs;
   }
 
+  /** Whether a later view can still allow what `mayForward` refuses now. */
+  mayBeConfirmed(epoch: number): boolean {
+    return !this.#isShut && epoch === this.#epoch;
+  }
+
   /** Returns how long the bound still holds by both clocks. It is negative once it has passed. */
   leftMs(): number {
     return Math.min(this.#untilMs - this.#clock.now(), this.#untilWallMs - this.#clock.wall());

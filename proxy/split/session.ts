@@ -143,7 +143,7 @@ export class SplitSession {
   }
 
   leaseLost(reason: string): void {
-    this.#account?.servers.master.session?.connection.fail(reason);
+    this.#account?.servers.master.leaseLost(reason);
   }
 
   close(): void {

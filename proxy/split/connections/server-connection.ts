@@ -150,6 +150,11 @@ export class ServerConnection implements ReadHolder {
   optionalMetadata = false;
   /** Called if the session ends while it is idle. `farewell` is an ERR packet that the server sent unasked. */
   onLost: (reason: string, farewell: Buffer | null, byServer: boolean) => void = () => {};
+  /**
+   * Bytes that arrive while the lease is not confirmed are kept, and do not end the session. Whoever sets this must
+   * call `checkLease` with each view, and end the session if the epoch ends or no news comes.
+   */
+  waitsForLease = false;
   #socket: Socket;
   readonly #host: BackendHost;
   #attributes = false;
@@ -158,9 +163,10 @@ export class ServerConnection implements ReadHolder {
   readonly #inbox: Buffer[] = [];
   #activity: Activity = { kind: 'greeted' };
   readonly #held = new HeldReads();
+  readonly #unconfirmed: Buffer[] = [];
   #clientFull = false;
   #lost: PhxError | null = null;
-  /** Why the server has closed, if its last bytes are still held for a majority. */
+  /** Why the server has closed, if its last bytes are still held for the lease or a majority. */
   #lastWord: string | null = null;
   #wasClosedByServer = false;
   #farewell: Buffer | null = null;
@@ -412,7 +418,21 @@ export class ServerConnection implements ReadHolder {
   resume(): void {
     if (!this.#clientFull) return;
     this.#clientFull = false;
-    if (!this.#held.full) this.#socket.resume();
+    this.#readOn();
+  }
+
+  /** Passes on what has waited for the lease, if that is confirmed again. */
+  checkLease(): void {
+    if (this.#unconfirmed.length === 0) return;
+    for (const chunk of this.#unconfirmed.splice(0)) this.#receive(chunk);
+    this.#readOn();
+  }
+
+  /** Reads on unless something is full, or ends the session if the server has closed and its last bytes are through. */
+  #readOn(): void {
+    if (this.#unconfirmed.length > 0) return;
+    if (!this.#held.full && !this.#clientFull) this.#socket.resume();
+    if (this.#held.empty && this.#lastWord !== null) this.#fail(this.#lastWord, true);
   }
 
   /** Ends the session at once, whatever it is doing. */
@@ -473,10 +493,10 @@ export class ServerConnection implements ReadHolder {
     socket.on('drain', () => this.#releaseDrain());
   }
 
-  /** The server's last bytes still count, and may be waiting for a majority. */
+  /** The server's last bytes still count, and may be waiting for the lease or a majority. */
   #closedByServer(reason: string): void {
     this.#lastWord ??= reason;
-    if (this.#held.empty) this.#fail(this.#lastWord, true);
+    if (this.#held.empty && this.#unconfirmed.length === 0) this.#fail(this.#lastWord, true);
   }
 
   #send(payload: Uint8Array, sequence: number): void {
@@ -495,11 +515,14 @@ export class ServerConnection implements ReadHolder {
   #receive(chunk: Buffer): void {
     if (this.#lost !== null) return;
     // I5: the lease is checked for each chunk, after it was read from the master's socket.
-    if (this.epoch > 0 && !this.#host.guard.mayForward(this.epoch)) {
-      this.#fail(`the lease of node ${this.target.node} (epoch ${this.epoch}) is not confirmed`, false);
+    const { guard, confirmer } = this.#host;
+    if (this.epoch > 0 && (this.#unconfirmed.length > 0 || !guard.mayForward(this.epoch))) {
+      if (this.waitsForLease && guard.mayBeConfirmed(this.epoch)) {
+        this.#unconfirmed.push(chunk);
+        this.#socket.pause();
+      } else this.#fail(`the lease of node ${this.target.node} (epoch ${this.epoch}) is not confirmed`, false);
       return;
     }
-    const { confirmer } = this.#host;
     if (this.epoch === 0 || confirmer === null) {
       this.#take(chunk);
       return;
@@ -516,8 +539,7 @@ export class ServerConnection implements ReadHolder {
       return false;
     }
     for (const bytes of this.#held.release(ticket)) this.#take(bytes);
-    if (!this.#held.full && !this.#clientFull) this.#socket.resume();
-    if (this.#held.empty && this.#lastWord !== null) this.#fail(this.#lastWord, true);
+    this.#readOn();
     return this.#lost === null && !this.#held.empty;
   }
 

@@ -51,6 +51,8 @@ export class MasterLink implements DrainedLink {
   readonly #parts: Parts;
   readonly #on: MasterEvents;
   #state: State = { kind: 'none' };
+  /** The running command has used up its wait for a master while it waited for the lease. */
+  #hasWaited = false;
 
   constructor(parts: Parts, on: MasterEvents) {
     this.#parts = parts;
@@ -99,7 +101,7 @@ export class MasterLink implements DrainedLink {
 
   async #waitForSession(): Promise<BackendSession> {
     const { host, opener } = this.#parts;
-    let deadline = host.clock.now() + host.limits.writeWaitMs;
+    let deadline = this.#beginToWait();
     for (;;) {
       if (this.usable !== null) return this.usable;
       if (opener.closed) throw new SessionOver('the client is gone');
@@ -122,6 +124,14 @@ export class MasterLink implements DrainedLink {
       }
       await host.nextView(Math.min(leftMs, route.kind === 'wait' ? leftMs : RETRY_MS));
     }
+  }
+
+  /** Returns the deadline of a wait for a master. */
+  #beginToWait(): number {
+    const { clock, limits } = this.#parts.host;
+    const ms = this.#hasWaited ? 0 : limits.writeWaitMs;
+    this.#hasWaited = false;
+    return clock.now() + ms;
   }
 
   /** Lets the session leave the master, or else waits for the next view. Rejects with SessionOver. */
@@ -173,6 +183,7 @@ export class MasterLink implements DrainedLink {
   adopt(session: BackendSession): void {
     session.connection.onLost = (reason, farewell, byServer) =>
       this.#lostWhileIdle(session, reason, farewell, byServer);
+    session.connection.waitsForLease = this.#parts.host.commitSearch !== null;
     this.#state = { kind: 'open', session };
     this.#parts.client.savedInsertId = null;
   }
@@ -236,7 +247,7 @@ export class MasterLink implements DrainedLink {
    */
   async waitForEndOf(epoch: number): Promise<boolean> {
     const { host, opener } = this.#parts;
-    const deadline = host.clock.now() + host.limits.writeWaitMs;
+    const deadline = this.#beginToWait();
     this.#state = { kind: 'closed', epoch };
     while (host.view.closedEpoch < epoch) {
       const leftMs = deadline - host.clock.now();
@@ -280,8 +291,23 @@ export class MasterLink implements DrainedLink {
   onView(): void {
     const connection = this.session?.connection;
     const { epoch, closedEpoch, reason } = this.#parts.host.view;
-    if (connection === undefined || (connection.epoch === epoch && epoch > closedEpoch)) return;
-    connection.fail(`it is no longer master: ${closedEpoch >= epoch ? reason : `epoch ${epoch} began`}`);
+    if (connection === undefined) return;
+    if (connection.epoch === epoch && epoch > closedEpoch) connection.checkLease();
+    else connection.fail(`it is no longer master: ${closedEpoch >= epoch ? reason : `epoch ${epoch} began`}`);
+  }
+
+  /**
+   * Ends the session because the lease has not been confirmed for a while. A running command gets as long as it would
+   * wait for a master, because only this session can tell its outcome if the same master goes on.
+   */
+  leaseLost(reason: string): void {
+    const { backend, limits } = this.#parts.host;
+    const connection = this.session?.connection;
+    if (connection?.waitsForLease && connection.busy) {
+      if (backend.guard.pastMs() < limits.writeWaitMs) return;
+      this.#hasWaited = true;
+    }
+    connection?.fail(reason);
   }
 
   close(): void {

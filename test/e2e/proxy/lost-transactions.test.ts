@@ -121,8 +121,9 @@ function unreadSockets(port: number): number {
     ).length;
 }
 
-async function untilRunning(sql: string): Promise<void> {
-  const { id } = await cluster.master();
+const untilRunning = async (sql: string): Promise<void> => untilRunningOn((await cluster.master()).id, sql);
+
+async function untilRunningOn(id: number, sql: string): Promise<void> {
   const running = `SELECT 1 FROM information_schema.processlist WHERE INFO = '${sql}'`;
   await eventually('the statement runs', async () => (await cluster.adminQuery(id, running)).length > 0);
 }
@@ -183,6 +184,24 @@ it('a transaction that a drain ends gets error 1213, and a single write that it 
   for (const sql of ['BEGIN', "INSERT INTO t VALUES ('drained')", 'COMMIT']) await open.query(sql);
   expect(await rowsOf(open, 'drained')).toBe(1);
   await open.end();
+});
+
+it("writes that are under way when only the master's binlogsvr dies get their answers", async () => {
+  const { id, pids } = await cluster.healthyMaster();
+  const [single, open] = await Promise.all([connect(), connect()]);
+  for (const sql of ['BEGIN', "INSERT INTO t VALUES ('binlogsvr, open')"]) await open.query(sql);
+  // No other node may take over, however long the restart takes.
+  await cluster.cli(['pause']);
+  await freeze(pids.binlogsvr!);
+  const sent = [single.query("INSERT INTO t VALUES ('binlogsvr, single')"), open.query('COMMIT')];
+  const answered = Promise.all(sent.map((each) => each.then(() => 'ok').catch((error) => error.errno ?? 'closed')));
+  await untilRunningOn(id, 'COMMIT');
+  kill(pids.binlogsvr);
+  const outcomes = await answered;
+  await cluster.cli(['resume']);
+  expect(outcomes).toEqual(['ok', 'ok']);
+  for (const name of ['binlogsvr, open', 'binlogsvr, single']) expect(await rowsOf(open, name)).toBe(1);
+  for (const session of [single, open]) session.destroy();
 });
 
 describe('after a crash of the master', () => {

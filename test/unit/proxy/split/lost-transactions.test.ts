@@ -1,5 +1,6 @@
 // Tests the doubts and the setting of the answer after a lost master. test/e2e/proxy has the cases with real servers.
 
+import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -11,7 +12,7 @@ import { noAnswer } from '../../../../proxy/routing/commit-search.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { classify } from '../../../../proxy/split/sql/classify.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
-import { TestWorker, until } from '../fakes.ts';
+import { leaseFor, TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, LOG, ok } from './fake-mysqld.ts';
 
 const IN_TRANSACTION = ok([], 3);
@@ -147,6 +148,42 @@ it('a write that a drain has ended does not run again, even if the port learns o
   void answer.then((got) => (outcome = got));
   await until(() => outcome !== undefined || runs() > 1, 'an answer or a second run');
   expect([outcome, runs()]).toEqual(['closed', 1]);
+});
+
+describe('an answer that arrives while the lease is not confirmed', () => {
+  /** Returns once the port has cut the idle sessions, which it does long after the answer has arrived. */
+  async function answerWithoutLease(sql: string, writeWaitMs?: number) {
+    const { master, proxy, client, dial, send } = await withSlowMaster(writeWaitMs);
+    const idle = await dial();
+    await idle.query('SET @stays = 1');
+    const idleIsCut = once(idle, 'error');
+    if (sql === 'COMMIT') await client.query('BEGIN');
+    const { answer, reply } = await send(sql);
+    proxy.set({ master: null, ...leaseFor(-1) });
+    reply();
+    await idleIsCut;
+    return { master, proxy, client, answer };
+  }
+
+  it.each(['COMMIT', WRITE])('is passed on once the same master confirms it: %s', async (sql) => {
+    const { master, proxy, client, answer } = await answerWithoutLease(sql);
+    expect(await Promise.race([answer, 'none yet'])).toBe('none yet');
+    proxy.master(1, master.port, 1);
+    expect(await answer).toBe('ok');
+    await client.query('DO 1');
+    expect(master.statements.filter((each) => each === sql)).toEqual([sql]);
+  });
+
+  it('is dropped if the epoch ends, so that the log decides', async () => {
+    const { master, proxy, answer } = await answerWithoutLease('COMMIT');
+    proxy.master(2, master.port, 2);
+    expect(await answer).toBe(1213);
+  });
+
+  it('is dropped if there is no news for as long as a statement waits for a master', async () => {
+    const { answer } = await answerWithoutLease('COMMIT', 300);
+    expect(await answer).toBe('closed');
+  });
 });
 
 it('a session that is killed during a prepare does not take that for a failover', async () => {
