@@ -58,6 +58,16 @@ export class OwnAnswers {
     this.#channel.write(reply.errorPacket(TRANSACTION_LOST));
   }
 
+  /**
+   * Answers a short command whose transaction was rolled back and should not be repeated. The session ends, because an
+   * application could take this error for that of one statement, and commit the rest of its transaction.
+   */
+  lastError(reply: Reply, why: string): void {
+    const err = portError(1105, 'HY000', why);
+    if (!reply.atBoundary) this.#channel.destroy();
+    else this.#channel.end(reply.passed ? reply.errorPacket(err) : encodePacket(err, 1));
+  }
+
   /** Answers a statement that the port has carried out itself. */
   done(): void {
     this.#servers.state.lastStatement.succeeded();

@@ -54,6 +54,7 @@ const ANSWERED_ERRORS: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE'
  *   a read outside a transaction, nothing sent on    it runs on the next master (lost-servers.ts)
  *   such a read, whole packets sent on               the result ends with an error
  *   a statement whose fate is certain                it gets OK or error 1213, or runs again (lost-command.ts)
+ *   a transaction that may be the cause              it gets error 1105, and the session ends (lost-servers.ts)
  *   anything else, or session state is lost          the connection closes without an error, because the outcome
  *                                                    is unknown and nothing may run twice
  */
@@ -277,9 +278,14 @@ export class Runner {
         const refusal = await this.#lost.note(master);
         const fate = isHarmless ? 'not run' : await fateOf(servers, { master, statement, reply, appends });
         if (fate === 'unknown') return this.#channel.destroy();
-        if (fate === 'committed') return this.answers.committed();
-        if (fate === 'rolled back' && statement.effect !== 'rollback')
-          return this.answers.rolledBack(statement, command, reply);
+        if (fate === 'committed') {
+          this.answers.committed();
+          return this.#lost.succeeded(statement);
+        }
+        if (fate === 'rolled back' && statement.effect !== 'rollback') {
+          const why = this.#lost.noteRollback(master);
+          return why === '' ? this.answers.rolledBack(statement, command, reply) : this.answers.lastError(reply, why);
+        }
         if (fate === 'rolled back') state.endLostTransaction();
         if (refusal === '') continue;
         return this.answers.error(command, 1053, '08S01', `${outcome.reason}; ${refusal}`);
@@ -307,6 +313,7 @@ export class Runner {
     const servers = this.#servers;
     const failed = reply.error !== null;
     noteText(servers, master, statement, reply.error);
+    if (!failed) this.#lost.succeeded(statement);
     this.#passError(reply);
     const last = servers.state.lastStatement.serverFor(true);
     if (failed && keepsWarnings(command) && typeof last === 'object' && !last.isMaster)

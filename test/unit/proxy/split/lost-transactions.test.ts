@@ -186,6 +186,41 @@ describe('an answer that arrives while the lease is not confirmed', () => {
   });
 });
 
+describe('a transaction that may have crashed its master', () => {
+  async function withCrashes() {
+    const { master, proxy, client, send } = await withSlowMaster();
+    let epoch = 1;
+    const commit = async (end: 'commits' | 'crashes' | 'is drained'): Promise<unknown> => {
+      for (const sql of ['ROLLBACK', 'BEGIN']) await client.query(sql);
+      const { answer, reply } = await send('COMMIT');
+      if (end === 'commits') reply();
+      else {
+        if (end === 'is drained') proxy.set({ drain: { id: epoch, from: 1, to: 1, overdue: true } });
+        proxy.endDrain();
+        epoch += 1;
+        proxy.master(1, master.port, epoch);
+      }
+      return answer;
+    };
+    return { client, commit };
+  }
+
+  it('is not invited to try a third time, and its session cannot go on with half of it', async () => {
+    const { client, commit } = await withCrashes();
+    expect([await commit('crashes'), await commit('crashes')]).toEqual([1213, 1105]);
+    await expect(client.query('DO 1')).rejects.toMatchObject({ fatal: true });
+  });
+
+  it.each([
+    ['commits', 'ok'],
+    ['is drained', 1213],
+  ] as const)('is not suspected if the next one %s', async (end, answer) => {
+    const { commit } = await withCrashes();
+    expect([await commit('crashes'), await commit(end)]).toEqual([1213, answer]);
+    if (end === 'commits') expect(await commit('crashes')).toBe(1213);
+  });
+});
+
 it('a session that is killed during a prepare does not take that for a failover', async () => {
   await using master = await FakeMysqld.start('master', (sql, socket) => {
     if (sql !== 'BEGIN') return undefined;
