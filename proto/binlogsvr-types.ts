@@ -87,9 +87,11 @@ export type DrainResult = Message<Wire.DrainResult>;
 export type BusySession = Message<Wire.BusySession>;
 export type BusySessionsReply = Message<Wire.BusySessionsReply>;
 
+export type OversizedRow = Message<Wire.OversizedRow>;
+
 export type SyncStatus = Message<
   Wire.SyncStatus,
-  'ackedMs' | 'delayMs' | 'largeEventSteps' | 'continuesEpoch',
+  'ackedMs' | 'delayMs' | 'largeEventSteps' | 'continuesEpoch' | 'oversizedRow',
   {
     state: 'detached' | 'connecting' | 'attached';
   }

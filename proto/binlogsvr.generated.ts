@@ -974,6 +974,14 @@ export interface Outcome {
   'appendSeq': (number);
 }
 
+export interface OversizedRow {
+  'epoch': (number);
+  /**
+   * The session that is committing it.
+   */
+  'connectionId': (number);
+}
+
 export interface OwnAddress {
   'host': (string);
   'rpc': (number);
@@ -1363,6 +1371,10 @@ export interface SyncStatus {
    * The log already had an append of `epoch` when sync began its present stream. Older builds omit this.
    */
   'continuesEpoch': (boolean);
+  /**
+   * The last one that sync has met. It stays after its epoch has ended. Older builds omit this.
+   */
+  'oversizedRow': (OversizedRow | null);
 }
 
 export interface TableRepair {

@@ -3,9 +3,23 @@
 import { PhxError } from '../base/errors.ts';
 import { invariant } from '../base/invariant.ts';
 import { EVENT_TYPE, endOfEvent, parseEventHeader, parseHeartbeat, parseRotate } from '../mysql/binlog/binlog-event.ts';
+import { connectionIdIn } from '../mysql/binlog/transaction-origin.ts';
 import { type StreamItem, TransactionAssembler } from '../mysql/binlog/transaction-stream.ts';
 import { isErr, parseErr } from '../mysql/protocol/result.ts';
 import { parseDumpPacket } from '../mysql/protocol/semi-sync.ts';
+
+/** mysqld has refused to send an event of a transaction, and always will. `connectionId` is 0 if it is not known. */
+export class OversizedEvent extends PhxError {
+  readonly connectionId: number;
+
+  constructor(message: string, connectionId: number) {
+    super('MYSQL_PROTOCOL', message);
+    this.connectionId = connectionId;
+  }
+}
+
+/** A dump ignores the server's max_allowed_packet and uses the largest value, so this text means 1 GiB. */
+const EVENT_TOO_LARGE = 'log event entry exceeded max_allowed_packet';
 
 /** The end of an event in the master's binlog. An ack names such a position. */
 export type BinlogPosition = Readonly<{ file: string; position: number }>;
@@ -63,6 +77,8 @@ export class DumpReader {
   #inFlightBytes = 0;
   #acked: BinlogPosition | null = null;
   #waiting = 0;
+  /** The connection of the transaction that is arriving, as its BEGIN has it, or 0. */
+  #connectionId = 0;
   #skipFile: string;
   readonly #now: () => number;
   readonly #wall: () => number;
@@ -121,7 +137,9 @@ export class DumpReader {
   packet(payload: Buffer): BinlogPosition | null {
     if (isErr(payload)) {
       const { errno, message } = parseErr(payload);
-      throw new PhxError('MYSQL_PROTOCOL', `mysqld ended the dump: ${message} (${errno})`);
+      const reason = `mysqld ended the dump: ${message} (${errno})`;
+      if (!message.includes(EVENT_TOO_LARGE)) throw new PhxError('MYSQL_PROTOCOL', reason);
+      throw new OversizedEvent(reason, this.#connectionId);
     }
     if (payload[0] === 0xfe && payload.length < 9) throw new PhxError('MYSQL_DOWN', 'mysqld ended the dump');
     const { event } = parseDumpPacket(payload, { semiSync: true });
@@ -130,6 +148,7 @@ export class DumpReader {
     if (header.type === EVENT_TYPE.HEARTBEAT || header.type === EVENT_TYPE.HEARTBEAT_V2) {
       return this.#heartbeat(parseHeartbeat(event));
     }
+    if (header.type === EVENT_TYPE.QUERY) this.#connectionId = Number(connectionIdIn(event)) || 0;
     if (header.type === EVENT_TYPE.ROTATE) {
       const { file, position } = parseRotate(event);
       this.#file = file;
@@ -137,6 +156,7 @@ export class DumpReader {
     } else if (header.logPos !== 0) {
       this.#position = endOfEvent(this.#position, header.logPos);
     }
+    if (!this.#assembler.inTransaction) this.#connectionId = 0;
     for (const item of items) this.#enqueue(item, { file: this.#file, position: this.#position });
     return null;
   }

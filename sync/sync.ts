@@ -4,9 +4,10 @@ import { delay, unlessAborted } from '../base/async.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { AgentReport, SyncStatus } from '../proto/binlogsvr-types.ts';
+import { oversizedRowFault } from '../proto/oversized-row.ts';
 import type { FlowOptions } from './ack-pacer.ts';
 import type { AppendStore, StoreState } from './append-store.ts';
-import type { Batch } from './dump-reader.ts';
+import { type Batch, OversizedEvent } from './dump-reader.ts';
 import { EarlyLogins } from './early-logins.ts';
 import { SyncMeters } from './meters.ts';
 import type { ConnectSource, SourceConnection } from './source-connection.ts';
@@ -139,6 +140,7 @@ export class Sync {
         const reason = reasonOf(error);
         this.#options.log.warn('sync stream ended', { epoch: target.epoch, reason });
         this.#report({ state: 'connecting', reason });
+        if (error instanceof OversizedEvent) this.#reportOversizedRow(target.epoch, error.connectionId);
       }
       await delay(clock, Math.max(RETRY_MS, nextStreamAt - clock.now()), signal).catch(() => {});
     }
@@ -182,6 +184,12 @@ export class Sync {
     });
     this.meters.reader = stream.reader;
     return stream.run(signal);
+  }
+
+  #reportOversizedRow(epoch: number, connectionId: number): void {
+    if (this.#status.oversizedRow?.epoch === epoch) return;
+    this.#report({ oversizedRow: { epoch, connectionId } });
+    this.#options.log.event('mysqld', `${oversizedRowFault(this.#status, epoch)}, so this master is given up`);
   }
 
   #reportDelay(delayMs: number): void {

@@ -2,6 +2,7 @@
 
 import { COMMIT_STALL_MS_MAX, DISK_BUSY_MS_MAX, HEALTH_AGE_MS_MAX } from '../../base/timing.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { oversizedRowFault } from '../../proto/oversized-row.ts';
 import type { MysqldWatch } from '../mysqld/mysqld-watch.ts';
 import type { DiskProbe } from './disk-probe.ts';
 
@@ -20,6 +21,8 @@ export type Health = Readonly<{
   waiting: boolean;
   stuckMs: number;
   quorum: boolean;
+  /** Says who has written a row that sync cannot get, if there is one. */
+  oversizedRow?: string | null;
 }>;
 
 /** How long ago the last renewal was asked for, and how long ago the last one was asked for that the log accepted. */
@@ -33,6 +36,8 @@ export type Objection = Readonly<{ reason: string; isSlow: boolean }>;
  * So a slow master keeps its lease for as long as it works, and a silent one gets no extra time.
  */
 export function objection(health: Health, renewal: RenewalAges): Objection | null {
+  // Each try of sync may append the rows before it again, which would look like progress.
+  if (health.oversizedRow) return { reason: health.oversizedRow, isSlow: false };
   const ageMax = Math.max(HEALTH_AGE_MS_MAX, renewal.askedMs);
   if (health.silentMs > ageMax) {
     return { reason: `mysqld has not answered a read for ${Math.round(health.silentMs)} ms`, isSlow: true };
@@ -61,5 +66,6 @@ export function healthOf(watch: MysqldWatch, disk: DiskProbe, view: View | null)
     waiting: (watch.probe?.semiSync.waiting ?? 0) > 0,
     stuckMs: watch.stuckMs((view?.appendSeq ?? 0) + (view?.sync?.largeEventSteps ?? 0)),
     quorum: view?.quorum ?? false,
+    oversizedRow: view && oversizedRowFault(view.sync, view.epoch),
   };
 }

@@ -6,6 +6,7 @@ import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import type { Stall, StallOptions } from '../../mysqld/stalls/stall-news.ts';
 import type { Trouble } from '../../mysqld/troubles.ts';
 import type { SyncStatus } from '../../proto/binlogsvr-types.ts';
+import { oversizedRowFault } from '../../proto/oversized-row.ts';
 import type { DiskProbe } from '../health/disk-probe.ts';
 import { type Absence, PAUSE_MS_MIN, type Slowdown } from '../health/slowdown.ts';
 import type { TaskContext } from '../shared/context.ts';
@@ -146,6 +147,7 @@ export class StallWatch {
   ): StallFacts {
     const { watch, views } = this.#context;
     const sync = views.lastView?.sync;
+    const isAttached = sync?.state === 'attached' && sync.epoch === epoch;
     return {
       now,
       awakeMs: now - Math.max(startedAt, absence?.endedAt ?? startedAt),
@@ -155,7 +157,7 @@ export class StallWatch {
       writers,
       appends: progress.appends,
       shipped: progress.shipped,
-      syncFault: sync?.state === 'attached' && sync.epoch === epoch ? null : (sync?.reason ?? ''),
+      syncFault: oversizedRowFault(sync, epoch) ?? (isAttached ? null : (sync?.reason ?? '')),
       delayMs: sync?.delayMs ?? 0,
       closedBy: this.#closedBy(),
       diskMs: this.#disk.okAgeMs,

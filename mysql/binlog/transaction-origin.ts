@@ -32,7 +32,7 @@ export function originOf(head: Uint8Array): Origin {
   }
 }
 
-function connectionIdIn(event: Buffer): Origin {
+export function connectionIdIn(event: Buffer): Origin {
   const isQuery = parseEventHeader(event).type === EVENT_TYPE.QUERY && event.length >= EVENT_HEADER_BYTES + 4;
   return isQuery ? event.readUInt32LE(EVENT_HEADER_BYTES) : 'unreadable';
 }

@@ -223,6 +223,7 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     idStep: idStepOf(known.nodes.filter(({ address }) => address.mysql !== 0).map(({ address }) => address.id)),
     ...drainOf(known, now),
     ...stoppingOf(known, now),
+    ...oversizedRowOf(known),
   };
 }
 
@@ -248,6 +249,11 @@ function drainOf(
 function stoppingOf({ nodes, times }: ClusterKnown, now: MonoMs): Pick<ProxyView, 'stopping'> {
   const stopping = nodes.filter((node) => node.view?.agent?.stopping === true && isFresh(times, node, now));
   return stopping.length === 0 ? {} : { stopping: stopping.map(({ address }) => address.id) };
+}
+
+function oversizedRowOf({ nodes }: ClusterKnown): Pick<ProxyView, 'oversizedRow'> {
+  const [oversizedRow] = nodes.flatMap(({ view }) => view?.sync?.oversizedRow ?? []).sort((a, b) => b.epoch - a.epoch);
+  return oversizedRow === undefined ? {} : { oversizedRow };
 }
 
 function whyNoMaster(known: ClusterKnown, now: MonoMs): string {
@@ -284,6 +290,7 @@ export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): 
     a.master?.node === b.master?.node &&
     a.reason === b.reason &&
     a.idStep === b.idStep &&
+    a.oversizedRow?.epoch === b.oversizedRow?.epoch &&
     samePhase(phaseOf(a), phaseOf(b)) &&
     a.stopping?.join() === b.stopping?.join() &&
     a.lostReplicas.length === b.lostReplicas.length &&

@@ -2,7 +2,7 @@
 
 import type { MonoMs } from '../../base/brands.ts';
 import type { TransactionState } from '../../base/messages/drain.ts';
-import type { DrainPhase, LastCommitsReply, LastCommitsRequest } from '../../proto/binlogsvr-types.ts';
+import type { DrainPhase, LastCommitsReply, LastCommitsRequest, OversizedRow } from '../../proto/binlogsvr-types.ts';
 
 /** The address at which the proxy connects to a node's mysqld. */
 export type Backend = Readonly<{ node: number; host: string; port: number }>;
@@ -69,6 +69,8 @@ export type ProxyView = Readonly<{
   drainNotice?: ProxyDrain;
   /** The nodes whose mysqld is about to stop. Their read-only sessions close between transactions. */
   stopping?: readonly number[];
+  /** The newest row that a master could not replicate. That master is then given up. */
+  oversizedRow?: OversizedRow;
 }>;
 
 /** Messages from the supervisor to a worker. One with a ticket answers the request with the same ticket. */

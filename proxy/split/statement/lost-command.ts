@@ -24,6 +24,15 @@ export type LostCommand = Readonly<{
   appends: number | undefined;
 }>;
 
+export const ROW_TOO_LARGE =
+  'the transaction was not committed, because it changes a row of more than 1 GiB, which MySQL cannot replicate. An UPDATE counts the old and the new row together. Do not repeat it, because it causes a failover';
+
+/** Whether the master was lost because of a row that this session was committing. */
+export function hasWrittenOversizedRow({ host }: Servers, { connection }: BackendSession): boolean {
+  const row = host.view.oversizedRow;
+  return row?.epoch === connection.epoch && row.connectionId === connection.greeting.connectionId;
+}
+
 /** Waits until the fate of the statement is certain. Never rejects. */
 export async function fateOf(servers: Servers, lost: LostCommand): Promise<Fate> {
   const { state } = servers;

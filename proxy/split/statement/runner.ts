@@ -28,7 +28,7 @@ import {
   openReplica,
   whatIsLost,
 } from './choose-server.ts';
-import { fateOf } from './lost-command.ts';
+import { fateOf, hasWrittenOversizedRow, ROW_TOO_LARGE } from './lost-command.ts';
 import { LostServers } from './lost-servers.ts';
 import { keepsWarnings, mayAskCollation, noteNamedLocks, noteSavepoint, noteServer, noteText } from './note-state.ts';
 import { mustRaise, OwnAnswers } from './own-answers.ts';
@@ -271,6 +271,8 @@ export class Runner {
       if (outcome.kind === 'too large') return this.#endTooLarge(reply, outcome.sequence);
       if (outcome.kind === 'server lost') {
         servers.master.lostInUse(master);
+        if (command.long === null && hasWrittenOversizedRow(servers, master))
+          return this.answers.lastError(reply, ROW_TOO_LARGE);
         if (lostWithMaster !== '' || command.long !== null) return this.#channel.destroy();
         const isHarmless = statement.replayable && !this.#endsLostTransaction(shape);
         if (isHarmless && reply.passed) return this.answers.cutOff(reply, outcome.reason);

@@ -87,6 +87,7 @@ export const ON_DISK = [
   // The copies of their transactions of 1 and 2 GB would use up the memory.
   'test/e2e/cluster/transactions.full.test.ts',
   'test/e2e/failures/large-work.full.test.ts',
+  'test/e2e/proxy/oversized-row.full.test.ts',
 ];
 
 /** These files begin first and in this order, so that no long one runs alone at the end. CI's last table has the times. */

@@ -81,6 +81,11 @@ describe('lease keeper', () => {
     ['disk busy with a large transaction', { diskMs: 5_000, diskWritesMs: 100 }, null],
     ['disk busy for too long', { diskMs: 11_000, diskWritesMs: 100 }, /no write to the data directory/],
     ['commits get on', { waiting: true, stuckMs: 2_000 }, null],
+    [
+      'commits seem to get on, but a row cannot be sent',
+      { waiting: true, oversizedRow: 'connection 12 wrote 1 GiB' },
+      /connection 12 .* 1 GiB/,
+    ],
     ['commits are stuck (13)', { waiting: true, stuckMs: 3_500 }, /waiting for 3500 ms/],
     ['commits are stuck without a majority', { waiting: true, stuckMs: 3_500, quorum: false }, null],
     ['nothing waits (27: a reader, not a writer, is asked)', { waiting: false, stuckMs: 9_999 }, null],

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { PhxError } from '../../../base/errors.ts';
 import { encodeHeartbeat, encodeRotate, eventCrc, parseEventHeader } from '../../../mysql/binlog/binlog-event.ts';
 import { eventsOf } from '../../../mysql/binlog/event-splitter.ts';
-import { APPEND_BYTES_MAX, DumpReader } from '../../../sync/dump-reader.ts';
+import { encodeErr } from '../../../mysql/protocol/result.ts';
+import { APPEND_BYTES_MAX, DumpReader, OversizedEvent } from '../../../sync/dump-reader.ts';
 import { SyncMeters } from '../../../sync/meters.ts';
 import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/storage/binlog-bytes.ts';
 
@@ -38,6 +39,24 @@ test('a heartbeat for the previous binlog file is not acked under the name of th
   expect(reader.packet(packet(late))).toBeNull();
   const beat = encodeHeartbeat({ file: 'binlog.000008', logPos: 157, serverId: 1 });
   expect(reader.packet(packet(beat))).toEqual({ file: 'binlog.000008', position: 157 });
+});
+
+test('an event that mysqld cannot send names the connection of its transaction, and never that of an earlier one', () => {
+  const message = 'log event entry exceeded max_allowed_packet; Increase max_allowed_packet on source';
+  const connectionAfter = (events: number): unknown => {
+    const reader = new DumpReader('');
+    reader.packet(packet(encodeRotate({ file: 'binlog.000007', position: 4, serverId: 1, crc: true })));
+    reader.packet(packet(encodeFormatDescription(1, 0, 4)));
+    const all = [1, 2].flatMap((gno) => [...eventsOf(transactionOf(gno))]);
+    for (const event of all.slice(0, events)) reader.packet(packet(event));
+    try {
+      return reader.packet(encodeErr({ errno: 1236, sqlState: 'HY000', message }));
+    } catch (error) {
+      return error instanceof OversizedEvent && error.connectionId;
+    }
+  };
+  // Each transaction has a GTID, a BEGIN of connection 1, rows and a commit.
+  expect([5, 6].map(connectionAfter)).toEqual([0, 1]);
 });
 
 test('ERR and EOF end the stream with their reason', () => {

@@ -131,7 +131,7 @@ async function withSlowMaster(writeWaitMs = 10_000) {
     );
     await until(() => waiting.length > 0, sql);
     const socket = waiting.pop()!;
-    return { answer, socket, reply: () => void socket.write(encodePacket(ok(), 1)) };
+    return { answer, reply: () => void socket.write(encodePacket(ok(), 1)) };
   };
   return { master, proxy, client, dial, send };
 }
@@ -220,6 +220,23 @@ describe('a transaction that may have crashed its master', () => {
     if (end === 'commits') expect(await commit('crashes')).toBe(1213);
   });
 });
+
+it.each([
+  ['COMMIT', { epoch: 1, connectionId: 7 }, 1105],
+  [WRITE, { epoch: 1, connectionId: 7 }, 1105],
+  ['COMMIT', { epoch: 1, connectionId: 8 }, 1213],
+  ['COMMIT', { epoch: 0, connectionId: 7 }, 1213],
+])(
+  '%s of connection 7 in epoch 1, after a row above 1 GiB from %o, gets error %i',
+  async (sql, oversizedRow, errno) => {
+    const { proxy, client, send } = await withSlowMaster();
+    if (sql === 'COMMIT') await client.query('BEGIN');
+    const { answer } = await send(sql);
+    proxy.set({ oversizedRow });
+    proxy.fenced(1);
+    expect(await answer).toBe(errno);
+  },
+);
 
 it('a session that is killed during a prepare does not take that for a failover', async () => {
   await using master = await FakeMysqld.start('master', (sql, socket) => {
