@@ -1,5 +1,6 @@
 // Crashes a master while sessions of the statement-aware port are at each step of a transaction (I11).
 
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -188,7 +189,9 @@ it('a transaction that a drain ends gets error 1213, and a single write that it 
 
 it("writes that are under way when only the master's binlogsvr dies get their answers", async () => {
   const { id, pids } = await cluster.healthyMaster();
-  const [single, open] = await Promise.all([connect(), connect()]);
+  const [single, open, tied] = await Promise.all([connect(), connect(), connect()]);
+  await tied.query('SET @tied = 1');
+  const leaseIsLost = once(tied, 'error');
   for (const sql of ['BEGIN', "INSERT INTO t VALUES ('binlogsvr, open')"]) await open.query(sql);
   // No other node may take over, however long the restart takes.
   await cluster.cli(['pause']);
@@ -196,6 +199,8 @@ it("writes that are under way when only the master's binlogsvr dies get their an
   const sent = [single.query("INSERT INTO t VALUES ('binlogsvr, single')"), open.query('COMMIT')];
   const answered = Promise.all(sent.map((each) => each.then(() => 'ok').catch((error) => error.errno ?? 'closed')));
   await untilRunningOn(id, 'COMMIT');
+  // The port closes an idle session that cannot move once the lease has been unconfirmed for a while.
+  await leaseIsLost;
   kill(pids.binlogsvr);
   const outcomes = await answered;
   await cluster.cli(['resume']);
