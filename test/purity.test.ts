@@ -9,7 +9,7 @@ import { describe, expect, it } from 'vitest';
  */
 const FOLDERS = ['base', 'mysql', 'mysqld', 'binlogsvr', 'agent', 'sync'];
 /** These files of other folders are held to the same rules. */
-const FILES = ['proto/view-progress.ts', 'proto/view-history.ts', 'proto/view-members.ts'];
+const FILES = ['proto/view-progress.ts', 'proto/view-history.ts', 'proto/view-members.ts', 'proto/oversized-row.ts'];
 
 /** Behind the ports: what a simulator replaces, and what only a real process has. */
 const ADAPTERS: readonly RegExp[] = [

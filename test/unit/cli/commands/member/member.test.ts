@@ -143,7 +143,7 @@ describe('the condition that a member command waits for', () => {
     const membership = { kind: 'removed', election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0 } as const;
     const gone = three(THREE, 2, { 4: up(4, THREE, 2, { membership }) });
     expect(() => joined(4, '').missing(gone)).toThrow(
-      expect.objectContaining({ hint: expect.stringMatching(/empty/) }),
+      expect.objectContaining({ hint: expect.stringMatching(/move its data_dir aside/) }),
     );
     expect(() => added(3, 'witness', 'neutral', '').missing(three())).toThrow(/it is a voter already/);
     expect(() => replaced(3, 4, '').missing(three([seat(1), seat(2)], 2))).toThrow(/not a member/);
