@@ -74,9 +74,11 @@ export class CatchUp {
     this.#deadline = this.#saidAt + options.timeoutMs;
   }
 
-  /** Waits until the standby has what the source has now. Returns that position. */
+  /** Waits until the source can tell what it has, and the standby has that. Returns that position. */
   async untilHas(source: Positions): Promise<Position> {
-    const position = await source.position();
+    let position = await source.position();
+    for (; position.upstream.doubt !== null; position = await source.position())
+      await this.#pause(...position.upstream.doubt);
     await this.#untilLogged(position.executed);
     return position;
   }
