@@ -59,7 +59,9 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     const at = (port: number): string[] => [...given, `mysql://compares@127.0.0.1:${port}`];
     expect(await standby.refused('verify', '--source')).toContain('give --source mysql://USER@HOST:PORT');
     expect(await standby.cli(at(rw.port))).toContain('and found no difference');
-    expect(await standby.refused(...at((await standby.master()).rw.port))).toContain('leads to the standby itself');
+    expect(await standby.refused(...at((await standby.master()).rw.port))).toContain(
+      'the same server as that of the standby',
+    );
   });
 
   test('it turns to another node of the source when the first one stops', async () => {
