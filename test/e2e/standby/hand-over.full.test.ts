@@ -67,7 +67,9 @@ afterAll(async () => {
 
 test('a promotion is refused while an XA transaction could still commit on the source', async () => {
   const client = await createConnection({ host: '127.0.0.1', port: source.port, ...APP, multipleStatements: true });
-  await client.query("XA START 'x'; INSERT INTO shop.orders VALUES (-1, 0); XA END 'x'");
+  // In a table that others write, it would already keep the proof from getting its lock.
+  await client.query('CREATE TABLE shop.payments (id INT PRIMARY KEY)');
+  await client.query("XA START 'x'; INSERT INTO shop.payments VALUES (1); XA END 'x'");
   expect(await near.refused(...PROMOTE)).toMatch(/accepts writes again.*1 open XA transaction/s);
   await client.query("XA PREPARE 'x'");
   await client.end();
@@ -75,7 +77,6 @@ test('a promotion is refused while an XA transaction could still commit on the s
   expect(refusal).toContain('1 prepared XA transaction');
   expect(refusal).not.toContain('super_read_only');
   await source.server.query("XA COMMIT 'x'");
-  application.acked.add('-1:0');
 });
 
 test('the settings of the old server are compared before the promotion', async () => {
@@ -83,6 +84,7 @@ test('the settings of the old server are compared before the promotion', async (
   expect(await near.refused(...KEEP)).toContain("div_precision_increment = '9', and the cluster has '4'");
   await source.server.query('SET GLOBAL div_precision_increment = DEFAULT');
   expect(await near.cli(KEEP)).toContain('is read-only and follows the cluster');
+  expect(await sql(near, 'TABLE shop.payments')).toEqual([{ id: 1 }]);
   await keepsLedger((query) => sql(near, query));
 });
 
