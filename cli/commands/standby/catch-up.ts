@@ -93,7 +93,7 @@ export class CatchUp {
       const began = clock.now();
       const position = await source.position();
       refuseDoubt(position);
-      await this.#untilLogged(position.executed);
+      await this.#untilLogged(position.executed, xaObstacle(lasting?.size ?? 0, 0));
       const isClose = clock.now() - began < CLOSE_MS;
       const prepared = await this.#prepared();
       lasting = prepared.intersection(lasting ?? prepared);
@@ -188,11 +188,12 @@ export class CatchUp {
     return new Set((await this.#options.poll()).view?.xa?.prepared.map(({ gtid }) => gtid));
   }
 
-  async #untilLogged(executed: GtidSet): Promise<void> {
+  /** A standby of a busy source always lacks something, which must not hide the `cause` of a long wait. */
+  async #untilLogged(executed: GtidSet, cause: Obstacle | null = null): Promise<void> {
     for (;;) {
       const { lacks, hint } = await this.#lacking(executed);
       if (lacks.isEmpty) return;
-      await this.#pause(behindText(lacks), hint);
+      await (cause === null ? this.#pause(behindText(lacks), hint) : this.#pause(...cause));
     }
   }
 

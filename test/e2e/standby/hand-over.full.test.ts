@@ -73,7 +73,8 @@ test('a promotion is refused while an XA transaction could still commit on the s
   expect(await near.refused(...PROMOTE)).toMatch(/accepts writes again.*1 open XA transaction/s);
   await client.query("XA PREPARE 'x'");
   await client.end();
-  const refusal = await near.refused(...PROMOTE, '--timeout', '2');
+  await untilItHas(near, await source.executed());
+  const refusal = await near.refused(...PROMOTE, '--timeout', '5');
   expect(refusal).toContain('1 prepared XA transaction');
   expect(refusal).not.toContain('super_read_only');
   await source.server.query("XA COMMIT 'x'");
