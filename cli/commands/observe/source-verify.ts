@@ -11,7 +11,14 @@ import { GivenSource } from '../../../migrate/source/given-source.ts';
 import { privilegeFaults } from '../../../migrate/source/source-faults.ts';
 import { askSiteOnce } from '../../../mysqld/host/connections/site-session.ts';
 import { ownSiteOf } from '../../../mysqld/site-facts.ts';
-import { encodeSource, idOfSource, type Source, sourceIn, wayBackIn } from '../../../mysqld/standby-source.ts';
+import {
+  encodeSource,
+  idOfSource,
+  type Source,
+  sourceIn,
+  sourceName,
+  wayBackIn,
+} from '../../../mysqld/standby-source.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, say as sayLines } from '../../output.ts';
 import { type Compared, requireStandbyFollows, sidesWith } from '../standby/compared-sides.ts';
@@ -66,8 +73,10 @@ export async function verifySource(cluster: ClusterClient, flags: SourceVerifyFl
     sharedSkips,
     doubt: doubt === noted?.doubt ? undefined : doubt,
   });
+  // A URL may name another replica of the cluster, which proves nothing about the old server.
+  const isOfNoted = noted !== null && (isStandby || sourceName(other) === sourceName(noted));
   if (noted !== null && differs) await note(standby, noted, () => ({ differedAt: cluster.clock.wall() }));
-  else if (noted !== null && hasPassed(proof) && only.length === 0) await note(standby, noted, passed);
+  else if (isOfNoted && hasPassed(proof) && only.length === 0) await note(standby, noted, passed);
   const { count, heldMsMax } = snapshots.locks;
   const tookMs = Math.round(cluster.clock.now() - began.now);
   const got = isStandby
