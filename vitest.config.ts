@@ -29,7 +29,7 @@ const include = (patterns: readonly string[], except: readonly string[] = []): s
 const unit = {
   // Node loads the sources itself. Under Vite every use of an import calls a getter, which slows down the simulator.
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  setupFiles: ['test/support/run/own-time.ts'],
+  setupFiles: ['test/support/run/own-time.ts', 'test/support/run/property-seed.ts'],
   maxWorkers: availableParallelism(),
   sequence: { groupOrder: 0 },
   testTimeout: FULL || large ? 1_800_000 : 60_000,
