@@ -102,7 +102,7 @@ async function writeSpans(
     let chunk: Buffer = Buffer.alloc(0);
     for (const { path, offset, bytes } of spans) {
       await using file = paths.has(path) ? await open(join(datadir, path), 'r+') : null;
-      for (let done = 0; done < bytes; ) {
+      for (let done = 0; done < bytes;) {
         if (chunk.length === 0) {
           const next = await content.next();
           if (next.done) return false;

@@ -14,7 +14,7 @@ export function spansOfPieces(files: Contents['files'], pieceBytes: number): rea
   const pieces: Span[][] = [];
   let room = 0;
   for (const file of files) {
-    for (let offset = 0; offset < file.bytes; ) {
+    for (let offset = 0; offset < file.bytes;) {
       if (room === 0) {
         pieces.push([]);
         room = pieceBytes;

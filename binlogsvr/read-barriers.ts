@@ -83,7 +83,7 @@ export class ReadBarriers {
   async pass(timeoutMs: number): Promise<void> {
     const { clock, conditions, voting, state } = this.#port;
     const deadline = clock.now() + timeoutMs;
-    for (let since = -1; since !== state().membersSince; ) {
+    for (let since = -1; since !== state().membersSince;) {
       if (!(await conditions.wait(() => voting.settled, deadline))) {
         throw new PhxError('TIMEOUT', `barrier: a change of the voters is not on disk within ${timeoutMs} ms`);
       }

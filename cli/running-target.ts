@@ -224,7 +224,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
 
   /** A master rightly refuses to leave while other faults keep its successor behind, and an operator would try again. */
   async #removeMember(node: number): Promise<void> {
-    for (const end = performance.now() + MEMBERS_MS; ; ) {
+    for (const end = performance.now() + MEMBERS_MS; ;) {
       try {
         return await this.runMemberCommand('remove', String(node), '--delete-data');
       } catch (error) {

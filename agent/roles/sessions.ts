@@ -94,7 +94,7 @@ async function killInOrder(
     const open = new Set(ids.length === 0 ? [] : await listAgain());
     return ids.filter((id) => open.has(id));
   };
-  for (let ids = listed; ids.length > 0; ) {
+  for (let ids = listed; ids.length > 0;) {
     const kills = ids.slice(0, KILLS_MAX).map((id) => `KILL ${id}`);
     try {
       await admin.work(kills, limitMs);

@@ -150,7 +150,7 @@ class Replay {
   async #attempt(retry: Retry | null): Promise<ApplierError | null> {
     const files = this.#relayFiles(await this.#applier.executed(), retry);
     try {
-      for (let next = files.next(); ; ) {
+      for (let next = files.next(); ;) {
         const { done, value: file } = await next;
         if (done) return null;
         next = files.next();

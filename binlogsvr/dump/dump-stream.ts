@@ -260,7 +260,7 @@ export class DumpStream {
     let begun = false;
     // Refused appends (duplicates, closed epochs) may lie in between. Each accepted append follows the previous one.
     let follows: number | null = null;
-    for (let next: number = from; next <= to; ) {
+    for (let next: number = from; next <= to;) {
       const entries = await this.#source.readLog(instanceId(next), this.#readBytes);
       invariant(entries.length > 0, `log entry ${next} of an applied transaction is gone`);
       for (const { instance, value } of entries) {

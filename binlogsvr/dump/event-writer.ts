@@ -136,7 +136,7 @@ export class EventWriter {
       out.set(run, end);
       end += run.length;
     }
-    for (let to = 0, from = frameBytes; from < end; ) {
+    for (let to = 0, from = frameBytes; from < end;) {
       const size = eventSizeAt(out, from);
       out.writeUInt32LE((size + OK.length + (this.#sequence << 24)) >>> 0, to);
       out[to + 4] = 0;

@@ -361,7 +361,7 @@ export class Switchover {
     const until = (holds: () => boolean, ms: number): Promise<boolean> =>
       succession.until([to], epoch, () => over() || !isConnected() || holds(), clock.now() + ms);
     try {
-      for (let isLastCheck = false; !isLastCheck; ) {
+      for (let isLastCheck = false; !isLastCheck;) {
         // A successor objects while an XA transaction is prepared, which is open work like any other.
         await until(() => isDone() || (!agrees() && !hasPreparedXa()), 2 * DRAIN_MS_MAX);
         isLastCheck = isDone();

@@ -28,8 +28,7 @@ import { withoutLost } from './force-quorum.ts';
  * it in the old store's place.
  */
 export type Bootstrap =
-  | Readonly<{ kind: 'unbound' }>
-  | Readonly<{ kind: 'bound' | 'confirmed'; founders: readonly Member[] }>;
+  Readonly<{ kind: 'unbound' }> | Readonly<{ kind: 'bound' | 'confirmed'; founders: readonly Member[] }>;
 
 export type BootstrapFacts = Readonly<{
   self: Member;

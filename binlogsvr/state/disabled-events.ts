@@ -57,7 +57,7 @@ function definitionIn(events: Uint8Array): (QueryWithStatus & Readonly<{ isAlone
   if (events.length < EVENT_HEADER_BYTES) return null;
   const first = parseEventHeader(events);
   if (!isGtidEvent(first.type)) return null;
-  for (let at = first.size; at + EVENT_HEADER_BYTES <= events.length; ) {
+  for (let at = first.size; at + EVENT_HEADER_BYTES <= events.length;) {
     const { type, size, flags } = parseEventHeader(events, at);
     if (type === EVENT_TYPE.QUERY && at + size >= events.length) {
       const query = readQueryWithStatus(events.subarray(at, at + size - EVENT_CRC_BYTES));

@@ -130,7 +130,7 @@ export async function settleEnd(folder: string, end: Place, lastGroupOffset: num
     const rest = bytes.subarray(end.offset);
     if (ruleHolds('torn-write-is-erased') && !rest.equals(Buffer.alloc(rest.length))) await file.truncate(end.offset);
     if (!ruleHolds('found-is-on-disk')) return;
-    for (let at = lastGroupOffset; at < end.offset; ) {
+    for (let at = lastGroupOffset; at < end.offset;) {
       at += (await file.write(bytes, at, end.offset - at, at)).bytesWritten;
     }
     await file.datasync();

@@ -127,7 +127,7 @@ export function parseRecord(bytes: Buffer, at: number, segment: number, offset: 
 export function* parseSegment(bytes: Buffer, marker: number, segment: number, from: number): Generator<ParsedRecord> {
   const pattern = Buffer.alloc(4);
   pattern.writeUInt32BE(marker);
-  for (let at = bytes.indexOf(pattern, from); at >= 0; ) {
+  for (let at = bytes.indexOf(pattern, from); at >= 0;) {
     const record = parseRecord(bytes, at, segment, at);
     if (record !== null) yield record;
     at = bytes.indexOf(pattern, record === null ? at + 1 : at + HEADER_BYTES + record.slot.length);

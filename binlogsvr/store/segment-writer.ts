@@ -155,7 +155,7 @@ export class SegmentWriter {
     const bulk = offset >= SEGMENT_BYTES_MAX / GROWTH && this.#smallWrites < SMALL_WRITES_MIN;
     const file = await createSegment(this.#folder, segment + 1);
     try {
-      for (let at = 0; !bulk && at < size && !this.#closed; ) {
+      for (let at = 0; !bulk && at < size && !this.#closed;) {
         at += (await file.write(ZEROS, 0, Math.min(ZEROS.length, size - at), at)).bytesWritten;
       }
     } catch (error) {

@@ -9,8 +9,7 @@ export type Database = Level<Uint8Array, Uint8Array> & {
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
 };
 export type BatchOp =
-  | Readonly<{ type: 'put'; key: Uint8Array; value: Uint8Array }>
-  | Readonly<{ type: 'del'; key: Uint8Array }>;
+  Readonly<{ type: 'put'; key: Uint8Array; value: Uint8Array }> | Readonly<{ type: 'del'; key: Uint8Array }>;
 
 /**
  * 'corrupt' means that LevelDB detected damage, and 'locked' that this or another process has the database open. Every

@@ -1,7 +1,7 @@
 // Lists the fields of `phxsql status --json`. It asks the TypeScript compiler for them, so none can be forgotten.
 
 import { fileURLToPath } from 'node:url';
-import { API, type Checker, SymbolFlags, type Type, type TypeReference } from 'typescript/unstable/sync';
+import { API, type Checker, SymbolFlags, type Type, type TypeReference } from 'typescript/sync';
 
 export type Field = Readonly<{
   /** The path as jq writes it, such as `nodes[].rw.port`. */
@@ -21,7 +21,7 @@ const inCheckout = (path: string): string => fileURLToPath(new URL(`../../${path
 export function statusFields(): readonly Field[] {
   const api = new API({ cwd: inCheckout('') });
   try {
-    const [project] = api.updateSnapshot({ openProjects: [inCheckout(PROJECT)] }).getProjects();
+    const [project] = api.createSnapshot({ openProjects: [inCheckout(PROJECT)] }).getProjects();
     if (project === undefined) throw new Error(`The compiler cannot open ${PROJECT}.`);
     const { checker, program } = project;
     const typeOf = (file: string, name: string): Type => {

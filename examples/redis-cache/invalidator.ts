@@ -59,7 +59,7 @@ async function rebuild(store: CacheStore, pool: Pool, source: ConnectionOptions)
 
 async function* allIds(pool: Pool, position: string): AsyncGenerator<number> {
   const sql = 'SELECT id FROM shop.products WHERE id > ? ORDER BY id LIMIT ?';
-  for (let after: number | undefined = Number.MIN_SAFE_INTEGER; after !== undefined; ) {
+  for (let after: number | undefined = Number.MIN_SAFE_INTEGER; after !== undefined;) {
     const ids: number[] = (await queryAt(pool, position, sql, [after, IDS_PER_QUERY])).map(({ id }) => id);
     yield* ids;
     after = ids.at(-1);

@@ -94,7 +94,7 @@ class TableProof {
   /** It ends at the first row that differs. */
   async #compare(): Promise<void> {
     const comparison = this.#comparison;
-    for (let isSuspect = false; !comparison.isDone; ) {
+    for (let isSuspect = false; !comparison.isDone;) {
       const snapshot = await this.#options.snapshot(isSuspect);
       const { readers } = snapshot;
       const { rows, mismatch, needsSnapshot = false } = await comparison.step(snapshot);

@@ -199,7 +199,7 @@ export async function createDefinitions(
   const standIns = await createDefiners(session, definitions);
   const failures = await create(definitions);
   let views = failures.filter(({ definition }) => definition.kind === 'VIEW');
-  for (let before = Number.POSITIVE_INFINITY; views.length > 0 && views.length < before; ) {
+  for (let before = Number.POSITIVE_INFINITY; views.length > 0 && views.length < before;) {
     before = views.length;
     views = [...(await create(views.map(({ definition }) => definition)))];
   }

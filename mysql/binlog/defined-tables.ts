@@ -20,7 +20,7 @@ export type LoggedDefinition = Readonly<{ tables: readonly QualifiedName[]; engi
 /** `events` are the transaction's bytes, of which the end may be missing. Bytes that cannot be read yield no table. */
 export function definitionIn(events: Uint8Array): LoggedDefinition | null {
   try {
-    for (let at = 0; at + EVENT_HEADER_BYTES <= events.length; ) {
+    for (let at = 0; at + EVENT_HEADER_BYTES <= events.length;) {
       const { type, size, timestamp } = parseEventHeader(events, at);
       if (type === EVENT_TYPE.TABLE_MAP || size < EVENT_HEADER_BYTES) break;
       const end = at + Math.min(size - EVENT_CRC_BYTES, STATEMENT_BYTES_MAX);

@@ -115,7 +115,7 @@ function contextOf(event: Buffer): RowContext | null {
   if (sqlEnd - sqlAt !== 'BEGIN'.length || event.toString('latin1', sqlAt, sqlEnd) !== 'BEGIN') return null;
   let modesEnd = STATUS_AT;
   let timeZone = '';
-  for (let at = STATUS_AT; at < statusEnd; ) {
+  for (let at = STATUS_AT; at < statusEnd;) {
     const variable = event[at] as number;
     const size = STATUS_BYTES.get(variable);
     if (size === undefined) break;
@@ -153,7 +153,7 @@ function withBodyBytes(event: Buffer, bodyBytes: number): Buffer {
   const { from, to } = lengthFieldOf(event) as Span;
   const others = event.length - (to - from) + bodyBytes;
   let length = encodeLenenc(others + 1);
-  for (let assumed = 1; assumed !== length.length; ) {
+  for (let assumed = 1; assumed !== length.length;) {
     assumed = length.length;
     length = encodeLenenc(others + assumed);
   }

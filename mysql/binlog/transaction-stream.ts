@@ -184,7 +184,7 @@ export class TransactionAssembler {
     open.xa ??= xaStepOf(event);
     open.defines ||= mayDefine(event);
     const items: StreamItem[] = [];
-    for (let from = 0; from < event.length; ) {
+    for (let from = 0; from < event.length;) {
       if (open.filled === open.chunk.length) {
         items.push(partOf(open, false, this.#serverUuid));
         open.first = false;

@@ -115,7 +115,7 @@ function stepInPayload(event: Uint8Array, withCrc: boolean): XaStep | null {
   const events = plain ? payload : inflate(payload, XA_PAYLOAD_BYTES_MAX);
   if (events === null) return { kind: 'unclear', xid };
   let step: XaStep | null = null;
-  for (let at = 0; at < events.length; ) {
+  for (let at = 0; at < events.length;) {
     const { type, size } = parseEventHeader(events, at);
     if (type === EVENT_TYPE.XA_PREPARE) step = xaStepOf(events.subarray(at, at + size), false);
     at += size;
@@ -125,7 +125,7 @@ function stepInPayload(event: Uint8Array, withCrc: boolean): XaStep | null {
 
 /** Returns `events` from the first one on that is not ignorable, or null if they end before its header does. */
 function afterIgnorable(events: Uint8Array): Uint8Array | null {
-  for (let at = 0; at + EVENT_HEADER_BYTES <= events.length; ) {
+  for (let at = 0; at + EVENT_HEADER_BYTES <= events.length;) {
     const header = parseEventHeader(events, at);
     if (!isIgnorable(header)) return events.subarray(at);
     at += header.size;

@@ -6,10 +6,7 @@ import type { Column, Table } from './table.ts';
 export type ShowEvents = Readonly<{ kind: 'events'; file: string; from: number; offset: number; limit: number }>;
 
 export type BinlogStatement =
-  | Readonly<{ kind: 'status' }>
-  | Readonly<{ kind: 'logs' }>
-  | Readonly<{ kind: 'replica status' }>
-  | ShowEvents;
+  Readonly<{ kind: 'status' }> | Readonly<{ kind: 'logs' }> | Readonly<{ kind: 'replica status' }> | ShowEvents;
 
 /** A place between two transactions, with the GTIDs of everything before it. */
 export type BinlogPosition = Readonly<{ file: string; position: number; gtidSet: string }>;

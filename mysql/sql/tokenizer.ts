@@ -88,7 +88,7 @@ export function commentEnd(sql: Buffer, at: number): number {
 export function findDelimiter(sql: Buffer, from: number, delimiter: Buffer, mode: TextMode): number {
   const pairs = PAIRS.get(mode.charset);
   const first = delimiter[0];
-  for (let at = from; at < sql.length; ) {
+  for (let at = from; at < sql.length;) {
     if (sql[at] === first && delimiter.equals(sql.subarray(at, at + delimiter.length))) return at;
     at = Math.max(quotedEnd(sql, at, mode), commentEnd(sql, at), at + (isPair(sql, at, pairs) ? 2 : 1));
   }
@@ -165,7 +165,7 @@ export class Tokenizer {
 
 /** Yields the tokens as they are asked for, so that the first word of a long INSERT costs little. */
 export function* tokensOf(sql: Buffer, mode: TextMode): Generator<Token> {
-  for (const tokenizer = new Tokenizer(sql, mode); tokenizer.next(); ) {
+  for (const tokenizer = new Tokenizer(sql, mode); tokenizer.next();) {
     const { kind, from, to } = tokenizer;
     if (kind === 'name' || kind === 'string') yield { kind, from, to, key: '' };
     else if (kind === 'word' || kind === 'sign')

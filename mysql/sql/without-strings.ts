@@ -15,7 +15,7 @@ export function withoutStrings(statement: string): string {
   const sql = Buffer.from(statement);
   let shown = '';
   let end = 0;
-  for (const tokenizer = new Tokenizer(sql, WITH_ESCAPES); tokenizer.next(); ) {
+  for (const tokenizer = new Tokenizer(sql, WITH_ESCAPES); tokenizer.next();) {
     const { kind, from, to } = tokenizer;
     if (kind === 'comment') continue;
     if (from > end && shown !== '') shown += ' ';

@@ -105,7 +105,7 @@ export class Verification {
   async run(): Promise<VerifyResult> {
     const { clock, readers, say } = this.#options;
     let workedAt = clock.now();
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       try {
         const opened = await readers.open(await readers.poll());
         this.#noteNodes(opened);

@@ -137,7 +137,7 @@ async function afterCancellation(
   clock: Clock,
   before: ClusterStatus,
 ): Promise<[SwitchoverResult['result'], string, { to: number; epoch: number }]> {
-  for (const deadline = clock.now() + CALLED_OFF_MS_MAX; ; ) {
+  for (const deadline = clock.now() + CALLED_OFF_MS_MAX; ;) {
     await delay(clock, POLL_MS);
     const { status, replies } = await collector.poll();
     const now = { to: status.master ?? 0, epoch: status.epoch };

@@ -67,7 +67,7 @@ function repaired(bytes: Uint8Array): Uint8Array {
 /** Splits a damaged stream or file into events and corrects the size and checksum of each. */
 function repairedEvents(bytes: Uint8Array): Uint8Array[] {
   const out: Uint8Array[] = [];
-  for (let at = 4; at + 23 <= bytes.length; ) {
+  for (let at = 4; at + 23 <= bytes.length;) {
     const size = Buffer.from(bytes).readUInt32LE(at + 9);
     const end = size < 23 || at + size > bytes.length ? bytes.length : at + size;
     out.push(repaired(bytes.subarray(at, end)));

@@ -40,7 +40,7 @@ export class ScriptedWorld extends FullWorld {
   async longestGapMs(ms: number): Promise<number> {
     const { kernel, history } = this;
     let [ackedAt, acked, longest] = [kernel.now, history.acked, 0];
-    for (const end = kernel.now + ms; kernel.now < end; ) {
+    for (const end = kernel.now + ms; kernel.now < end;) {
       await kernel.runUntil(kernel.now + STEP_MS);
       longest = Math.max(longest, kernel.now - ackedAt);
       if (history.acked > acked) [ackedAt, acked] = [kernel.now, history.acked];

@@ -397,7 +397,7 @@ export abstract class SimWorld {
     unread: Map<NodeId, string>,
   ): Promise<void> {
     const upTo = replicatedLog.state.appliedIndex;
-    for (let from = begin; from <= upTo; ) {
+    for (let from = begin; from <= upTo;) {
       try {
         const entries = await replicatedLog.readLog(instanceId(from), READ_BYTES);
         check(entries.length > 0, () => `node ${id} has applied ${upTo} and reads nothing at ${from}`);

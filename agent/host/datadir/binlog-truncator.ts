@@ -151,7 +151,7 @@ async function keepAside(plan: TruncationPlan, index: BinlogIndex, aside: string
       });
       if (source === null) continue;
       try {
-        for (let offset = from; left > 0; ) {
+        for (let offset = from; left > 0;) {
           const { bytesRead } = await source.read(buffer, 0, Math.min(buffer.length, left), offset);
           if (bytesRead === 0) break;
           await target.write(buffer, 0, bytesRead);

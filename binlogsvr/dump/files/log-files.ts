@@ -136,7 +136,7 @@ export class LogFiles {
     // A later chunk may begin in the middle of an event, so only the first one tells an offset.
     let bytes = 0;
     let items = value.items.slice(0, value.items.indexOf(last) + 1);
-    for (let at: number = instance, follows = value.follows; ; ) {
+    for (let at: number = instance, follows = value.follows; ;) {
       for (const item of items.toReversed()) {
         if (item.kind !== 'part') continue;
         bytes += item.events.length;

@@ -73,7 +73,7 @@ async function stateBefore({ source, files, barrier }: StartContext, start: File
   const current = source.state;
   if (await isEarlyEnough(current)) return current;
   let best = await files.sampleUpTo(instance - 1);
-  for (let low = Math.max(instance, begin.appliedIndex + 1), high = current.appliedIndex - 1; low <= high; ) {
+  for (let low = Math.max(instance, begin.appliedIndex + 1), high = current.appliedIndex - 1; low <= high;) {
     const middle = Math.floor((low + high) / 2);
     const sample = await files.sampleUpTo(middle);
     if (sample.appliedIndex < low) low = middle + 1;

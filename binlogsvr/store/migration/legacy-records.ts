@@ -41,8 +41,7 @@ export type LogKey = Readonly<{ position: InstanceId; recordClass: RecordClass; 
 export type LegacySlot = Readonly<{ seq: number; crc: number; length: number }>;
 
 export type JournalRecord =
-  | Readonly<{ kind: 'promised'; ballot: Ballot }>
-  | Readonly<{ kind: 'meta'; key: string; value: string }>;
+  Readonly<{ kind: 'promised'; ballot: Ballot }> | Readonly<{ kind: 'meta'; key: string; value: string }>;
 
 export type LegacyCheckpoint = Readonly<{
   /** Every instance up to this one is chosen and has its slot in a block. */

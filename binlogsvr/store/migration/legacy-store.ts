@@ -103,7 +103,7 @@ export async function* legacyValues(db: Database, summary: LegacySummary): Async
 }
 
 async function* wantedBlocks(db: Database, { base, sealed, live }: LegacySummary): AsyncGenerator<Wanted[]> {
-  for (let from: number = firstRetained(base); from <= sealed; ) {
+  for (let from: number = firstRetained(base); from <= sealed;) {
     const last = Math.ceil(from / LEGACY_BLOCK_INSTANCES) * LEGACY_BLOCK_INSTANCES;
     const key = encodeLogKey(last, RECORD_CLASS.block, 0);
     const record = await readRecord(db, key);

@@ -115,7 +115,7 @@ export function shortestPath(
 
 function walkBack(graph: Graph, cameBy: ReadonlyMap<number, number>, from: number, to: number): number[] {
   const edges: number[] = [];
-  for (let node = to; node !== from; ) {
+  for (let node = to; node !== from;) {
     const edge = cameBy.get(node)!;
     edges.push(edge);
     node = graph.from(edge);

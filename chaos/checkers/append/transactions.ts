@@ -5,8 +5,7 @@ import { isInteger, malformed } from '../checker.ts';
 
 /** One step of a transaction: it appends an element to a key's list, or reads the list. An unknown list is null. */
 export type Step =
-  | readonly ['append', key: number, element: number]
-  | readonly ['r', key: number, list: readonly number[] | null];
+  readonly ['append', key: number, element: number] | readonly ['r', key: number, list: readonly number[] | null];
 
 /** Returns the steps of a `txn`. Throws CONFIG_INVALID. */
 export function stepsOf(operation: Operation): readonly Step[] {

@@ -94,7 +94,7 @@ async function awaitLarge(
 ): Promise<void> {
   for (const session of found) say(`Waiting up to ${durationText(limitMs)} for ${describe(session)}.`);
   const deadline = clock.now() + limitMs;
-  for (let open = found; open.length > 0; ) {
+  for (let open = found; open.length > 0;) {
     if (clock.now() >= deadline) {
       const what = `A switchover would roll back a large transaction: ${open.map(describe).join('; ')}.`;
       throw new PhxError('MEMBER_REFUSED', `${what} No session was ended.`, {

@@ -89,7 +89,7 @@ export class CatchUp {
    */
   async untilClose(source: Positions): Promise<void> {
     const { clock } = this.#options;
-    for (let lasting: ReadonlySet<string> | null = null; ; ) {
+    for (let lasting: ReadonlySet<string> | null = null; ;) {
       const began = clock.now();
       const position = await source.position();
       refuseDoubt(position);

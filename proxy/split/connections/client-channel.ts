@@ -254,7 +254,7 @@ export class ClientChannel {
       const sequence = head[3]!;
       header(head);
       await to(head);
-      for (let left = length; left > 0; ) {
+      for (let left = length; left > 0;) {
         const bytes = await this.some(left);
         if (bytes === null) return { complete: false, sequence };
         left -= bytes.length;

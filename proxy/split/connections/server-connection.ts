@@ -249,7 +249,7 @@ export class ServerConnection implements ReadHolder {
             failed(reasonOf(error));
           }
         };
-        socket.on('data', (chunk) => received(chunk));
+        socket.on('data', (chunk: Buffer) => received(chunk));
         socket.once('error', (error) => failed(error.message));
         socket.once('close', () => failed('it closed the connection before its greeting'));
       });

@@ -13,7 +13,7 @@ export function withoutVersionComments(sql: Buffer, mode: TextMode, serverVersio
   if (version === null) return null;
   const [major, minor, patch] = version;
   const plain = Buffer.from(sql);
-  for (const tokenizer = new Tokenizer(sql, mode); tokenizer.next(); ) {
+  for (const tokenizer = new Tokenizer(sql, mode); tokenizer.next();) {
     const { kind, from, to } = tokenizer;
     if (kind !== 'version start' && kind !== 'version end') continue;
     if (

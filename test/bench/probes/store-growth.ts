@@ -59,7 +59,7 @@ const bytesWritten = (): number => Number(/^wchar: (\d+)/m.exec(readFileSync('/p
 async function read(): Promise<number> {
   const began = performance.now();
   let bytes = 0;
-  for (let from = Math.max(1, Math.floor(last / 2)); from <= last && bytes < READ_MIB * MiB; ) {
+  for (let from = Math.max(1, Math.floor(last / 2)); from <= last && bytes < READ_MIB * MiB;) {
     const found = await store.read(instanceId(from), READ_BYTES);
     for (const entry of found) bytes += entry.value.length;
     from += found.length;

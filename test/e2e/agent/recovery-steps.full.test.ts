@@ -203,7 +203,7 @@ describe.runIf(FULL).each([false, true])(
 function eventTypes(path: string): number[] {
   const bytes = readFileSync(path);
   const found: number[] = [];
-  for (let at = 4; at + EVENT_HEADER_BYTES <= bytes.length; ) {
+  for (let at = 4; at + EVENT_HEADER_BYTES <= bytes.length;) {
     found.push(bytes.readUInt8(at + 4));
     const size = bytes.readUInt32LE(at + 9);
     if (size < EVENT_HEADER_BYTES) break;

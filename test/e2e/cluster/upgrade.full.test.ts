@@ -164,7 +164,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   });
 
   test('the others are upgraded, the master last: nothing acknowledged is lost, and all are equal', async () => {
-    for (let left = [1, 2, 3].filter((id) => !upgraded.includes(id)); left.length > 0; ) {
+    for (let left = [1, 2, 3].filter((id) => !upgraded.includes(id)); left.length > 0;) {
       const id = left.length > 1 ? await replicaOf(left) : (left[0] as number);
       await upgrade(id);
       upgraded.push(id);

@@ -118,7 +118,7 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const backup = await cluster.admin(master.id);
     await backup.query('FLUSH TABLES WITH READ LOCK');
     const written = write();
-    for (const end = Date.now() + NOBODY_TAKES_OVER_MS; Date.now() < end; ) {
+    for (const end = Date.now() + NOBODY_TAKES_OVER_MS; Date.now() < end;) {
       expect(await cluster.status()).toMatchObject({ epoch: before.epoch, master: master.id });
     }
     await backup.query('UNLOCK TABLES');

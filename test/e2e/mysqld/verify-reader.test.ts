@@ -42,7 +42,7 @@ describe('the queries of phxsql verify on a real mysqld', () => {
       const [[count]] = await admin.query<RowDataPacket[]>('SELECT COUNT(*) AS n FROM ??.??', [schema, name]);
       expect([name, whole[0]]).toEqual([name, BigInt(count!['n'])]);
       let [rows, sum] = [0n, 0n];
-      for (let after: KeyValue | null = null; table.key.length > 0; ) {
+      for (let after: KeyValue | null = null; table.key.length > 0;) {
         chunks += 1;
         await reader.snapshot();
         const upTo: KeyValue | null = await reader.bound(table, after, 70);

@@ -37,7 +37,7 @@ export class RawSession implements Disposable {
 
   private constructor(socket: Socket) {
     this.#socket = socket;
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.bytesIn += chunk.length;
       const compressed = this.#compressed;
       compressed?.push(chunk);

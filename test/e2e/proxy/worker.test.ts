@@ -86,7 +86,7 @@ describe('a proxy worker in front of a real mysqld', () => {
     );
     await until(() => proxy.worker.stats.rw.sessions[1] === 2, 'two sessions');
     const running = "SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE info = 'SELECT SLEEP(20)'";
-    for (let n = 0; n !== 1; ) n = Number((await server.query<{ n: number }>(running))[0]?.n);
+    for (let n = 0; n !== 1;) n = Number((await server.query<{ n: number }>(running))[0]?.n);
     proxy.fenced(4);
     expect((await heard).message).toContain('phxsql: session closed: node 1 is no longer master');
     expect(await answer).toBe('PROTOCOL_CONNECTION_LOST');
@@ -118,7 +118,7 @@ describe('a proxy worker in front of a real mysqld', () => {
     busy.on('error', () => {});
     const answer = busy.query('SELECT SLEEP(20)').catch((error: { code: string }) => error.code);
     const running = "SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE info = 'SELECT SLEEP(20)'";
-    for (let n = 0; n !== 1; ) n = Number((await mortal.query<{ n: number }>(running))[0]?.n);
+    for (let n = 0; n !== 1;) n = Number((await mortal.query<{ n: number }>(running))[0]?.n);
     await mortal.kill9();
     for (const error of await Promise.all(heard)) {
       expect(error).toMatchObject({

@@ -114,7 +114,7 @@ test('a cluster grows from 3 to 5 nodes and shrinks again under load, with nothi
   })();
   load.catch(() => {}); // told at the end
   const renewing = (async () => {
-    for (let due = performance.now(); going; ) {
+    for (let due = performance.now(); going;) {
       if (performance.now() < due) await expect.poll(() => performance.now() >= due || !going).toBe(true);
       due += LEASE.renewMs;
       await client(1).renew(epoch, 2000);

@@ -134,7 +134,7 @@ test('A dialler with the secret but without a certificate gets no answer.', asyn
   await new Promise((written) => tcp.write(Uint8Array.of(PLAIN_MARK), written));
   const socket = connectTls({ socket: tcp, rejectUnauthorized: false }).on('error', () => {});
   const heard: Buffer[] = [];
-  const closed = new Promise((resolve) => socket.on('data', (chunk) => heard.push(chunk)).on('close', resolve));
+  const closed = new Promise((resolve) => socket.on('data', (chunk: Buffer) => heard.push(chunk)).on('close', resolve));
   await once(socket, 'secureConnect');
   const token = Buffer.from(bearerOf(NO_TLS));
   socket.write(Buffer.concat([Uint8Array.of(token.length), token]));

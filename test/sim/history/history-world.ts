@@ -360,7 +360,7 @@ export class HistoryWorld {
 
   async #pass(ms: number): Promise<void> {
     const { kernel } = this;
-    for (const end = kernel.now + ms; kernel.now < end; ) {
+    for (const end = kernel.now + ms; kernel.now < end;) {
       await kernel.runUntil(Math.min(end, kernel.now + STEP_MS));
       this.#look();
       this.#removeLostVoters();

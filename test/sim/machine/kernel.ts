@@ -96,13 +96,13 @@ export class Kernel {
 
   /** Calls `fire` once, `ms` from now. The returned function cancels the call. */
   at(ms: number, fire: () => void): () => void {
-    const event = this.#queue.add(this.#now + (ms > 0 ? ms : 0), fire);
+    const event = this.#queue.add(this.#now + Math.max(ms, 0), fire);
     return () => cancel(event);
   }
 
   /** Works like at(), but cannot be cancelled. */
   post(ms: number, fire: () => void): void {
-    this.#queue.add(this.#now + (ms > 0 ? ms : 0), fire);
+    this.#queue.add(this.#now + Math.max(ms, 0), fire);
   }
 
   trace(who: string, text: () => string): void {

@@ -89,7 +89,7 @@ class Cluster {
 
   /** Writes a new key on the current master, and tries again with another key until a write is acknowledged. */
   async write(): Promise<void> {
-    for (let acked = false; !acked; ) {
+    for (let acked = false; !acked;) {
       this.#writes += 1;
       const [key, value] = [`k${this.#writes}`, String(this.#writes)];
       const { side } = await this.masterServes();

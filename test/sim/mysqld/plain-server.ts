@@ -11,14 +11,7 @@ import type {
 
 /** The small files that the agent keeps in the data directory. */
 export type NoteName =
-  | 'executed'
-  | 'history'
-  | 'last commit'
-  | 'lost GTIDs'
-  | 'skipped'
-  | 'unlogged'
-  | 'errant'
-  | 'reason';
+  'executed' | 'history' | 'last commit' | 'lost GTIDs' | 'skipped' | 'unlogged' | 'errant' | 'reason';
 
 function noStandby(): never {
   throw new Error('the scripted mysqld cannot be the master of a standby cluster');

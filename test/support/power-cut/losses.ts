@@ -93,7 +93,7 @@ function survivors(change: DataChange, random: Prng): 'all' | readonly Kept[] {
   const end = change.offset + change.length;
   const kept: Kept[] = [];
   let whole = true;
-  for (let at = change.offset; at < end; ) {
+  for (let at = change.offset; at < end;) {
     const next = Math.min(end, (Math.floor(at / PAGE_BYTES) + 1) * PAGE_BYTES);
     if (random.chance(1, 2)) kept.push({ offset: at, length: next - at });
     else whole = false;

@@ -47,7 +47,7 @@ export class FileProcesses {
   /** Kills them all, and returns them. They are stopped first, so that none of them restarts another. */
   killAll(): readonly Started[] {
     const stopped = new Map<number, Started>();
-    for (let known = -1; known !== stopped.size; ) {
+    for (let known = -1; known !== stopped.size;) {
       known = stopped.size;
       for (const each of this.running()) if (signal(each.pid, 'SIGSTOP')) stopped.set(each.pid, each);
     }

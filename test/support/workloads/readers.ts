@@ -49,7 +49,7 @@ export class Readers implements AsyncDisposable {
       try {
         connection = await door();
         connection.on('error', () => {});
-        for (const end = Date.now() + SESSION_MS; !this.#stop && Date.now() < end; ) {
+        for (const end = Date.now() + SESSION_MS; !this.#stop && Date.now() < end;) {
           const [rows] = await connection.query<(RowDataPacket & { server: number; seen: number })[]>(
             `SELECT @@server_id AS server, ${seen} AS seen`,
           );

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { listBackups } from '../../../backup/catalog.ts';
 import { downloadBackup, downloadFiles, openBackup } from '../../../backup/download.ts';

@@ -9,7 +9,7 @@ test.each([
   [400, 10],
 ])('At %i ms and %i Mbit/s, the budget never takes much more than half a second to send.', (roundTripMs, mbit) => {
   const budget = new ByteBudget();
-  for (let now = 0; now < 30_000; ) {
+  for (let now = 0; now < 30_000;) {
     const bytes = budget.bytesAt(now);
     const ms = roundTripMs + bytes / (mbit * 125);
     expect(ms).toBeLessThan(650);

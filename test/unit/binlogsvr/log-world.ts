@@ -483,7 +483,7 @@ export class World {
   }
 
   async #settle(): Promise<void> {
-    for (let quiet = 0; quiet < 2; ) {
+    for (let quiet = 0; quiet < 2;) {
       await nextTurn();
       quiet = this.network.deliver() ? 0 : quiet + 1;
     }

@@ -292,7 +292,7 @@ describe('reading the log', () => {
 async function readAll(world: World, node: number) {
   const replicatedLog = world.at(node);
   const out: unknown[] = [];
-  for (let from = 1; from <= replicatedLog.state.appliedIndex; ) {
+  for (let from = 1; from <= replicatedLog.state.appliedIndex;) {
     const entries = await replicatedLog.readLog(instanceId(from), 1e6);
     out.push(...entries);
     from += entries.length;

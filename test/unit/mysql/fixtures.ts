@@ -60,7 +60,7 @@ export function eventsOf(name: (typeof DUMPS)[number]): Buffer[] {
 export function eventsOfFile(name: (typeof BINLOGS)[number]): { offset: number; event: Buffer }[] {
   const bytes = fixture(name);
   const out: { offset: number; event: Buffer }[] = [];
-  for (let offset = 4; offset < bytes.length; ) {
+  for (let offset = 4; offset < bytes.length;) {
     const size = bytes.readUInt32LE(offset + 9);
     out.push({ offset, event: bytes.subarray(offset, offset + size) });
     offset += size;

@@ -1,7 +1,7 @@
 import { appendFileSync, mkdirSync, mkdtempDisposableSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { lineText } from '../../../cli/commands/observe/logs.ts';
 import { readLogs } from '../../../node/log-reader.ts';

@@ -159,7 +159,9 @@ describe('connections of one address', () => {
   it('count as logins in progress within TLS until the server has answered more often than a login needs', async () => {
     const request = Buffer.from(LOGIN);
     request.writeUInt32LE((request.readUInt32LE(4) | CAPABILITY.SSL) >>> 0, 4);
-    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)));
+    await using backend = await FakeBackend.start((socket) =>
+      socket.on('data', (chunk: Buffer) => socket.write(chunk)),
+    );
     await using proxy = await TestWorker.start({ addressLoginsMax: 1 });
     proxy.master(1, backend.port, 1);
     using client = proxy.rw();
@@ -176,7 +178,9 @@ describe('connections of one address', () => {
   it('count as logged in within TLS after a silence, if mysqld cannot be asked', async () => {
     const request = Buffer.from(LOGIN);
     request.writeUInt32LE((request.readUInt32LE(4) | CAPABILITY.SSL) >>> 0, 4);
-    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)));
+    await using backend = await FakeBackend.start((socket) =>
+      socket.on('data', (chunk: Buffer) => socket.write(chunk)),
+    );
     await using proxy = await TestWorker.start({ addressLoginsMax: 1, unseenLoginMs: 100, handshakeMs: 600_000 });
     proxy.master(1, backend.port, 1);
     const pool = [proxy.rw(), proxy.rw(), proxy.rw()];
@@ -274,7 +278,7 @@ describe.each(['rw', 'ro', 'split'] as const)('allow_from on port %s', (port) =>
 describe('PROXY header', () => {
   it('is removed, however it is split into chunks, and what follows goes to the server', async () => {
     const seen: Buffer[] = [];
-    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
+    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk: Buffer) => seen.push(chunk)));
     await using proxy = await TestWorker.start({}, FROM_HERE);
     proxy.master(1, backend.port, 1);
     using client = proxy.rw();
@@ -289,7 +293,7 @@ describe('PROXY header', () => {
 
   it('is not accepted from an address that is not listed', async () => {
     const seen: Buffer[] = [];
-    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
+    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk: Buffer) => seen.push(chunk)));
     await using proxy = await TestWorker.start({}, { headersFrom: ['192.0.2.0/24'] });
     proxy.master(1, backend.port, 1);
     using client = proxy.rw();
@@ -334,7 +338,7 @@ describe('PROXY header', () => {
 
   it("is sent to a server that takes it before the client's first byte", async () => {
     const seen: Buffer[] = [];
-    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
+    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk: Buffer) => seen.push(chunk)));
     await using proxy = await TestWorker.start({}, { ...FROM_HERE, sendsHeader: true });
     proxy.master(1, backend.port, 1);
     proxy.set({ master: { node: 1, host: 'localhost', port: backend.port } }); // a name, as 'init --hosts' writes it
@@ -356,7 +360,7 @@ describe('PROXY header', () => {
     '%s: of a client on loopback it is told nothing, which it would refuse',
     async (port) => {
       const seen: Buffer[] = [];
-      await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
+      await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk: Buffer) => seen.push(chunk)));
       const split = { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS };
       await using proxy = await TestWorker.start({}, { sendsHeader: true, split });
       proxy.master(1, backend.port, 1);
@@ -457,7 +461,9 @@ describe('the login', () => {
 
   it('has no timeout any more once it has succeeded', async () => {
     await using backend = await FakeBackend.start((socket) => {
-      socket.on('data', (chunk) => socket.write(chunk.equals(LOGIN) ? OK : encodePacket(Buffer.from('answer'), 1)));
+      socket.on('data', (chunk: Buffer) =>
+        socket.write(chunk.equals(LOGIN) ? OK : encodePacket(Buffer.from('answer'), 1)),
+      );
     });
     await using proxy = await TestWorker.start({ handshakeMs: 100 });
     proxy.master(1, backend.port, 1);

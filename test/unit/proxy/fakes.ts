@@ -112,7 +112,7 @@ export class Client {
 
   constructor(port: number, socket = connect({ port, host: '127.0.0.1', noDelay: true, allowHalfOpen: true })) {
     this.socket = socket;
-    this.socket.on('data', (chunk) => {
+    this.socket.on('data', (chunk: Buffer) => {
       this.received = Buffer.concat([this.received, chunk]);
     });
     this.socket.on('error', () => {});

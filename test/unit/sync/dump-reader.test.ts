@@ -73,7 +73,7 @@ test('a transaction that ends beyond 4 GiB of its file is acked where it ends, n
   const transaction = transactionOf(1);
   // The transaction's first event ends below 4 GiB, and the others end above it.
   let end = 2 ** 32 - parseEventHeader(transaction).size - 1;
-  for (let at = 0; at < transaction.length; ) {
+  for (let at = 0; at < transaction.length;) {
     const { size } = parseEventHeader(transaction.subarray(at));
     const event = Buffer.from(transaction.subarray(at, at + size));
     end += size;
@@ -93,7 +93,7 @@ test('the age of the oldest waiting commit is known until its append is applied'
   meters.reader = reader;
   const commit = (gno: number): void => {
     const transaction = transactionOf(gno);
-    for (let at = 0; at < transaction.length; ) {
+    for (let at = 0; at < transaction.length;) {
       const { size } = parseEventHeader(transaction.subarray(at));
       reader.packet(packet(transaction.subarray(at, at + size)));
       at += size;

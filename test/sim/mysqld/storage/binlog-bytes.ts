@@ -97,7 +97,7 @@ export function encodeTransaction(
   const rest = tail.reduce((sum, { length }) => sum + length, 0);
   // The GTID event holds the transaction's length, and its own size depends on how many bytes that number takes.
   let head = gtid(rest);
-  for (let before = 0; before !== head.length; ) {
+  for (let before = 0; before !== head.length;) {
     before = head.length;
     head = gtid(rest + before);
   }
@@ -142,7 +142,7 @@ const EVENT_SIZE_OFFSET = 9;
 export function decodeEvents(events: Uint8Array): Writes {
   const bytes = Buffer.from(events);
   const parts: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = bytes.readUInt32LE(at + EVENT_SIZE_OFFSET);
     parts.push(bytes.subarray(at, at + size));
     at += size;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseStopPoint } from '../../../../backup/archive/stop-point.ts';
 import { parseTime } from '../../../../backup/archive/typed-time.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseTargetUrl } from '../../../../backup/target/target-url.ts';
 import { PhxError } from '../../../../base/errors.ts';

@@ -56,7 +56,7 @@ const begins = (world: World, node: number): number => world.at(node).retention.
 async function readAll(world: World, node: number): Promise<readonly { instance: InstanceId }[]> {
   const replicatedLog = world.at(node);
   const out: { instance: InstanceId }[] = [];
-  for (let from = begins(world, node); from <= replicatedLog.state.appliedIndex; ) {
+  for (let from = begins(world, node); from <= replicatedLog.state.appliedIndex;) {
     const entries = await replicatedLog.readLog(instanceId(from), 1e5);
     out.push(...entries);
     from += entries.length;

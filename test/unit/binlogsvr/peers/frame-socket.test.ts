@@ -26,7 +26,7 @@ test('Records arrive whole, however the stream is cut.', () => {
     const stream = Buffer.concat(bodies.map(recordOf));
     const reader = new RecordReader();
     const read = [];
-    for (let at = 0; at < stream.length; ) {
+    for (let at = 0; at < stream.length;) {
       const end = at + 1 + random.below(random.pick([2, 9, 700]));
       reader.push(stream.subarray(at, end));
       for (let body = reader.next(); body !== null; body = reader.next()) read.push(body);

@@ -38,7 +38,7 @@ async function look(dir: string, suspect: boolean): Promise<Outcome> {
       const hash = createHash('sha256');
       hash.update(JSON.stringify({ ...report, tail: report.tail.map((e) => [e.instance, e.ballot, String(e.value)]) }));
       hash.update(`${await store.getMeta('fact')}`);
-      for (let from = 1; ; ) {
+      for (let from = 1; ;) {
         const entries = await store.read(instanceId(from), 1 << 20);
         if (entries.length === 0) break;
         for (const e of entries) hash.update(`${e.instance} ${e.ballot} `).update(e.value);

@@ -70,7 +70,7 @@ export function logStorePurgeContract(name: string, makeHarness: () => Promise<S
       await reopen(); // After reopening, everything is on disk and is counted.
       const before = await opened.store.bytesFrom(instanceId(1));
       await opened.store.purge(baseAt(5500));
-      for (let more = true; more; ) {
+      for (let more = true; more;) {
         more = await opened.store.reclaim();
         expect((await reopen()).amnesia).toBeNull();
         expect(await retained(opened.store)).toEqual([5501, 6000]);

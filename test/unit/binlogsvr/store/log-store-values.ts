@@ -19,7 +19,7 @@ export function plain(entries: readonly Entry[]): string[] {
 
 /** Writes instances `first..last` and declares them applied, as the replicated log does. */
 export async function fill(store: LogStore, first: number, last: number): Promise<void> {
-  for (let i = first; i <= last; ) {
+  for (let i = first; i <= last;) {
     const end = Math.min(last, i + 99);
     const records: AcceptorRecord[] = [];
     for (let n = i; n <= end; n += 1) records.push(accepted(n, B1, `v${n}`));

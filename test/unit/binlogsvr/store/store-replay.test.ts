@@ -24,7 +24,7 @@ type Written = Readonly<{ file: Buffer; ends: readonly Readonly<{ offset: number
 function written(random: Prng): Written {
   const file = Buffer.alloc(128 * 1024);
   const ends = [];
-  for (let offset = 0, seq = 0; ends.length < 5; ) {
+  for (let offset = 0, seq = 0; ends.length < 5;) {
     const group = Array.from({ length: 1 + random.below(4) }, (): Content => {
       seq += 1;
       const length = random.below(2000);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { AppendChecker } from '../../../../chaos/checkers/append/checker.ts';
@@ -112,7 +112,7 @@ function innodb(seed: number): Given[] {
   const given: Given[] = [];
   let clock = 0;
   let next = 1;
-  for (let started = 0; started < 40 || running.size > 0; ) {
+  for (let started = 0; started < 40 || running.size > 0;) {
     clock += 1;
     if (started < 40 && (running.size < 4 || random.chance(1, 10))) {
       const writes = random.chance(2, 3);

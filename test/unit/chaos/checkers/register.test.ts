@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { RegisterChecker } from '../../../../chaos/checkers/register.ts';

@@ -1,6 +1,6 @@
 // Tests the rewrites that keep the meaning of older and foreign dumps. test/e2e/commands/import-dumps loads real ones.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PhxError } from '../../../../base/errors.ts';
 import { planned } from './dumps.ts';

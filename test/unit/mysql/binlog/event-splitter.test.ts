@@ -18,7 +18,7 @@ test('events come back whole however the stream is cut', () => {
     const random = new Prng(seed);
     const splitter = new EventSplitter();
     const out: Buffer[] = [];
-    for (let at = 0; at < stream.length; ) {
+    for (let at = 0; at < stream.length;) {
       const size = 1 + random.below(random.chance(1, 2) ? 30 : 40_000);
       out.push(...splitter.push(stream.subarray(at, at + size)));
       at += size;

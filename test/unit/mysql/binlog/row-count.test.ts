@@ -11,7 +11,7 @@ function counts(): (number | null)[] {
   for (const name of BINLOGS) {
     const bytes = fixture(name);
     let counter = new RowCounter();
-    for (let at = 4; at < bytes.length; ) {
+    for (let at = 4; at < bytes.length;) {
       const { size, type } = parseEventHeader(bytes, at);
       const event = bytes.subarray(at, at + size);
       counter.push(event);
@@ -35,7 +35,7 @@ describe('rows of a transaction', () => {
 
   test('are unknown if an event cannot be read, without an error', () => {
     const bytes = fixture(BINLOGS[0]);
-    for (let at = 4; at < bytes.length; ) {
+    for (let at = 4; at < bytes.length;) {
       const { size } = parseEventHeader(bytes, at);
       const event = Buffer.from(bytes.subarray(at, at + size));
       at += size;

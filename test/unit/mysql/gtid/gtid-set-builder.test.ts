@@ -1,6 +1,6 @@
 // Tests mysql/gtid/gtid-set-builder.ts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { GNO_MAX } from '../../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';

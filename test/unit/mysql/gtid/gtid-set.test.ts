@@ -1,6 +1,6 @@
 // Tests mysql/gtid/gtid-set.ts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatGtid, GNO_MAX, parseGtid } from '../../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';

@@ -23,7 +23,7 @@ it.each([{ algorithm: 'zlib' }, { algorithm: 'zstd', level: 3 }] as const)(
       );
       const wire = Buffer.concat(pieces.map((piece) => to.frames(piece)));
       const out: Buffer[] = [];
-      for (let at = 0; at < wire.length; ) {
+      for (let at = 0; at < wire.length;) {
         const size = 1 + prng.below(500);
         out.push(expanded(from, wire.subarray(at, at + size)));
         at += size;

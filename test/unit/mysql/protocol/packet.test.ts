@@ -88,7 +88,7 @@ describe('PacketReader', () => {
     const payloads = Array.from({ length: 300 }, () => Buffer.from(prng.bytes(prng.below(200))));
     const bytes = encodePackets(payloads, 250);
     const pieces: Uint8Array[] = [];
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const length = 1 + prng.below(60);
       pieces.push(bytes.subarray(at, at + length));
       at += length;

@@ -1,5 +1,5 @@
 /** Tests the sizes of the buffer pool and the redo log that a node gets for its memory. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { memorySettings, missingSizes } from '../../../../mysqld/settings/memory-sizing.ts';
 import { checkUserSettings } from '../../../../mysqld/settings/my-cnf.ts';

@@ -1,6 +1,6 @@
 // Tests proxy/relay/packet-tracker.ts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';

@@ -38,7 +38,7 @@ describe('splice', () => {
       };
       socket.on('drain', send);
       send();
-      socket.on('data', (chunk) => {
+      socket.on('data', (chunk: Buffer) => {
         upload.update(chunk);
         uploaded += chunk.length;
         socket.pause(); // a slow reader on this side too
@@ -115,7 +115,7 @@ describe('splice', () => {
 
   it('keeps what a client says before the greeting, whatever it is, and passes it on', async () => {
     const seen: Buffer[] = [];
-    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
+    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk: Buffer) => seen.push(chunk)));
     await using proxy = await TestWorker.start();
     using client = proxy.rw();
     const garbage = [Buffer.from('PROXY TCP4 1.2.3.4'), Buffer.from([0xff, 0xff]), randomBytes(3000)];

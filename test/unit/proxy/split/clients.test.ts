@@ -76,7 +76,7 @@ describe('the address of a client behind a load balancer', () => {
 
   it('is sent in a PROXY header to servers that take one', async () => {
     const seen: Buffer[] = [];
-    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk) => seen.push(chunk)));
+    await using backend = await FakeBackend.start((socket) => socket.on('data', (chunk: Buffer) => seen.push(chunk)));
     const split = { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS };
     await using proxy = await TestWorker.start({}, { split, headersFrom: ['127.0.0.1'], sendsHeader: true });
     proxy.master(1, backend.port, 1);

@@ -121,7 +121,7 @@ export class FakeMysqld implements AsyncDisposable {
       if (answered === null) socket.write(encodePacket(bytes, 1));
       else void answered.then(() => socket.write(encodePacket(bytes, 1)));
     };
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       reader.push(chunk);
       for (let packet = reader.next(); packet !== null; packet = reader.next()) {
         const { payload, sequence } = packet;
