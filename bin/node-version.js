@@ -1,7 +1,7 @@
 // The check for a Node.js that is too old. The files in bin/ use no syntax newer than Node.js 12, which some
 // distributions still ship, so that its users see our message instead of a syntax error.
-// Node.js 24.4 is the first with mkdtempDisposable.
-const [MAJOR_MIN, MINOR_MIN] = [24, 4];
+// Node.js 26.1 is the first whose statfs reports the size of a block.
+const [MAJOR_MIN, MINOR_MIN] = [26, 1];
 const [major, minor] = process.versions.node.split('.').map(Number);
 
 export const isNodeTooOld = major < MAJOR_MIN || (major === MAJOR_MIN && minor < MINOR_MIN);

@@ -30,7 +30,7 @@ function findProgram() {
 function findNewerNode() {
   const { PHXSQL_CACHE, XDG_CACHE_HOME } = process.env;
   const cache = PHXSQL_CACHE || join(XDG_CACHE_HOME || join(homedir(), '.cache'), 'phxsql');
-  const places = [join(root, 'node_modules', '.bin', 'node'), join(cache, 'node-24', 'bin', 'node')];
+  const places = [join(root, 'node_modules', '.bin', 'node'), join(cache, 'node-26', 'bin', 'node')];
   return places.find((node) => existsSync(node)) || exitForOldNode();
 }
 

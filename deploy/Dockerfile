@@ -40,7 +40,7 @@ FROM system AS tools
 COPY --from=micromamba /bin/micromamba /usr/local/bin/
 ARG MYSQL_SERIES=9.7
 ARG MYSQL_TARBALL=
-ARG NODE_VERSION=24.16.0
+ARG NODE_VERSION=26.10.0
 # COPY needs a file even if there is no tarball.
 COPY ${MYSQL_TARBALL:-LICENSE} /tmp/mysql.tar
 RUN set -eu; \

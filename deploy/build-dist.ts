@@ -45,7 +45,7 @@ async function bundle(entry: string, plugins: readonly Plugin[]): Promise<void> 
     chunkNames: 'part-[hash]',
     format: 'esm',
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     external: WITH_MACHINE_CODE,
     legalComments: 'eof',
     logLevel: 'warning',

@@ -16,12 +16,12 @@ type CondaRecord = Readonly<{
   extracted_package_dir: string;
 }>;
 
-/** Copies the newest Node.js 24 and the libraries that it loads into `target`, and returns what they consist of. */
+/** Copies the newest Node.js 26 and the libraries that it loads into `target`, and returns what they consist of. */
 export function provideNode(target: string, scratch: string): readonly Component[] {
   const prefix = join(realpathSync(scratch), 'conda');
   run('micromamba', [
     ...['create', '--yes', '--quiet', '--prefix', prefix, '--relocate-prefix', INSTALLED_AT],
-    ...['--override-channels', '--channel', 'conda-forge', 'nodejs=24'],
+    ...['--override-channels', '--channel', 'conda-forge', 'nodejs=26'],
   ]);
   const loaded = execFileSync('ldd', [join(prefix, 'bin', 'node')], { encoding: 'utf8' });
   const libraries = [...loaded.matchAll(/=> (.+) \(0x/g)].flatMap(([, path = '']) =>

@@ -2,7 +2,7 @@
  * Reads and writes a net.Socket past Node's streams. That saves the statement-aware port about a fifth of
  * its processor time for point selects, and each append several steps. The stream still handles the end, errors and back-pressure.
  *
- * Like proxy/net/wire.ts this relies on the insides of Node 24 and 26, and the proxy's tests fail if they change.
+ * Like proxy/net/wire.ts this relies on the insides of Node 26, and the proxy's tests fail if they change.
  */
 
 import { writeSync } from 'node:fs';
@@ -52,7 +52,7 @@ function symbolOf(socket: Socket, name: string): symbol {
   const found = Object.getOwnPropertySymbols(socket).find(({ description }) => description === name);
   if (found !== undefined) return found;
   throw new PhxError('UNAVAILABLE', `The sockets of Node ${process.version} have no ${name}.`, {
-    hint: 'Run it with Node 24 or 26.',
+    hint: 'Run it with Node 26.',
   });
 }
 

@@ -9,17 +9,11 @@ const MIB = 1024 * 1024;
 const FREEING_LATE: ReadonlySet<number> = new Set([0x9123683e, 0x58465342]);
 const SYNC_MS_MAX = 30_000;
 
-/**
- * Returns the unit in which statfs counts blocks. `bsize` is only the best size for I/O, which is 256 times as large in a
- * folder that Docker Desktop shares. Early releases of Node.js 24 have nothing else.
- */
-export const blockBytesOf = ({ frsize, bsize }: Readonly<{ frsize?: number; bsize: number }>): number =>
-  frsize || bsize;
-
 /** Returns the size of the file system of `path`, and how much of it an unprivileged user can still write. */
 export async function diskSpace(path: string): Promise<Readonly<{ freeBytes: number; sizeBytes: number }>> {
+  // statfs counts in `frsize`. `bsize` is only the best size for I/O, 256 times as large in Docker Desktop's shared folders.
   const stats = await statfs(path);
-  return { freeBytes: stats.bavail * blockBytesOf(stats), sizeBytes: stats.blocks * blockBytesOf(stats) };
+  return { freeBytes: stats.bavail * stats.frsize, sizeBytes: stats.blocks * stats.frsize };
 }
 
 /**

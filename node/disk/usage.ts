@@ -3,7 +3,7 @@
 import { readdir, stat, statfs } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { DiskUse } from '../../base/disk-budget.ts';
-import { blockBytesOf, bytesUnder, diskSpace } from '../../base/system/disk-space.ts';
+import { bytesUnder, diskSpace } from '../../base/system/disk-space.ts';
 import { BALLAST_FILE } from '../../binlogsvr/store/ballast.ts';
 import type { DiskStatus } from '../../proto/binlogsvr-types.ts';
 
@@ -53,7 +53,7 @@ export async function withSpace(disk: UsedDisk): Promise<DiskStatus> {
   const space = await diskSpace(disk.path);
   // The blocks that a file system reserves for root are not free for us, but no file uses them.
   const stats = await statfs(disk.path);
-  const other = disk.uses.reduce((rest, { bytes }) => rest - bytes, (stats.blocks - stats.bfree) * blockBytesOf(stats));
+  const other = disk.uses.reduce((rest, { bytes }) => rest - bytes, (stats.blocks - stats.bfree) * stats.frsize);
   const uses = [...disk.uses, { use: 'other', bytes: Math.max(0, other) } as const];
   return { ...disk, ...space, uses: uses.sort((a, b) => b.bytes - a.bytes) };
 }

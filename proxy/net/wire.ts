@@ -13,7 +13,7 @@ import { PhxError } from '../../base/errors.ts';
  *   write fails. Its last packet, such as mysqld's error 1153, is then still in our kernel, and Linux delivers it after
  *   the reset.
  *
- * It uses the internals of net.Socket, which are not a public interface. Node 24 comes with the package, and the
+ * It uses the internals of net.Socket, which are not a public interface. Node 26 comes with the package, and the
  * proxy's tests fail if those internals change.
  */
 export interface WireOwner {
@@ -63,9 +63,9 @@ function streamBinding(): StreamBinding {
   if (found?.WriteWrap === undefined || found.kLastWriteWasAsync === undefined) {
     throw new PhxError(
       'UNAVAILABLE',
-      `start the proxy: Node ${process.version} does not have the socket internals of Node 24`,
+      `start the proxy: Node ${process.version} does not have the socket internals of Node 26`,
       {
-        hint: 'Run it with Node 24 or 26.',
+        hint: 'Run it with Node 26.',
       },
     );
   }

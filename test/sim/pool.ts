@@ -38,7 +38,7 @@ function bundleWorker(): string {
     packages: 'external',
     format: 'esm',
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     // Only the loader of .proto files uses import.meta.url.
     define: { 'import.meta.url': JSON.stringify(new URL('../../proto/messages.ts', import.meta.url)) },
   });

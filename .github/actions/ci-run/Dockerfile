@@ -1,5 +1,5 @@
 # The machine that .ci/run expects: Debian with Node.js, micromamba and Go. The script installs everything else.
-FROM node:24-bookworm
+FROM node:26-bookworm
 COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/micromamba
 COPY --from=golang:1-bookworm /usr/local/go /usr/local/go
 ENV PATH=$PATH:/usr/local/go/bin

@@ -15,7 +15,6 @@ import type { SettingsReport } from '../../../base/cluster-settings.ts';
 import { reasonOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { ruleHolds } from '../../../base/rules.ts';
-import { blockBytesOf } from '../../../base/system/disk-space.ts';
 import { DEFAULTS, NATIVE_FOREIGN_KEYS } from '../../../mysql/restrictions/mysql-settings.ts';
 import { sqlErrno } from '../../../mysqld/mysqld-admin.ts';
 import type { MysqldExit } from '../../../mysqld/mysqld-host.ts';
@@ -296,7 +295,7 @@ export class SettingsKeeper {
 function diskBytesOf(path: string): number {
   try {
     const stats = statfsSync(path);
-    return stats.blocks * blockBytesOf(stats) || Number.POSITIVE_INFINITY;
+    return stats.blocks * stats.frsize || Number.POSITIVE_INFINITY;
   } catch {
     return Number.POSITIVE_INFINITY;
   }

@@ -10,10 +10,10 @@ import { snapshotFlags } from '../../../node/entry.ts';
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { scripts: Record<string, string> };
 const MESSAGE =
-  'phxsql: Node.js 24.4 or newer is required, but this is Node.js 24.3.0. ' +
+  'phxsql: Node.js 26.1 or newer is required, but this is Node.js 24.16.0. ' +
   'Install it from nodejs.org, or put it first in your PATH.\n';
 
-// A checkout without node_modules, on a machine whose only programs are sh and a Node.js that reports version 24.3.
+// A checkout without node_modules, on a machine whose only programs are sh and a Node.js that reports version 24.
 const dir = mkdtempSync(join(tmpdir(), 'phxsql-old-node-'));
 for (const part of ['bin', 'deploy/prepare.sh', 'deploy/newer-node.sh', 'package.json', 'cli/main.ts']) {
   cpSync(join(ROOT, part), join(dir, part), { recursive: true });
@@ -21,7 +21,7 @@ for (const part of ['bin', 'deploy/prepare.sh', 'deploy/newer-node.sh', 'package
 mkdirSync(join(dir, 'path'));
 symlinkSync('/bin/sh', join(dir, 'path', 'sh'));
 symlinkSync(process.execPath, join(dir, 'path', 'node'));
-writeFileSync(join(dir, 'old.cjs'), "Object.defineProperty(process.versions, 'node', { value: '24.3.0' });");
+writeFileSync(join(dir, 'old.cjs'), "Object.defineProperty(process.versions, 'node', { value: '24.16.0' });");
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 function run(command: string, more: NodeJS.ProcessEnv = {}): object {
@@ -42,8 +42,8 @@ test('an installed package runs under the Node.js that its installation download
   const installed = join(dir, 'lib', 'node_modules', 'phxsql');
   for (const part of ['bin', 'package.json']) cpSync(join(ROOT, part), join(installed, part), { recursive: true });
   cpSync(join(dir, 'old.cjs'), join(installed, 'dist', 'cli', 'main.js'));
-  mkdirSync(join(dir, 'cache', 'node-24', 'bin'), { recursive: true });
-  writeFileSync(join(dir, 'cache', 'node-24', 'bin', 'node'), '#!/bin/sh\necho "$@"; exit 3', { mode: 0o755 });
+  mkdirSync(join(dir, 'cache', 'node-26', 'bin'), { recursive: true });
+  writeFileSync(join(dir, 'cache', 'node-26', 'bin', 'node'), '#!/bin/sh\necho "$@"; exit 3', { mode: 0o755 });
   expect(run(`${installed}/bin/phxsql.js status`, { PHXSQL_CACHE: join(dir, 'cache') })).toEqual({
     status: 3,
     stdout: `${installed}/dist/cli/main.js status\n`,
@@ -55,7 +55,7 @@ test('the installation puts a start-up snapshot beside the Node.js that it downl
   /** Installs with a downloaded Node.js that first runs `before`, and returns the flags that it is then started with. */
   const install = (name: string, before: string): readonly string[] => {
     const checkout = join(dir, name);
-    const node = join(checkout, 'cache', 'node-24', 'bin', 'node');
+    const node = join(checkout, 'cache', 'node-26', 'bin', 'node');
     for (const part of ['bin', 'deploy', 'package.json'])
       cpSync(join(dir, part), join(checkout, part), { recursive: true });
     mkdirSync(dirname(node), { recursive: true });
@@ -66,10 +66,8 @@ test('the installation puts a start-up snapshot beside the Node.js that it downl
     return snapshotFlags(node);
   };
   expect(install('fails', `case "$2" in --build-snapshot) echo half >"\${1#*=}"; exit 1 ;; esac`)).toEqual([]);
-  // Older releases of Node.js 24 cannot make the default snapshot.
-  const direct = ['--snapshot-blob', join(dir, 'direct'), '--build-snapshot', 'node:generate_default_snapshot'];
   const flags = install('works', '');
-  expect(flags).toHaveLength(spawnSync(process.execPath, direct).status === 0 ? 1 : 0);
+  expect(flags).toHaveLength(1);
   expect(spawnSync(process.execPath, [...flags, '-p', '6 * 7'], { encoding: 'utf8' }).stdout).toBe('42\n');
 });
 

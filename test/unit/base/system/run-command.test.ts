@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { blockBytesOf, freeDiskBytes, requireFreeDisk } from '../../../../base/system/disk-space.ts';
+import { freeDiskBytes, requireFreeDisk } from '../../../../base/system/disk-space.ts';
 import { FileLock } from '../../../../base/system/file-lock.ts';
 import { dyingWithUs, runCommand } from '../../../../base/system/run-command.ts';
 
@@ -76,8 +76,4 @@ test('requireFreeDisk tells both numbers, for folders that do not exist yet too'
     code: 'DISK_TOO_SMALL',
     message: expect.stringMatching(/\d+ MiB free, 1099511627776 MiB needed for a test/) as string,
   });
-});
-
-test('blocks are counted in fragments, if Node.js reports their size', () => {
-  expect([blockBytesOf({ bsize: 1 << 20, frsize: 4096 }), blockBytesOf({ bsize: 512 })]).toEqual([4096, 512]);
 });
