@@ -9,7 +9,7 @@ export async function withMysql2(ports: Ports): Promise<Readonly<{ written: numb
   const { host, rw, ro, user, password, database } = ports;
   // A pool that could not connect is tried again after a second, because nodes come back.
   const cluster = createPoolCluster({ restoreNodeTimeout: 1000, removeNodeErrorCount: 3 });
-  const account = { host, user, password, database, connectionLimit: 4 };
+  const account = { host, user, password, database, allowPublicKeyRetrieval: true, connectionLimit: 4 };
   cluster.add('write', { ...account, port: rw });
   ro.forEach((port, i) => {
     cluster.add(`read${i + 1}`, { ...account, port });

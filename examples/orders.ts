@@ -13,7 +13,14 @@ const MASTER_CHANGES: readonly unknown[] = [1053, 1290];
 // Each node's read-write port leads to the master. With all three, the application also survives the loss of a node.
 const nodes = createPoolCluster({ restoreNodeTimeout: 1000 });
 for (const port of [54321, 54331, 54341]) {
-  nodes.add({ host: '127.0.0.1', port, user: 'app', password: 'tutorial', database: 'shop' });
+  nodes.add({
+    host: '127.0.0.1',
+    port,
+    user: 'app',
+    password: 'tutorial',
+    database: 'shop',
+    allowPublicKeyRetrieval: true,
+  });
 }
 const master = nodes.of('*', 'ORDER');
 

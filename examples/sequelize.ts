@@ -20,6 +20,7 @@ export async function withSequelize(
   const { host, rw, ro, user, password, database } = ports;
   const sequelize = new Sequelize(database, '', '', {
     dialect: 'mysql',
+    dialectOptions: { allowPublicKeyRetrieval: true },
     logging: false,
     replication: {
       write: { host, port: String(rw), username: user, password },

@@ -17,6 +17,7 @@ export async function withTypeOrm(ports: Ports): Promise<Readonly<{ written: num
   const at = (port: number) => ({ host, port, username: user, password, database });
   const source = new DataSource({
     type: 'mysql',
+    extra: { allowPublicKeyRetrieval: true },
     entities: [NOTE],
     synchronize: true,
     dropSchema: false,

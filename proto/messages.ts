@@ -1,4 +1,6 @@
 // Reads the .proto files. Names become camelCase, and bytes become Buffers.
+//
+// protobufjs stays at version 7. Version 8 leaves out fields that have their default, which changes the log's bytes.
 
 import { fileURLToPath } from 'node:url';
 import protobuf from 'protobufjs';

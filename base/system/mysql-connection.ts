@@ -21,6 +21,8 @@ export async function connectToMysql(login: Login): Promise<Connection> {
     maxPreparedStatements: 1,
     // By default mysql2 captures a stack trace for each statement, in case it fails.
     trace: false,
+    // Without TLS, this is the only way to a first login with caching_sha2_password.
+    allowPublicKeyRetrieval: true,
     ...options,
   }).catch((error: unknown) => {
     const { errno } = error as { errno?: number };

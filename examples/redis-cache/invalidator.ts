@@ -48,7 +48,7 @@ export async function runInvalidator({ store, pool, dumpPorts, signal, onError }
 
 /** Takes the position before it reads the ids, so that the log has every insert that the scan misses. */
 async function rebuild(store: CacheStore, pool: Pool, source: ConnectionOptions): Promise<string> {
-  const connection = await createConnection(source);
+  const connection = await createConnection({ allowPublicKeyRetrieval: true, ...source });
   const [[status]] = await connection
     .query<RowDataPacket[]>('SELECT @@global.gtid_executed AS position')
     .finally(() => connection.destroy());

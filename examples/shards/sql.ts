@@ -6,7 +6,7 @@ export type Login = Readonly<{ port: number; user: string; password: string; dat
 export type Row = Readonly<Record<string, unknown>>;
 
 export async function connect(login: Login): Promise<Connection> {
-  const connection = await createConnection({ host: '127.0.0.1', ...login });
+  const connection = await createConnection({ host: '127.0.0.1', allowPublicKeyRetrieval: true, ...login });
   connection.on('error', () => {}); // The next statement reports a broken connection.
   return connection;
 }

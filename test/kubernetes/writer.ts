@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { createConnection } from 'mysql2/promise';
+import { createConnection } from '../support/mysql-client.ts';
 
 const PAUSE_MS = 25;
 /** A dead machine answers nothing, so the writer gives up and tries again, as a connection pool would. */

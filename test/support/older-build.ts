@@ -1,7 +1,7 @@
 // Unpacks an earlier build of PhxSQL from this repository's history.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -29,12 +29,18 @@ export function inHistory(commit: string): boolean {
 export const buildUnavailable = (commit: string): string | null =>
   inHistory(commit) ? null : `commit ${commit} is not in this clone: run git fetch --unshallow`;
 
-/** The build uses this checkout's packages. Returns the path of its bin/phxsql.js. */
+/**
+ * Returns the path of the build's bin/phxsql.js. It uses this checkout's packages, except for the mysql2 of its own time,
+ * which fetches a server's RSA key without being asked.
+ */
 export function unpackBuild(commit: string, folder: string): string {
   mkdirSync(folder, { recursive: true });
   const archive = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 1 << 28 });
   execFileSync('tar', ['-x', '-C', folder], { input: archive });
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+  const [ours, its] = [join(ROOT, 'node_modules'), join(folder, 'node_modules')];
+  mkdirSync(its);
+  for (const name of readdirSync(ours))
+    symlinkSync(join(ours, name === 'mysql2' ? 'mysql2-of-releases' : name), join(its, name));
   return join(folder, 'bin', 'phxsql.js');
 }
 

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { mysqldEnv } from '../../mysqld/mysqld-command.ts';
+import { createConnection } from './mysql-client.ts';
 import { testMysqlInstall } from './mysqld.ts';
 import { eventually } from './wait.ts';
 

@@ -10,10 +10,10 @@
 
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { createConnection } from 'mysql2/promise';
 import type { MonoMs } from '../../../base/brands.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { NO_VIEW, type ToProxy } from '../../../proxy/routing/view.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { machine } from '../machine.ts';
 import { median } from '../matrix.ts';

@@ -1,9 +1,9 @@
 /** Measures how fast a consumer reads a backlog at the dump port, and what ten consumers cost the writers. */
 import { parseArgs } from 'node:util';
-import { createConnection } from 'mysql2/promise';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
 import type { HostPort } from '../../support/cluster.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { median } from '../../support/workloads/writers.ts';
 import { positive } from '../flags.ts';

@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Connection, createConnection } from 'mysql2/promise';
+import { type Connection, createConnection } from '../../support/mysql-client.ts';
 
 const { DB_PASSWORD: password = '', PAUSE_MS } = process.env;
 const AFTER_ERROR_MS = 200;

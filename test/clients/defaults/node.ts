@@ -16,11 +16,26 @@ async function connect(port: number): Promise<Query> {
     const { Sequelize } = await import('sequelize');
     // The pool would close its idle connection during the test.
     const pool = { min: 1, max: 1 };
-    const sequelize = new Sequelize(database, user, password, { dialect: 'mysql', host, port, logging: false, pool });
+    const sequelize = new Sequelize(database, user, password, {
+      dialect: 'mysql',
+      dialectOptions: { allowPublicKeyRetrieval: true },
+      host,
+      port,
+      logging: false,
+      pool,
+    });
     return async (sql) => (await sequelize.query(sql))[0];
   }
   const { DataSource } = await import('typeorm');
-  const source = await new DataSource({ type: 'mysql', host, port, username: user, password, database }).initialize();
+  const source = await new DataSource({
+    type: 'mysql',
+    extra: { allowPublicKeyRetrieval: true },
+    host,
+    port,
+    username: user,
+    password,
+    database,
+  }).initialize();
   return (sql) => source.query(sql);
 }
 

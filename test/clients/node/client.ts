@@ -9,7 +9,15 @@ let transaction: PoolConnection | null = null;
 function newPool(port: string): Pool {
   const { DB_USER: user = '', DB_PASSWORD: password = '', DB_NAME: database = '' } = process.env;
   const options = { connectionLimit: 1, rowsAsArray: true, dateStrings: true, compress: true };
-  return createPool({ host: '127.0.0.1', port: Number(port), user, password, database, ...options });
+  return createPool({
+    host: '127.0.0.1',
+    port: Number(port),
+    user,
+    password,
+    database,
+    allowPublicKeyRetrieval: true,
+    ...options,
+  });
 }
 
 async function answer([port = '', action, sql = '', ...parameters]: readonly string[]): Promise<readonly unknown[]> {

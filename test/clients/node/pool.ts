@@ -10,7 +10,16 @@ function poolFor(port: string, user: string): Pool {
   const ssl = user === 'tls' && { ssl: { rejectUnauthorized: false } };
   const pool =
     pools.get(port + user) ??
-    createPool({ host: '127.0.0.1', port: Number(port), user, password, database, connectionLimit: 2, ...ssl });
+    createPool({
+      host: '127.0.0.1',
+      port: Number(port),
+      user,
+      password,
+      database,
+      connectionLimit: 2,
+      allowPublicKeyRetrieval: true,
+      ...ssl,
+    });
   pools.set(port + user, pool);
   return pool;
 }

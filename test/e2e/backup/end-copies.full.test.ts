@@ -3,7 +3,6 @@
 import { mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { endCopies } from '../../../backup/create/end-copies.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
@@ -11,6 +10,7 @@ import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { runToEnd } from '../../support/cluster.ts';
 import { DISTANT_HOST, DistantLink } from '../../support/faults/distant-link.ts';
 import { WITH_CLONE } from '../../support/fixtures/plain-backup.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { freePort } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { eventually } from '../../support/wait.ts';

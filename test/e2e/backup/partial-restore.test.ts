@@ -3,7 +3,6 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { TableName } from '../../../backup/archive/table-names.ts';
 import { planRestore, type RestorePlan } from '../../../backup/restore/plan.ts';
@@ -15,6 +14,7 @@ import { sqlText } from '../../../mysqld/sql-text.ts';
 import { runSetup, runTransactions } from '../../support/differential/scenario.ts';
 import { archiveBinlogs, binlogsIn, LIKE_A_MASTER, logFacts } from '../../support/fixtures/archive-binlogs.ts';
 import { backUpPlainServer, executedBy, WITH_CLONE } from '../../support/fixtures/plain-backup.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { count, FULL } from '../../support/tier.ts';

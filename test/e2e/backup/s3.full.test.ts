@@ -5,7 +5,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { parse, stringify } from 'smol-toml';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { downloadBackup, openBackup } from '../../../backup/download.ts';
@@ -14,6 +13,7 @@ import { openTarget } from '../../../backup/target/open-target.ts';
 import { uploadBackup } from '../../../backup/upload.ts';
 import { nodeAt } from '../../../cli/local/cluster-dir.ts';
 import { TestCluster } from '../../support/cluster.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { type S3Server, startS3Server } from '../../support/s3-server.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -3,10 +3,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { TestCluster } from '../../support/cluster.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 import { insert, NODES, rollBack, rowsAt, snapshot, startNodes, stopNodes, TABLE } from '../history/disks.ts';
 import { GTIDS, StockSource, statusOf, untilItHas } from '../standby/site.ts';

@@ -2,10 +2,10 @@
 
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { MySqlContainer } from '@testcontainers/mysql';
-import { createConnection } from 'mysql2/promise';
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { shellWord } from '../../../base/text/wording.ts';
 import { buildImage, dockerMissing, IMAGE } from '../../support/compose.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { canRun } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { COMPOSE_TASKS } from './compose-script.ts';
@@ -33,7 +33,7 @@ describe.runIf(canRun(await dockerMissing()))('a single node', () => {
     vi.stubEnv('TESTCONTAINERS_RYUK_DISABLED', 'true');
     vi.stubEnv('TESTCONTAINERS_HOST_OVERRIDE', '127.0.0.1');
     await using container = await new MySqlContainer(IMAGE).withName(user.project).start();
-    const connection = await createConnection(container.getConnectionUri());
+    const connection = await createConnection({ uri: container.getConnectionUri() });
     try {
       await connection.query('CREATE TABLE t (at CHAR(19) PRIMARY KEY)');
       await connection.query("INSERT INTO t VALUES (CONVERT_TZ('2026-01-01 12:00', 'UTC', 'Asia/Tokyo'))");

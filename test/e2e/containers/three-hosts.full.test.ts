@@ -1,8 +1,8 @@
 // Follows "Three hosts" in docs/DOCKER.md. Each host is a Compose project with its own network and its own address.
 
-import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { buildImage, dockerMissing, IMAGE } from '../../support/compose.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { canRun } from '../../support/tier.ts';
 import { COMPOSE_TASKS } from './compose-script.ts';
 import { Terminal } from './terminal.ts';

@@ -2,7 +2,6 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { CDC_ROLE, INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { EVENT_TYPE } from '../../../mysql/binlog/binlog-event.ts';
@@ -10,6 +9,7 @@ import { parseErr } from '../../../mysql/protocol/result.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { encodeBinlogDump } from '../../support/fakes/other-side.ts';
+import { type Connection, createConnection } from '../../support/mysql-client.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -1,8 +1,8 @@
 // This test fails while a session waits for a lock, and leaves a daemon behind. evidence.test.ts runs it.
 
 import { execFileSync } from 'node:child_process';
-import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 

@@ -1,11 +1,11 @@
 /** Work that is large, long or sudden must not be mistaken for a fault. All settings of the cluster are the defaults. */
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { beyond, MiB, peakMemory } from '../../support/memory.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { FULL } from '../../support/tier.ts';
 
 const LOAD_BYTES = 2e9;

@@ -1,10 +1,10 @@
 // The volumes of a Compose cluster are missing at a start, and return one by one.
 
 import { execFileSync } from 'node:child_process';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ContainerNetwork } from '../../chaos/docker/network.ts';
 import { buildImage, ComposeCluster, dockerMissing, type Published } from '../../support/compose.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { canRun } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { TABLE } from './disks.ts';

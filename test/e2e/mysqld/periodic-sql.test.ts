@@ -1,4 +1,3 @@
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { probeSql, WITH_CHANNEL, WITH_WRITERS } from '../../../agent/host/probe-sql.ts';
 import { SqlMysqldAdmin } from '../../../agent/host/sql-admin.ts';
@@ -9,6 +8,7 @@ import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { BUSY_WRITERS_SQL, busyWritersIn } from '../../../mysqld/stalls/busy-writers.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, TEST_AGENT_PASSWORD, type TestMysqld } from '../../support/mysqld.ts';
 
 const WAIT = { timeout: 30_000 };

@@ -1,5 +1,4 @@
 import { rmSync } from 'node:fs';
-import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SqlMysqldAdmin } from '../../../agent/host/sql-admin.ts';
 import { GRANT_CHECKSUM_SQL } from '../../../agent/mysqld/grant-tables.ts';
@@ -9,6 +8,7 @@ import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { type Clock, silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { AdminConnection } from '../../../mysqld/host/connections/admin-connection.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, TEST_AGENT_PASSWORD, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 

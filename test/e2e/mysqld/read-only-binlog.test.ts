@@ -3,9 +3,10 @@
  * MySQL refuses only the commands that sql_parse.cc marks as changing data. The others that call write_bin_log, or that
  * have an event of their own, are tried here, with one or two of each marked kind.
  */
-import { createConnection } from 'mysql2/promise';
+
 import { expect, test } from 'vitest';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysql/restrictions/privileges.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
 const FLUSHES = ['STATUS', 'TABLES', 'TABLES t', 'USER_RESOURCES', 'OPTIMIZER_COSTS'];

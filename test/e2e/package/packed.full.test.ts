@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, expect, test } from 'vitest';
 import { WITH_MACHINE_CODE } from '../../../deploy/machine-code.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { nodeLogs } from '../../support/evidence/node-logs.ts';
 import { SmallDisk } from '../../support/faults/small-disk.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { FULL } from '../../support/tier.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));

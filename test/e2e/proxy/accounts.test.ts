@@ -5,7 +5,6 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { switchOff } from '../../../base/rules.ts';
@@ -16,6 +15,7 @@ import { ClientLogin, type ClientLoginOptions } from '../../../mysql/protocol/cl
 import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
 import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
+import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';

@@ -5,7 +5,6 @@ import type { Socket } from 'node:net';
 import { getPriority, setPriority } from 'node:os';
 import { PassThrough, Readable } from 'node:stream';
 import { createConnection as beginLogin } from 'mysql2';
-import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { CHANGE_USER_MS, MysqldSessions } from '../../../mysql/mysqld-sessions.ts';
 import { COMMAND, encodeQuery } from '../../../mysql/protocol/command.ts';
@@ -18,6 +17,7 @@ import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
+import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestWorker, until } from '../../unit/proxy/fakes.ts';
@@ -304,7 +304,7 @@ describe('the login slots of an address', () => {
         const never = (): Promise<Buffer> => new Promise(() => asked());
         const authPlugins = { sha256_password: () => never };
         const login = { host: '127.0.0.1', port: proxy.worker.ports.rw, user: 'other', authPlugins, connectTimeout: 0 };
-        stalled.push(beginLogin({ ...options, ...login }).on('error', () => {}));
+        stalled.push(beginLogin({ allowPublicKeyRetrieval: true, ...options, ...login }).on('error', () => {}));
       });
     }
     const next = dial({ ...options, connectTimeout: 0 });

@@ -31,6 +31,7 @@ describe.runIf(FULL)('memory of a proxy worker', () => {
       await server.query("CREATE USER app@'%' IDENTIFIED BY 'app password'");
       using proxy = await startWorker(server.port);
       const connection = createConnection({
+        allowPublicKeyRetrieval: true,
         host: '127.0.0.1',
         port: proxy.ports[name],
         user: 'app',

@@ -3,9 +3,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { NO_VIEW } from '../../../proxy/routing/view.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { NetworkNamespace, namespaceObstacle } from '../../support/network-namespace.ts';
 import { FULL } from '../../support/tier.ts';

@@ -1,9 +1,9 @@
 // Commits a row that MySQL cannot send to any replica.
 
-import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { TestCluster } from '../../support/cluster.ts';
 import { MiB } from '../../support/memory.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 
 const COLUMNS = Array.from({ length: 17 }, (_, index) => `c${index}`);
 const APP = { user: 'app', password: 'app password', database: 'd' };

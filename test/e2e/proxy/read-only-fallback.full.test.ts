@@ -1,11 +1,11 @@
 // Tests the read-only port while the master serves it.
 
-import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
+import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { leaseFor, TestWorker } from '../../unit/proxy/fakes.ts';

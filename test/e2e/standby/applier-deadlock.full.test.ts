@@ -3,11 +3,11 @@
 import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
 import { readWorkers } from '../../../mysqld/applier/worker-waits.ts';
 import { contentsOf, differenceOf } from '../../support/differential/contents.ts';
 import { contentsAt, countLogged, countRescues, withNode } from '../../support/differential/copies.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 import { deadlocks, GAP_CONFLICTS, writeGapConflicts } from '../../support/workloads/gap-conflicts.ts';
 import { initStandby, StockSource, untilItHas } from './site.ts';

@@ -4,11 +4,11 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { allPids } from '../../../node/pids/pids-file.ts';
 import { kill, type TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 import { Application } from './application.ts';
 import { APP, initStandby, StockSource, statusOf, untilItHas } from './site.ts';

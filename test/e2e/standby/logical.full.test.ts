@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { TestCluster } from '../../support/cluster.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

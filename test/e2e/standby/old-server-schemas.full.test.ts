@@ -8,7 +8,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { TestCluster } from '../../support/cluster.ts';
@@ -17,6 +16,7 @@ import { contentsAt } from '../../support/differential/copies.ts';
 import { runSetup, runTransactions, type Scenario, scenarioOf } from '../../support/differential/scenario.ts';
 import { readServerLists, type ServerLists } from '../../support/differential/wide/server-lists.ts';
 import { wideScenarioOf } from '../../support/differential/wide/wide-scenario.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { count } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -3,11 +3,11 @@
 import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
 import { OPTIMIZE_BESIDE_XA, REJECTED_CASES, SESSION_CASES } from '../../support/differential/cases.ts';
 import { contentsOf, differenceOf } from '../../support/differential/contents.ts';
 import { contentsAt, countLogged, countRescues } from '../../support/differential/copies.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { GTIDS, initStandby, phxsql, StockSource, statusOf, untilItHas } from './site.ts';

@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { copyFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { createConnection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { dyingWithUs } from '../../../base/system/run-command.ts';
 import type { NodePaths } from '../../../mysqld/host/files/node-paths.ts';
 import { mysqldCommand, mysqldEnv } from '../../../mysqld/mysqld-command.ts';
+import { createConnection } from '../mysql-client.ts';
 import { testMysqlInstall } from '../mysqld.ts';
 import { eventually } from '../wait.ts';
 

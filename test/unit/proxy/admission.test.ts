@@ -2,7 +2,6 @@
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { createConnection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
@@ -11,6 +10,7 @@ import { DEFAULT_PROXY_LIMITS } from '../../../proxy/net/limits.ts';
 import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/net/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { freePort } from '../../support/mysqld.ts';
 import { Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from './fakes.ts';
 import { FakeMysqld } from './split/fake-mysqld.ts';

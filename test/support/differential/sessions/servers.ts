@@ -1,9 +1,9 @@
 // Starts a cluster and a single server to compare it with, and lets the cluster's replicas lag and its master change.
 
-import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import type { NodeState } from '../../../../node/status/status.ts';
 import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
 import { TestCluster } from '../../cluster.ts';
+import { type Connection, createConnection, type RowDataPacket } from '../../mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../mysqld.ts';
 import { eventually } from '../../wait.ts';
 

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
-import { createConnection } from 'mysql2/promise';
 import { afterAll, expect, it } from 'vitest';
 import { mysqlTls } from '../../../../mysqld/host/connections/mysql-tls.ts';
 import { createAuthority, issue, loadAuthority } from '../../../../node/pki/authority.ts';
 import { mysqlRequest } from '../../../../node/pki/certificates.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { FakeMysqld } from '../../proxy/split/fake-mysqld.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'phx-mysql-tls-'));

@@ -1,7 +1,6 @@
 // MySQL accounts on the dump port are subject to the settings that protect the client ports.
 
 import { createServer } from 'node:net';
-import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import type { MonoMs } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
@@ -14,6 +13,7 @@ import { SourceRelay } from '../../../../proxy/source/source-relay.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 
 const HOST = '127.0.0.1';
 const account = { user: 'phxsql_repl', password: 'p' };

@@ -1,6 +1,5 @@
 // Tests that a read-only session never reads older data after it has lost its replica.
 
-import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import type { NodeConfig } from '../../../../node/config/config.ts';
@@ -8,6 +7,7 @@ import { LiveConfig } from '../../../../node/config/live-config.ts';
 import { fallbackOptions } from '../../../../node/main/proxy.ts';
 import { LogPosition } from '../../../../proxy/split/consistency/log-position.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { TestWorker } from '../fakes.ts';
 import { FakeMysqld, LOG } from './fake-mysqld.ts';
 

@@ -6,7 +6,6 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
-import { createConnection } from 'mysql2/promise';
 import { expect, it } from 'vitest';
 import { CAPABILITY } from '../../../../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../../../../mysql/protocol/packet.ts';
@@ -16,6 +15,7 @@ import { CertificateFiles } from '../../../../../proto/tls-files.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../../proxy/split/host.ts';
 import { makeSelfSigned } from '../../../../../proxy/split/login/port-keys.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../support/fakes/split-settings.ts';
+import { createConnection } from '../../../../support/mysql-client.ts';
 import { TestWorker } from '../../fakes.ts';
 import { FakeMysqld } from '../fake-mysqld.ts';
 
