@@ -45,16 +45,16 @@ tests:
   - name: an applier has stopped
     interval: 15s
     input_series:
-      - series: 'phxsql_applier_error{cluster="c", instance="a", gtid="u:7", table="d.t", errno="13146"}'
+      - series: 'phxsql_applier_error{cluster="c", instance="a", gtid="u:7", errno="13146"}'
         values: "1x8"
     alert_rule_test:
       - {eval_time: 15s, alertname: PhxsqlApplierStopped}
       - eval_time: 1m
         alertname: PhxsqlApplierStopped
         exp_alerts:
-          - exp_labels: {severity: critical, cluster: c, instance: a, gtid: "u:7", table: d.t, errno: "13146"}
+          - exp_labels: {severity: critical, cluster: c, instance: a, gtid: "u:7", errno: "13146"}
             exp_annotations:
-              summary: "a cannot apply u:7 on table d.t: MySQL error 13146"
+              summary: "a cannot apply u:7: MySQL error 13146"
               description: "This node cannot take over until it is past that transaction. phxsql status shows MySQL's message and what to do."
   - name: all nodes are down, so that nobody says there is no master
     interval: 15s
@@ -324,26 +324,26 @@ tests:
     interval: 1m
     input_series:
       - {series: 'phxsql_store_cap_bytes{cluster="c", instance="a"}', values: "100x5"}
-      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="cdc:near"}', values: "60x5"}
-      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="cdc:near"}', values: "0x5"}
-      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="cdc:far"}', values: "40x5"}
-      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="cdc:far"}', values: "0x5"}
-      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="cdc:cut"}', values: "90x5"}
-      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="cdc:cut"}', values: "1x5"}
+      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="old-server"}', values: "60x5"}
+      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="old-server"}', values: "0x5"}
+      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="archive"}', values: "40x5"}
+      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="archive"}', values: "0x5"}
+      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="cdc"}', values: "90x5"}
+      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="cdc"}', values: "1x5"}
     alert_rule_test:
       - eval_time: 3m
         alertname: PhxsqlLogHoldNearCap
         exp_alerts:
-          - exp_labels: {cluster: c, hold: "cdc:near", severity: warning}
+          - exp_labels: {cluster: c, hold: "old-server", severity: warning}
             exp_annotations:
-              summary: "cdc:near of cluster c is behind by 60% of the log's cap"
+              summary: "old-server of cluster c is behind by 60% of the log's cap"
               description: "It is cut off at the cap. Let it catch up, or raise [log] cap_gib."
       - eval_time: 3m
         alertname: PhxsqlLogHoldCutOff
         exp_alerts:
-          - exp_labels: {cluster: c, hold: "cdc:cut", severity: critical}
+          - exp_labels: {cluster: c, hold: "cdc", severity: critical}
             exp_annotations:
-              summary: "log that cdc:cut of cluster c has not read was purged"
+              summary: "log that cdc of cluster c has not read was purged"
               description: "Run phxsql status to see on which nodes. If no node has that log, a consumer needs a new snapshot."
   - name: an archive that is behind and has a gap, a target that fails, and an old backup
     interval: 1m

@@ -1,7 +1,7 @@
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
+import { isLoopback, type NodeAddress, rpcAddress } from '../../base/topology.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { certificateFiles, mysqlCertificateFiles } from '../../proto/tls-files.ts';
@@ -16,6 +16,7 @@ import { CheckRunner } from '../monitor/check-runner.ts';
 import { HttpServer } from '../monitor/http-server.ts';
 import { Monitor } from '../monitor/monitor.ts';
 import type { ToMonitor } from '../monitor/news.ts';
+import { derivedReadToken } from '../monitor/read-token.ts';
 import { answer, routesOf } from '../monitor/routes.ts';
 import type { SwitchoverAction } from '../monitor/switchover-action.ts';
 import { STOP_MS } from '../process/stop-times.ts';
@@ -90,10 +91,15 @@ export async function runMonitor(): Promise<void> {
   const serve = async (): Promise<HttpServer> => {
     const token = tokenIn(http.tokenFile, 'token_file', log);
     const readTokenFile = http.readTokenFile ?? null; // A supervisor of an older release does not send this field.
-    const readToken = tokenIn(readTokenFile, 'read_token_file', log);
+    const readToken =
+      readTokenFile === null
+        ? derivedReadToken(security.clusterSecret)
+        : tokenIn(readTokenFile, 'read_token_file', log);
     // Whoever may switch over may also read.
-    const readTokens = readTokenFile === null ? null : [readToken, token].filter((each) => each !== null);
-    const tls = http.tls || readTokens !== null ? shown : null;
+    const readTokens = [readToken, token].filter((each) => each !== null);
+    // On loopback no token crosses a network, so a browser is spared the warning about the certificate.
+    const isLocal = isLoopback(listen) && isLoopback(self.host);
+    const tls = http.tls || readTokenFile !== null || !isLocal ? shown : null;
     const action: SwitchoverAction = {
       token,
       switchOver: async (to, address) => {

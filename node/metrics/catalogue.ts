@@ -1,7 +1,8 @@
 /**
  * Every metric that a node exports. Names follow the conventions of Prometheus (prometheus.io/docs/practices/naming):
  * base units (seconds, bytes), the unit last, and `_total` for counters. Each process sends its samples under these
- * names, so a name that is not here does not compile.
+ * names, so a name that is not here does not compile. Scrapes need no token, so no label may name a table, an
+ * account or a statement.
  */
 export type MetricType = 'counter' | 'gauge' | 'histogram';
 /**
@@ -12,8 +13,10 @@ type Metric = Readonly<{ type: MetricType; help: string; labels?: readonly strin
 const counter = (help: string, ...labels: string[]): Metric => ({ type: 'counter', help, labels });
 const gauge = (help: string, ...labels: string[]): Metric => ({ type: 'gauge', help, labels });
 const histogram = (help: string, ...labels: string[]): Metric => ({ type: 'histogram', help, labels });
-/** Two connections with the same account and server id are shown as one. */
-const ofConsumer = (help: string): Metric => ({ ...gauge(help, 'user', 'server_id'), aggregate: 'max' });
+/** Two connections with the same server id are shown as one. */
+const ofConsumer = (help: string): Metric => ({ ...gauge(help, 'server_id'), aggregate: 'max' });
+/** The holds of all CDC accounts are shown as one, with the worst value. */
+const ofHold = (help: string): Metric => ({ ...gauge(help, 'hold'), aggregate: 'max' });
 
 export const METRICS = {
   // the node and its processes
@@ -71,12 +74,7 @@ export const METRICS = {
   phxsql_standby_lag_seconds: gauge(
     'How far a standby cluster may be behind its source. It grows while the standby does not follow',
   ),
-  phxsql_applier_error: gauge(
-    '1 while replication has stopped at an error; absent otherwise',
-    'gtid',
-    'table',
-    'errno',
-  ),
+  phxsql_applier_error: gauge('1 while replication has stopped at an error; absent otherwise', 'gtid', 'errno'),
   phxsql_failover_duration_seconds: histogram(
     'Time from the last sign of the previous master (lease release, last renewal or switchover request) until this node accepted writes',
     'cause',
@@ -133,8 +131,8 @@ export const METRICS = {
   phxsql_consumer_lag_seconds: ofConsumer('Age of the oldest transaction that the consumer has not been sent'),
   phxsql_consumer_lag_transactions: ofConsumer('Transactions that the consumer has not been sent'),
   phxsql_consumer_lag_bytes: ofConsumer('Size of the log that the consumer has not been sent'),
-  phxsql_log_hold_behind_bytes: gauge('Size of the log that a named hold keeps because its reader needs it', 'hold'),
-  phxsql_log_hold_cut_off: gauge('1 if this node has purged log that the reader of a named hold needs', 'hold'),
+  phxsql_log_hold_behind_bytes: ofHold('Size of the log that a named hold keeps because its reader needs it'),
+  phxsql_log_hold_cut_off: ofHold('1 if this node has purged log that the reader of a named hold needs'),
   // replication
   phxsql_log_transactions: gauge('Transactions in the log'),
   phxsql_transactions_applied_total: counter('Transactions applied from the log since the process started'),

@@ -6,6 +6,6 @@ import type { Sample } from './measures.ts';
  */
 export function applierSamples(agent: AgentReport | null): readonly Sample[] {
   if (!agent?.applierError) return [];
-  const { gtid, table, errno } = agent.applierError;
-  return [{ name: 'phxsql_applier_error', labels: { gtid, table, errno: String(errno) }, value: 1 }];
+  const { gtid, errno } = agent.applierError;
+  return [{ name: 'phxsql_applier_error', labels: { gtid, errno: String(errno) }, value: 1 }];
 }

@@ -1,13 +1,18 @@
 /** The metrics of the binlog clients at this node's dump port, and of the named holds. */
+import { cdcAccountOfHold } from '../../base/accounts.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { flag, type Sample } from './measures.ts';
 
+const holdLabels = (name: string): Readonly<{ hold: string }> => ({
+  hold: cdcAccountOfHold(name) === null ? name : 'cdc',
+});
+
 export function consumerSamples({ consumers = [], holds = [] }: NodeStatus): readonly Sample[] {
   return [
     { name: 'phxsql_consumers_connected', value: consumers.length },
-    ...consumers.flatMap(({ user, serverId, lagMs, lagTransactions, lagBytes, gtidSet }): readonly Sample[] => {
-      const labels = { user, server_id: String(serverId) };
+    ...consumers.flatMap(({ serverId, lagMs, lagTransactions, lagBytes, gtidSet }): readonly Sample[] => {
+      const labels = { server_id: String(serverId) };
       return [
         { name: 'phxsql_consumer_position_transactions', labels, value: GtidSet.parse(gtidSet).count() },
         { name: 'phxsql_consumer_lag_seconds', labels, value: lagMs / 1000 },
@@ -15,9 +20,9 @@ export function consumerSamples({ consumers = [], holds = [] }: NodeStatus): rea
         { name: 'phxsql_consumer_lag_bytes', labels, value: lagBytes },
       ];
     }),
-    ...holds.flatMap(({ name: hold, behindBytes, cutOff }): readonly Sample[] => [
-      { name: 'phxsql_log_hold_behind_bytes', labels: { hold }, value: behindBytes },
-      { name: 'phxsql_log_hold_cut_off', labels: { hold }, value: flag(cutOff) },
+    ...holds.flatMap(({ name, behindBytes, cutOff }): readonly Sample[] => [
+      { name: 'phxsql_log_hold_behind_bytes', labels: holdLabels(name), value: behindBytes },
+      { name: 'phxsql_log_hold_cut_off', labels: holdLabels(name), value: flag(cutOff) },
     ]),
   ];
 }

@@ -3,10 +3,10 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 
 /**
- * The tokens that open the page, /status, /events and the other private routes. Null: no token is needed, because
- * `[http] read_token_file` is not set. Empty: that file cannot be used, so nobody is let in.
+ * The tokens that open the page, /status, /events and the other private routes. There is none if
+ * `[http] read_token_file` cannot be used, and then nobody is let in.
  */
-export type ReadTokens = readonly string[] | null;
+export type ReadTokens = readonly string[];
 
 /** Basic authentication makes a browser ask for the token, and send it with all later requests of the page. */
 const CHALLENGE = 'Basic realm="PhxSQL: any user name, and the read token as the password", charset="UTF-8"';
@@ -14,7 +14,6 @@ const HOST_HEADER = /^(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?$/i;
 
 /** The response to a request that may not read a private route, or null if it may. */
 export function refuseRead(request: HttpRequest, tokens: ReadTokens): HttpResponse | null {
-  if (tokens === null) return null;
   if (request.shouldUseTls) return requireTls(request);
   if (tokens.length === 0) {
     const reason = 'This node cannot use its [http] read_token_file. Run `phxsql config check` on it to see why.';
@@ -23,7 +22,7 @@ export function refuseRead(request: HttpRequest, tokens: ReadTokens): HttpRespon
   const given = bearerToken(request) ?? basicPassword(request);
   if (given !== null && tokens.some((token) => isSameToken(given, token))) return null;
   const reason =
-    'The read token is missing or wrong. It is in the file that [http] read_token_file names. Send it as ' +
+    'The read token is missing or wrong. `phxsql account http show` prints it. Send it as ' +
     '"Authorization: Bearer TOKEN", or give it to your browser as the password, with any user name.';
   return json(401, { reason }, { 'www-authenticate': CHALLENGE });
 }

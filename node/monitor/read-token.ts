@@ -1,5 +1,5 @@
-// The read token of the HTTP port, as `phxsql init --hosts` sets it up for a new node.
-import { randomBytes } from 'node:crypto';
+// Where the read token of the HTTP port comes from: the cluster's secret, or a file that `init --hosts` sets up.
+import { createHmac, randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../base/system/durable-file.ts';
@@ -7,6 +7,10 @@ import { writeAtomically } from '../../base/system/durable-file.ts';
 const READ_TOKEN_FILE = 'http-read.token';
 
 type Settings = Readonly<Record<string, unknown>>;
+
+/** The token of a node without `[http] read_token_file`. It is the same on all nodes, and opens nothing else. */
+export const derivedReadToken = (clusterSecret: string): string =>
+  createHmac('sha256', clusterSecret).update('http read').digest('hex');
 
 /**
  * Puts the cluster's read token into the node's directory, and returns `settings` with `[http] read_token_file` added.

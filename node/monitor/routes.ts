@@ -31,7 +31,7 @@ export function parseDurationMs(text: string): number | null {
 }
 
 const SWITCHOVER = '/switchover';
-const HIDDEN_REASON = 'Send the read token over https to see the reason, or run `phxsql status`.';
+const HIDDEN_REASON = 'Send the read token to see the reason, or run `phxsql status`.';
 
 type Handler = (request: HttpRequest) => Promise<HttpResponse>;
 export type Routes = Readonly<Record<string, Handler>>;
@@ -48,7 +48,7 @@ export function routesOf(
   monitor: Pick<Monitor, 'facts' | 'cluster' | 'samples' | 'history' | 'events' | 'commandFlags'>,
   scheme: 'http' | 'https' = 'http',
   action: SwitchoverAction = READ_ONLY,
-  readTokens: ReadTokens = null,
+  readTokens: ReadTokens = [],
 ): Routes {
   // A reason can quote a table name or a row, so a health check gives it only to a client that may read /status.
   const respond = (request: HttpRequest, facts: HealthFacts, result: CheckResult): HttpResponse => {

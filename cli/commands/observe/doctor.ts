@@ -15,7 +15,6 @@ import { judgeAccountHosts } from '../../doctor/account-hosts.ts';
 import { judgeAddresses } from '../../doctor/addresses.ts';
 import { withBlockerClients } from '../../doctor/blocker-clients.ts';
 import type { Finding } from '../../doctor/finding.ts';
-import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { judgeHungDisks } from '../../doctor/hung-disks.ts';
 import { judgeLastDay } from '../../doctor/incidents.ts';
 import { askForJournals } from '../../doctor/journals.ts';
@@ -82,7 +81,7 @@ export async function doctor(cluster: ClusterClient, flags: DoctorOptions): Prom
       )
     ).flat(),
   );
-  findings.push(...(await judgeHttpAccess(up, flags)), ...judgeMysqlSeries(replies));
+  findings.push(...judgeMysqlSeries(replies));
   // All nodes have the same tables, so the first one that answers will do.
   const judgeTables = async (query: Query): Promise<readonly Finding[]> =>
     findings.some(({ check }) => check === 'substitutes')

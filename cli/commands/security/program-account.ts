@@ -2,12 +2,13 @@
 import type { Command } from 'commander';
 import { onCluster } from '../../on-cluster.ts';
 import { DEFAULT_DIR } from '../../program-flags.ts';
+import type { Where } from '../../status-source.ts';
 import type { ReplicaSetOptions } from './account.ts';
 
 export function addAccountCommands(program: Command): void {
   const account = program
     .command('account')
-    .description('manage root, wildcard grants and the accounts of binlog clients');
+    .description('manage root, wildcard grants, the accounts of binlog clients and the read token');
   const where = (command: Command): Command =>
     command
       .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
@@ -96,6 +97,21 @@ Examples:
 `,
     )
     .action(onCluster(async () => (await import('./account.ts')).showReplica));
+  const http = account.command('http').description('show the credential for the HTTP port');
+  where(http.command('show').description('print the token for the status page, /status, /events and /cluster'))
+    .option('--json', 'print it as JSON')
+    .addHelpText(
+      'after',
+      `
+Unless [http] read_token_file names a file, the token is derived from the cluster's secret, and phxsql secret rotate
+changes it. Give it to a browser as the password, with any user name.
+
+Examples:
+  phxsql account http show
+  phxsql account http show --config /etc/phxsql/node.toml
+`,
+    )
+    .action(async (flags: Where & { json?: true }) => (await import('./account-http.ts')).showReadToken(flags));
   addCdcCommands(account.command('cdc').description('manage the accounts of CDC tools, such as Debezium'), where);
 }
 

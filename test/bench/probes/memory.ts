@@ -1,4 +1,5 @@
 /** Measures whether the live heap of our processes stays flat under everything that a cluster does all day. */
+
 import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { createConnection } from '../../support/mysql-client.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { median } from '../../support/workloads/writers.ts';
 import { positive } from '../flags.ts';
@@ -84,10 +86,10 @@ async function connectOnce(nodes: readonly NodeState[], turn: number): Promise<v
   else connection.destroy();
 }
 
-async function scrape(nodes: readonly NodeState[]): Promise<void> {
+async function scrape(cluster: TestCluster, nodes: readonly NodeState[]): Promise<void> {
   for (const { http } of nodes) {
     for (const path of ['metrics', 'page-data', 'health']) {
-      const response = await fetch(`http://${http.host}:${http.port}/${path}`);
+      const response = await fetchWithToken(cluster, http, `/${path}`);
       await response.arrayBuffer();
       if (path === 'metrics' && !response.ok) throw new Error(`/metrics answered ${response.status}.`);
     }
@@ -161,7 +163,7 @@ try {
     write(),
     consume(cluster, (await cluster.replicas())[0] as NodeState),
     repeat(CONNECT_MS, (turn) => connectOnce(nodes, turn).catch((error) => failures.push(String(error)))),
-    repeat(SCRAPE_MS, () => scrape(nodes).catch((error) => failures.push(String(error)))),
+    repeat(SCRAPE_MS, () => scrape(cluster, nodes).catch((error) => failures.push(String(error)))),
   ]);
   const samples = new Map([...processes].map(([pid, name]) => [name, liveMiB(heaps.path, pid)]));
   if (failures.length > 0) console.log(`${failures.length} requests failed:`, new Set(failures));

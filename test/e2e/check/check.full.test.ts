@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { CheckStatus } from '../../../node/status/data/check-status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -36,8 +37,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', () =
   const setAside = (node: number): string[] =>
     readdirSync(cluster.nodeDir(node)).filter((name) => name.includes('set-aside'));
   const http = async (node: number, path: string): Promise<string> => {
-    const { host, port } = (await cluster.node(node)).http;
-    return (await fetch(`http://${host}:${port}${path}`)).text();
+    return (await fetchWithToken(cluster, (await cluster.node(node)).http, path)).text();
   };
 
   test('status, doctor, the page and the metrics say when the last pass ended', async () => {

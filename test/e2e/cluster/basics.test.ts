@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BUSY_MS_MAX } from '../../../agent/mysqld/mysqld-watch.ts';
 import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
 import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 import { BALANCER, describeSessionList } from './session-list.ts';
@@ -68,12 +69,13 @@ describe('a running cluster', () => {
     const status = await cluster.converged();
     const seen = new Set<string>();
     for (const { id, http } of status.nodes) {
-      const ask = (path: string) => fetch(`http://${http.host}:${http.port}${path}`);
+      const ask = (path: string) => fetchWithToken(cluster, http, path);
       const code = async (path: string) => (await ask(path)).status;
       const isMaster = id === status.master;
       await eventually(`node ${id} to know`, async () => (await code('/ready')) === 200);
       expect([await code('/primary'), await code('/replica?lag=1m')]).toEqual(isMaster ? [200, 503] : [503, 200]);
       expect(await (await ask('/cluster')).json()).toMatchObject({ scope: status.cluster, master: status.master });
+      expect((await fetch(`http://${http.host}:${http.port}/status`)).status).toBe(401);
       const metrics = await (await ask('/metrics')).text();
       for (const [, name] of metrics.matchAll(/^# TYPE (\w+) /gm)) seen.add(name ?? '');
     }

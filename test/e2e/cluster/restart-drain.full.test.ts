@@ -11,6 +11,7 @@ import { sourceOf } from '../../../cli/status-source.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 
@@ -128,7 +129,7 @@ describe.runIf(FULL)('a restart with clients', () => {
     }
     kill(pids.supervisor, 'SIGTERM');
     await promisedWithin(30_000, 'closed ports', async () => (await refuses(rw)) && (await refuses(split!)));
-    const ready = await fetch(`http://${http.host}:${http.port}/ready`);
+    const ready = await fetchWithToken(cluster, http, '/ready');
     expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining('the node is stopping')]);
     for (const each of short) {
       await each.query('COMMIT');

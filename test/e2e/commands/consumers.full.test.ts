@@ -1,4 +1,5 @@
 /** Consumers at the dump ports: what the operator sees of them, what they cost writers, and the log held for them. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -7,6 +8,7 @@ import { encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -30,8 +32,7 @@ describe.runIf(FULL)('consumers', () => {
   afterAll(() => cluster?.destroy());
 
   const status = async (): Promise<ClusterStatus> => (await cluster.status()) as unknown as ClusterStatus;
-  const text = async ({ host, port }: HostPort, path: string): Promise<string> =>
-    (await fetch(`http://${host}:${port}${path}`)).text();
+  const text = async (at: HostPort, path: string): Promise<string> => (await fetchWithToken(cluster, at, path)).text();
   const doctor = (): Promise<string> => cluster.output('doctor');
 
   /** Commits rows one by one, and returns a text that only the last of them contains. */
@@ -88,7 +89,7 @@ describe.runIf(FULL)('consumers', () => {
     const metrics = await text(http, '/metrics');
     expect(metrics).toMatch(/^phxsql_consumers_connected 1$/m);
     for (const name of ['position_transactions', 'lag_seconds', 'lag_transactions', 'lag_bytes'])
-      expect(metrics).toMatch(new RegExp(`^phxsql_consumer_${name}\\{.*user="tool".*\\} [\\d.]*[1-9]`, 'm'));
+      expect(metrics).toMatch(new RegExp(`^phxsql_consumer_${name}\\{server_id="\\d+"\\} [\\d.]*[1-9]`, 'm'));
 
     const received = Promise.all(clients.map((client) => client.skipTo(last)));
     for (const client of clients) client.resume();
@@ -113,14 +114,14 @@ describe.runIf(FULL)('consumers', () => {
     const warning = /The consumer tool is 3\d\.\d MiB behind, and will be cut off at 64\.0 MiB/i;
     await eventually('the warning', async () => warning.test(await cluster.cli(['status'])));
     expect(await doctor()).toMatch(warning);
-    expect(await text(nodes[0]!.http, '/metrics')).toMatch(/^phxsql_log_hold_behind_bytes\{hold="cdc:tool"\} 3\d{7}$/m);
+    expect(await text(nodes[0]!.http, '/metrics')).toMatch(/^phxsql_log_hold_behind_bytes\{hold="cdc"\} 3\d{7}$/m);
 
     await write(CAP_MIB / 2 + 12);
     await eventually('the cut', async () => (await status()).holds[0]?.cutOffOn.length === 3);
     expect(await doctor()).toMatch(
       /consumer tool was cut off: log that it has not read was purged on nodes 1, 2 and 3/,
     );
-    expect(await text(nodes[0]!.http, '/metrics')).toMatch(/^phxsql_log_hold_cut_off\{hold="cdc:tool"\} 1$/m);
+    expect(await text(nodes[0]!.http, '/metrics')).toMatch(/^phxsql_log_hold_cut_off\{hold="cdc"\} 1$/m);
     expect(parseErr(await (await follow(nodes[0]!.dump, gtid, 100)).next()).errno).toBe(1236);
   });
 

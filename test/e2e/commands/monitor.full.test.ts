@@ -7,6 +7,7 @@ import { allPids } from '../../../node/pids/pids-file.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { HAPROXY, Haproxy } from '../../support/haproxy.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, FAILOVER_MS, promisedWithin } from '../../support/wait.ts';
 
@@ -73,7 +74,9 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', () => {
       await eventually('a lag', async () => (await codeOf(replica, '/replica?lag=500ms')) === 503);
       expect(await codeOf(replica, '/replica?lag=1h')).toBe(400);
       expect(await codeOf(replica, '/replica?lag=10m')).toBe(200);
-      const body = (await (await ask(replica, '/replica?lag=500ms')).json()) as { reason: string };
+      const body = (await (await fetchWithToken(cluster, replica.http, '/replica?lag=500ms')).json()) as {
+        reason: string;
+      };
       expect(body.reason).toMatch(/^\d+ ms behind, 500 allowed$/);
     } finally {
       blocker.destroy();

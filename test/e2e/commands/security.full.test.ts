@@ -16,6 +16,7 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { createConnection } from '../../support/mysql-client.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -328,7 +329,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     look('status', await cluster.cli(['status', '--json', '--timeout', '20']));
     for (const { http } of nodes) {
       for (const path of ['/status', '/cluster', '/metrics', '/health', '/events', '/page-data', '/history']) {
-        look(`http ${path}`, await (await fetch(`http://${http.host}:${http.port}${path}`)).text());
+        look(`http ${path}`, await (await fetchWithToken(cluster, http, path)).text());
       }
     }
     for (const { ro } of nodes) {
@@ -376,9 +377,12 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
         asked.on('error', reject);
         asked.end(body);
       });
-    const page = await eventually('the page', () => ask('/'));
+    const page = await eventually('the page', () => ask('/', undefined, `Bearer ${token}`));
     expect(page).toMatchObject({ code: 200, text: expect.stringContaining('<html') });
-    expect(JSON.parse((await ask('/page-data')).text)).toMatchObject({ self: node.id, actions: true });
+    expect(JSON.parse((await ask('/page-data', undefined, `Bearer ${token}`)).text)).toMatchObject({
+      self: node.id,
+      actions: true,
+    });
     const to = JSON.stringify({ to: node.id });
     expect((await ask('/switchover', to)).code).toBe(401);
     expect((await ask('/switchover', to, `Bearer ${token}e`)).code).toBe(401);

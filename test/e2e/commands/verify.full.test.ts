@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeState } from '../../../node/status/status.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
@@ -131,7 +132,7 @@ describe.runIf(FULL)('phxsql verify', () => {
     ]);
     expect(said).toContain(`node ${node.id} is out of service (maintenance)`);
     const answer = await promisedWithin(30_000, 'out of the rotation', async () => {
-      const response = await fetch(`http://${node.http.host}:${node.http.port}/replica`);
+      const response = await fetchWithToken(cluster, node.http, '/replica');
       return response.status === 503 && response.text();
     });
     expect(answer).toContain('maintenance');

@@ -167,7 +167,7 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
       expect(await cluster.refused('doctor')).toMatch(NAMED);
       const { host, port } = ((await cluster.replicas()).find(({ id }) => id !== former.id) as NodeState).http;
       expect(await (await fetch(`http://${host}:${port}/metrics`)).text()).toContain(
-        `phxsql_applier_error{gtid="${gtid}",table="gone.t",errno="13146"} 1`,
+        `phxsql_applier_error{gtid="${gtid}",errno="13146"} 1`,
       );
       expect(await cluster.refused('skip-transaction', gtid)).toMatch(/Nothing was skipped.*--discard-its-changes/s);
       expect(await cluster.refused('skip-transaction', before, '--discard-its-changes')).toContain(

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { configFileOf, existingCluster, nodeAt, withStopped, writeCluster } from '../../../cli/local/cluster-dir.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
+import { fetchWithToken } from '../../support/node-http.ts';
 import { eventually } from '../../support/wait.ts';
 
 export const NODES = [1, 2, 3];
@@ -84,7 +85,7 @@ export function copyWithOtherPorts(original: TestCluster): TestCluster {
 }
 
 /** Returns the status and the text of a health check. */
-export async function check({ host, port }: HostPort, path: string): Promise<string> {
-  const answer = await fetch(`http://${host}:${port}${path}`).catch(() => null);
+export async function check(cluster: TestCluster, at: HostPort, path: string): Promise<string> {
+  const answer = await fetchWithToken(cluster, at, path).catch(() => null);
   return answer === null ? 'no answer' : `${answer.status} ${await answer.text()}`;
 }

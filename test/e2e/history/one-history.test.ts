@@ -46,7 +46,7 @@ test('a copy that starts beside its original stands still, takes no write, and s
   expect(nodes.map(({ copy: why }) => why)).toEqual(NODES.map(() => expect.stringContaining('this node is a copy')));
   const { rw, http } = nodes[0]!;
   await expect(copy.sql(rw, 'INSERT INTO d.ledger VALUES (999)')).rejects.toThrow(/this node is a copy/);
-  await eventually('/ready says so', async () => /^503 .*is a copy/s.test(await check(http, '/ready')));
+  await eventually('/ready says so', async () => /^503 .*is a copy/s.test(await check(copy, http, '/ready')));
   await copy.refused('switchover');
   expect(await copy.refused('doctor')).not.toMatch(/Open the rpc port|restart the nodes/);
   expect(await copy.refused('not-a-copy', '--yes')).toMatch(/is still a copy: the original node \d runs/);
@@ -112,8 +112,10 @@ test('after snapshots have returned, the two histories stay apart until the oper
   const advice = /^The nodes have different histories.*phxsql keep-history 1/s;
   await eventually('status names both', async () => advice.test(await cluster.output('status')));
   const [first, second] = status.nodes;
-  await eventually('/ready says so', async () => /^503 .*another history/s.test(await check(first!.http, '/ready')));
-  expect(await check(first!.http, '/metrics')).toMatch(/^phxsql_history_conflict\S* 1$/m);
+  await eventually('/ready says so', async () =>
+    /^503 .*another history/s.test(await check(cluster, first!.http, '/ready')),
+  );
+  expect(await check(cluster, first!.http, '/metrics')).toMatch(/^phxsql_history_conflict\S* 1$/m);
   for (const port of [first!.rw, first!.ro]) await expect(rowsAt(cluster, port)).rejects.toThrow(/another history/);
   expect(await rowsAt(cluster, second!.rw)).toEqual([...rows, ...onlySecond]);
 

@@ -39,7 +39,9 @@ test('a cluster that was founded on empty mount points never mixes with the one 
     await startNodes(cluster, [id]);
   };
   const refuses = async ({ http, rw, ro }: NonNullable<typeof first>): Promise<void> => {
-    await eventually('/ready says so', async () => /^503 .*another history/s.test(await check(http, '/ready')));
+    await eventually('/ready says so', async () =>
+      /^503 .*another history/s.test(await check(cluster, http, '/ready')),
+    );
     for (const port of [rw, ro]) await expect(rowsAt(cluster, port)).rejects.toThrow(/another history/);
   };
   const serves = async ({ rw, ro }: NonNullable<typeof first>, rows: readonly number[]): Promise<void> => {

@@ -109,9 +109,10 @@ test.runIf(FULL).each(INSTALLS)(
       await connection.end();
       // The status page and the files that it loads are in the package.
       const site = `http://${http.host}:${http.port}`;
-      const links = [...(await (await fetch(site)).text()).matchAll(/(?:src|href)="(\/[^"]+)"/g)];
+      const headers = { authorization: `Bearer ${(await phxsql('account', 'http', 'show')).trim()}` };
+      const links = [...(await (await fetch(site, { headers })).text()).matchAll(/(?:src|href)="(\/[^"]+)"/g)];
       expect(links.length).toBeGreaterThan(2);
-      for (const [, path] of links) expect((await fetch(site + path)).status, path).toBe(200);
+      for (const [, path] of links) expect((await fetch(site + path, { headers })).status, path).toBe(200);
     } finally {
       nodeLogs.release(join(dir, 'data'));
       if (existsSync(join(dir, 'data', 'cluster.json'))) await phxsql('cluster', 'destroy', '--yes');

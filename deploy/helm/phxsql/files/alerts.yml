@@ -33,7 +33,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} cannot apply {{ $labels.gtid }} on table {{ $labels.table }}: MySQL error {{ $labels.errno }}"
+          summary: "{{ $labels.instance }} cannot apply {{ $labels.gtid }}: MySQL error {{ $labels.errno }}"
           description: "This node cannot take over until it is past that transaction. phxsql status shows MySQL's message and what to do."
       - alert: PhxsqlFailoverPaused
         expr: max by (cluster) (phxsql_failover_paused) == 1

@@ -4,6 +4,7 @@ import { METRIC_NAMES, metricOf } from '../../../../node/metrics/catalogue.ts';
 import { registryOf } from '../../../../node/metrics/exposition.ts';
 import type { Sample } from '../../../../node/metrics/measures.ts';
 import { binlogsvrSamples } from '../../../../node/metrics/of-binlogsvr.ts';
+import { consumerSamples } from '../../../../node/metrics/of-consumers.ts';
 import { proxySamples } from '../../../../node/metrics/of-proxy.ts';
 
 const text = async (samples: readonly Sample[]): Promise<string> => registryOf(samples).metrics();
@@ -28,6 +29,16 @@ describe('a histogram', () => {
       `${name}_count 3`,
     ]);
   });
+});
+
+it('names no account of a CDC tool, and shows the worst of their holds', async () => {
+  const consumers = [{ user: 'tool', serverId: 7, lagMs: 0, lagTransactions: 0, lagBytes: 5, gtidSet: '' }];
+  const holds = [30, 20].map((behindBytes) => ({ name: `cdc:tool${behindBytes}`, behindBytes, cutOff: true }));
+  const out = await text(consumerSamples({ consumers, holds } as never));
+  expect(out).not.toContain('tool');
+  for (const line of ['lag_bytes{server_id="7"} 5', 'behind_bytes{hold="cdc"} 30', 'cut_off{hold="cdc"} 1']) {
+    expect(out).toContain(line);
+  }
 });
 
 describe('samples of several processes', () => {

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { initHosts } from '../../../../cli/commands/cluster/init-hosts.ts';
-import { judgeHttpAccess } from '../../../../cli/doctor/http-access.ts';
 import { readNodeConfig } from '../../../../node/config/config.ts';
 import { faultsOfFiles } from '../../../../node/config/config-files.ts';
 import { ENTRY } from '../../../../node/entry.ts';
 import { routesOf } from '../../../../node/monitor/routes.ts';
+import { BIN, runToEnd } from '../../../support/cluster.ts';
 import { freePort } from '../../../support/mysqld.ts';
 import { eventually } from '../../../support/wait.ts';
 
@@ -65,13 +65,11 @@ async function startMonitor(edit: (toml: string) => string) {
         .end();
     });
   await eventually('the monitor to listen', () => ask(toml.includes('tls = true') ? 'https' : 'http', '/live'));
-  /** What doctor finds if the configuration names this `listen` address. The monitor itself stays on loopback. */
-  const doctor = (listen: string) => {
-    writeFileSync(`${file}.doctor`, `listen = "${listen}"\n${toml}`);
-    return judgeHttpAccess(readNodeConfig(file).nodes, { dir: out, config: `${file}.doctor` });
-  };
-  return { port, file, ask, doctor };
+  return { port, file, ask };
 }
+
+const shownToken = async (config: string): Promise<string> =>
+  (await runToEnd(process.execPath, [BIN, 'account', 'http', 'show', '--config', config], 30_000)).trim();
 
 describe('a node that init --hosts configured', () => {
   let node: Awaited<ReturnType<typeof startMonitor>>;
@@ -141,18 +139,25 @@ describe('a node that init --hosts configured', () => {
     expect((await node.ask('http', '/live')).code).toBe(200);
   });
 
-  test('passes the check of doctor', async () => {
-    expect(await node.doctor('0.0.0.0')).toMatchObject([{ level: 'ok', check: 'http', node: 1 }]);
+  test('has its token printed by account http show', async () => {
+    expect(await shownToken(node.file)).toBe(token);
   });
 });
 
-test('a configuration without a read token is open as before, and doctor warns unless it is on loopback', async () => {
-  const node = await startMonitor((toml) => toml.replace(/^read_token_file.*$/m, ''));
-  for (const path of PRIVATE) expect((await node.ask('http', path)).code, path).toBe(200);
-  expect(await node.doctor('127.0.0.1')).toEqual([]);
-  expect(await node.doctor('0.0.0.0')).toMatchObject([
-    { level: 'warning', node: 1, remedy: expect.stringContaining('read_token_file = "http-read.token"') },
-  ]);
+test.each([
+  ['on loopback', '127.0.0.1', 'http'],
+  ['on all addresses', '0.0.0.0', 'https'],
+] as const)('a node %s needs a token even if its configuration names none', async (_, listen, scheme) => {
+  const node = await startMonitor((toml) => `listen = "${listen}"\n${toml.replace(/^read_token_file.*$/m, '')}`);
+  const shown = await shownToken(node.file);
+  for (const path of PRIVATE) {
+    expect([307, 401, 403], path).toContain((await node.ask('http', path)).code);
+    expect((await node.ask(scheme, path, `Bearer ${token}`)).code, path).toBe(401);
+    expect((await node.ask(scheme, path, `Bearer ${shown}`)).code, path).toBe(200);
+  }
+  expect((await node.ask('http', '/history', `Bearer ${shown}`)).code).toBe(scheme === 'http' ? 200 : 403);
+  for (const path of OPEN) expect([200, 503], path).toContain((await node.ask('http', path)).code);
+  expect((await node.ask('http', '/primary')).body).toContain('Send the read token');
 });
 
 test('a node whose token file is missing lets nobody in, and with tls = true speaks no plain HTTP', async () => {

@@ -28,7 +28,7 @@ const monitor = {
 let server: HttpServer;
 let port = 0;
 beforeEach(async () => {
-  const routes = routesOf(monitor);
+  const routes = routesOf(monitor, 'http', undefined, ['token']);
   server = new HttpServer({
     host: '127.0.0.1',
     port: 0,
@@ -52,7 +52,8 @@ async function raw(request: string): Promise<string> {
   return text;
 }
 
-const get = (path: string, method = 'GET'): Promise<Response> => fetch(`http://127.0.0.1:${port}${path}`, { method });
+const get = (path: string, method = 'GET'): Promise<Response> =>
+  fetch(`http://127.0.0.1:${port}${path}`, { method, headers: { authorization: 'Bearer token' } });
 
 describe('HTTP of a node', () => {
   it('answers GET and HEAD alike, HEAD without a body', async () => {
