@@ -97,7 +97,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'lease.renew_ms': '500',
   'lease.takeover_ms': '3400',
   'proxy.workers': '2',
-  'proxy.ro_fallback': '"master"',
+  'proxy.ro_pass_through_from': '["10.0.5.0/24"]',
   'proxy.extra_rw_port': '3306',
   'proxy.extra_split_port': '3306',
   'proxy.max_connections_per_address': '1000',

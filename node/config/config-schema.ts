@@ -119,9 +119,7 @@ export const proxySchema = z.strictObject({
     .min(1)
     .max(3_600_000_000)
     .default(DEFAULT_PROXY_LIMITS.lagMsMax)
-    .describe(
-      'A replica that lags more gets no new connections. It also loses its present ones if another replica lags less.',
-    )
+    .describe('The read-only port serves nothing from a replica that may lag more. Its connections there are closed.')
     .register(RELOADABLE),
   ro_from_master: z
     .boolean()
@@ -129,9 +127,9 @@ export const proxySchema = z.strictObject({
     .describe('Without a healthy replica, the master serves the read-only port, and accepts writes there too.'),
   reads_without_majority: z
     .boolean()
-    .default(true)
+    .default(false)
     .describe(
-      'A node that hears of no majority still serves reads from a replica, however old its data may be. With false, it stops after 10 s at the latest.',
+      'A node that hears of no majority still serves the read-only port from a replica, however old its data may be.',
     ),
   ro_balance: z
     .enum(['address', 'connections'])
@@ -147,9 +145,15 @@ export const proxySchema = z.strictObject({
     ),
   ro_fallback: z
     .enum(['master', 'refuse'])
-    .optional()
+    .default('master')
     .describe(
-      'What the read-only port does without a healthy replica. master: it serves from the master, in connections that cannot write. Default: master on a node with a statement-aware port, otherwise refuse.',
+      'What the read-only port does without a healthy replica. master: it serves from the master, in connections that cannot write. refuse: it gives error 1053.',
+    ),
+  ro_pass_through_from: z
+    .array(network)
+    .default([])
+    .describe(
+      'The addresses and networks of clients that need TLS to end at MySQL, as a client certificate does. The read-only port passes their bytes on unread, so it cannot refuse the statements that harm a replica.',
     ),
   fresh_reads: z
     .enum(['lease', 'quorum'])

@@ -276,8 +276,8 @@ function proxyConfig({ proxy }: DerivedConfig) {
     sendsHeader: proxy.send_proxy_protocol,
     masterServesReads: proxy.ro_from_master,
     readsWithoutMajority: proxy.reads_without_majority,
-    /** If it is null, it depends on whether the node has a statement-aware port. */
-    readOnlyFallback: proxy.ro_fallback ?? null,
+    readOnlyFallback: proxy.ro_fallback,
+    passThroughFrom: proxy.ro_pass_through_from,
     freshReads: proxy.fresh_reads,
     drainMs: proxy.drain_ms,
   };

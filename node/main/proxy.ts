@@ -28,11 +28,9 @@ export async function runProxy(): Promise<void> {
   const live = new LiveConfig(config);
   const { rw, ro, split } = config.self;
   const position = new LogPosition(systemClock, (ticket) => request({ kind: 'position', ticket }));
-  // A supervisor of an older release, which may start this worker during an upgrade, knows neither setting.
-  const { consistency = 'session' } = config.split;
-  const { readOnlyFallback = 'refuse' } = config.proxy;
+  const { consistency } = config.split;
   const floor = readFloorFor(consistency, position, inheritedSlot(config.proxy.workers));
-  const fallsBack = readOnlyFallback === null ? split !== undefined : readOnlyFallback === 'master';
+  const fallsBack = config.proxy.readOnlyFallback !== 'refuse';
   const relay = splitOptions(config, live);
   const worker = await startProxyWorker({
     self: config.self,

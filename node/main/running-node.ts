@@ -182,7 +182,6 @@ function componentOf(name: string, config: NodeConfig, { flags, env }: Runtime):
 }
 
 function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): ProxyFeed {
-  const { readOnlyFallback, masterServesReads } = config.proxy;
   const watch = new ClusterWatch({
     nodes: config.nodes,
     self: config.self,
@@ -190,7 +189,6 @@ function startFeed(config: NodeConfig, log: Logger, deliver: ViewListener): Prox
       const host = node.id === config.node ? config.local : node.host;
       return createBinlogsvrClient(rememberedTarget({ host, rpc: node.rpc }), config.security, node.id, 'seldom');
     },
-    fallsBackToSuspects: readOnlyFallback === null && !masterServesReads && config.self.split === undefined,
     readsWithoutMajority: config.proxy.readsWithoutMajority,
     // The dump port reports in a drain like one more worker.
     workers: config.proxy.workers + 1,

@@ -15,14 +15,7 @@ import type { DrainablePort } from '../routing/drain-reporter.ts';
 import type { Departure } from '../routing/idle-sweep.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
-import {
-  hasHealthyReplica,
-  lateReplicas,
-  type Route,
-  rankByAddress,
-  routeRead,
-  routeWrite,
-} from '../routing/router.ts';
+import { hasHealthyReplica, type Route, rankByAddress, routeRead, routeWrite, whyTooOld } from '../routing/router.ts';
 import type { SessionStates } from '../routing/session-states.ts';
 import { NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
@@ -31,8 +24,6 @@ import { NODE_STOPS, PortDrain } from './port-drain.ts';
 
 /** When many sessions are closed, only those reached within this time get an error packet, which doubles the cost. */
 const FAREWELL_MS = 80;
-/** A replica must lag beyond the bound for this long before its sessions are closed. */
-const LATE_MS = 3000;
 const DISCARD_SLICE = 200;
 
 export type PortStats = Readonly<{
@@ -107,8 +98,6 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   #noReplicaSince: MonoMs | null = null;
   #refused = 0;
   readonly #cut: Record<number, number> = {};
-  /** Since when each replica has lagged beyond the bound while another one has not. */
-  #lateSince: ReadonlyMap<number, MonoMs> = new Map();
   /** The totals of closed connections. */
   #bytesRead = 0;
   #bytesWritten = 0;
@@ -203,12 +192,10 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   #cutLateReplicas(): void {
     const { lagMsMax } = this.limits;
     const now = this.clock.now();
-    const late = lateReplicas(this.#view, lagMsMax);
-    this.#lateSince = new Map(late.map(({ node }) => [node, this.#lateSince.get(node) ?? now]));
-    for (const { node, lagMs } of late) {
-      if (now - (this.#lateSince.get(node) ?? now) < LATE_MS) continue;
-      const attached = [...(this.#sessions.get(node) ?? [])].filter((session) => !session.guarded);
-      this.#cutAll(attached, `node ${node} is ${(lagMs / 1000).toFixed(1)} s behind (bound ${lagMsMax / 1000} s)`);
+    for (const [node, sessions] of this.#sessions) {
+      const why = whyTooOld(this.#view, node, lagMsMax, now);
+      const attached = why === null ? [] : [...sessions].filter((session) => !session.guarded);
+      this.#cutAll(attached, why ?? '');
     }
   }
 
@@ -256,7 +243,7 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     const sessionsOf = (node: number): number => this.#sessions.get(node)?.size ?? 0;
     const rank = this.limits.replicaByAddress === true ? rankByAddress(address) : sessionsOf;
     const replicas = this.#view.replicas.filter(({ node }) => this.#drain.whyClosing(node) === '');
-    const read = routeRead({ ...this.#view, replicas }, this.limits.lagMsMax, rank, avoid);
+    const read = routeRead({ ...this.#view, replicas }, this.limits.lagMsMax, rank, avoid, this.clock.now());
     if (read.kind === 'target' || !this.#masterServesReads) return read;
     const last = this.#routeWrite();
     return last.kind === 'target' && !avoid.has(last.target.node) ? last : read;

@@ -30,8 +30,6 @@ export type ClusterKnown = Readonly<{
   /** The version of the member list in `nodes`, or 0 if those are the configured nodes. */
   configVersion: number;
   times: MasterViewTimes;
-  /** Suspect replicas serve reads while no trusted one does, because the read-only port has nothing else to offer. */
-  fallsBackToSuspects: boolean;
   /** While no node is known to have a majority, replicas serve reads however old their data may be. */
   readsWithoutMajority: boolean;
   nodes: readonly NodeKnown[];
@@ -62,6 +60,8 @@ export type NodeKnown = Readonly<{
   viewAt: MonoMs;
   /** When it last reported that it is a healthy replica, or null if it never did. */
   servedAt: MonoMs | null;
+  /** The last bound of its lag that it has reported, and when. */
+  lag: Readonly<{ ms: number; at: MonoMs }> | null;
   /** When its report stream broke, or null while the stream is intact. */
   lostAt: MonoMs | null;
   /** At `since`, another node had applied `appendSeq` and this one had not. It has been behind since then. */

@@ -40,6 +40,8 @@ import {
 
 /** Views that differ only in the lease bound are published at most this often. */
 const LEASE_NEWS_MS = 100;
+/** The workers count the age of a view as lag, so they get a new one this often even if nothing has changed. */
+const LAG_NEWS_MS = 1000;
 /** A quarter of the default lease. The holder is asked on these beats, and the view is checked on them. */
 const CALM_BEAT_MS = 3 * BEAT_MS;
 /** We ask again this soon while the elected node holds no lease yet, or does not answer. */
@@ -51,7 +53,7 @@ const SEARCH_CALL_MS = 3000;
 const SEARCH_TRIES = 3;
 const DRAIN_CALL_MS = 1500;
 
-/** With `isRenewal`, the view routes clients as the previous one did, and has a new lease bound. */
+/** With `isRenewal`, the view routes clients as the previous one did, and has a new lease bound or newer lags. */
 export type ViewListener = (view: ProxyView, isRenewal: boolean) => void;
 
 export type ClusterWatchOptions = Readonly<{
@@ -60,7 +62,6 @@ export type ClusterWatchOptions = Readonly<{
   self: NodeAddress;
   connect: (node: NodeAddress) => BinlogsvrClient;
   /** See ClusterKnown. */
-  fallsBackToSuspects?: boolean;
   readsWithoutMajority?: boolean;
   /** The number of proxy workers. A master waits for them in a drain, unless there are none. */
   workers?: number;
@@ -105,8 +106,8 @@ export class ClusterWatch implements AsyncDisposable {
     this.#workers = options.workers ?? 0;
     // The clock rates of two hosts differ by far less than 1 %, and a takeover waits at least 10 % longer.
     const times = { ...MASTER_VIEW_TIMES, leaseMarginMs: options.lease.leaseMs / 100 };
-    const { fallsBackToSuspects = false, readsWithoutMajority = true } = options;
-    this.#known = { ...initialKnown(options.nodes, options.self.id, times), fallsBackToSuspects, readsWithoutMajority };
+    const { readsWithoutMajority = false } = options;
+    this.#known = { ...initialKnown(options.nodes, options.self.id, times), readsWithoutMajority };
     this.#connect = options.connect;
     if (options.waitsForOwnNode) {
       this.#putOff = new Map();
@@ -367,7 +368,7 @@ export class ClusterWatch implements AsyncDisposable {
     const isRenewal = before.seq > 0 && sameView(before, next);
     const isTooSoon = isRenewal && next.readUntil > before.readUntil && now - this.#toldAt < LEASE_NEWS_MS;
     this.#checkAt(isTooSoon ? now : nextChangeAt(this.#known, now, wall), now);
-    if (isTooSoon || (isRenewal && next.readUntil === before.readUntil)) return;
+    if (isTooSoon || (isRenewal && next.readUntil === before.readUntil && now - this.#toldAt < LAG_NEWS_MS)) return;
     this.#toldAt = now;
     if (!samePhase(phaseOf(before), phaseOf(next))) this.#drainedWorkers = 0;
     this.#view = { seq: before.seq + 1, ...next };

@@ -9,7 +9,15 @@ import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { standingIn } from '../../proto/view-history.ts';
 import { idStepOf } from '../net/connection-ids.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
-import { isFresh, lostReplicasOf, nextChangeOf, replicasOf, servesReads } from './replica-health.ts';
+import {
+  isFresh,
+  lagsOf,
+  lostReplicasOf,
+  nextChangeOf,
+  replicasOf,
+  routedLagOf,
+  servesReads,
+} from './replica-health.ts';
 import { type ProxyView, phaseOf, samePhase } from './view.ts';
 
 export const MASTER_VIEW_TIMES: MasterViewTimes = {
@@ -36,8 +44,7 @@ export function initialKnown(
     configured: nodes,
     configVersion: 0,
     times,
-    fallsBackToSuspects: false,
-    readsWithoutMajority: true,
+    readsWithoutMajority: false,
     nodes: nodes.map(unheard),
     epoch: 0,
     elected: 0,
@@ -50,7 +57,7 @@ export function initialKnown(
 
 const unheard = (address: NodeAddress): NodeKnown => {
   const never = 0 as MonoMs;
-  return { address, view: null, viewAt: never, servedAt: null, lostAt: never, behind: null };
+  return { address, view: null, viewAt: never, servedAt: null, lag: null, lostAt: never, behind: null };
 };
 
 export function learn(known: ClusterKnown, event: ClusterEvent): ClusterKnown {
@@ -82,12 +89,8 @@ function learnWithinHistory(known: ClusterKnown, at: MonoMs, view: View): Cluste
     return replaceNode(unclaimed, view.node, ({ address }) => unheard(address));
   }
   if (others.length === 0) return learnView(known, at, view);
-  const { fallsBackToSuspects, readsWithoutMajority } = known;
-  const fresh = {
-    ...initialKnown(known.configured, known.self, known.times),
-    fallsBackToSuspects,
-    readsWithoutMajority,
-  };
+  const { readsWithoutMajority } = known;
+  const fresh = { ...initialKnown(known.configured, known.self, known.times), readsWithoutMajority };
   const own = isOwn ? null : known.nodes.find(({ address }) => address.id === known.self);
   return learnView(own?.view ? learnView(fresh, own.viewAt, own.view) : fresh, at, view);
 }
@@ -124,6 +127,8 @@ function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
   next = replaceNode(next, view.node, (node) => {
     return { ...node, view, viewAt: at, servedAt: servesReads(view) ? at : node.servedAt, lostAt: null };
   });
+  const lagMs = routedLagOf(next, view, at);
+  if (lagMs !== null) next = replaceNode(next, view.node, (node) => ({ ...node, lag: { ms: lagMs, at } }));
   return { ...next, nodes: measureBehind(next.nodes, at) };
 }
 
@@ -219,6 +224,7 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     readUntilWall: lease?.untilWall ?? 0,
     replicas: replicasOf(known, now),
     lostReplicas: lostReplicasOf(known, now),
+    lags: lagsOf(known, now),
     appends: Math.max(0, ...known.nodes.map(({ view }) => (view?.epoch === epoch ? view.appendSeq : 0))),
     idStep: idStepOf(known.nodes.filter(({ address }) => address.mysql !== 0).map(({ address }) => address.id)),
     ...drainOf(known, now),
@@ -279,7 +285,7 @@ function whyNoMaster(known: ClusterKnown, now: MonoMs): string {
 }
 
 /**
- * Compares two views, ignoring `seq`, `appends` and the lease bound. Lag counts in whole seconds, or no two views would
+ * Compares two views, ignoring `seq`, `appends`, `lags` and the lease bound. Lag counts in whole seconds, or no two views would
  * be equal.
  */
 export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): boolean {

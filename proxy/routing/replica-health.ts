@@ -3,9 +3,9 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { ownSuspicion } from '../../base/check/trust.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import { behindMsOf, isCutOff, lagBoundOf } from '../../proto/view-lag.ts';
+import { isCutOff, lagBoundOf } from '../../proto/view-lag.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
-import type { LostReplica, ReplicaBackend } from './view.ts';
+import type { LostReplica, ReplicaBackend, ReportedLag } from './view.ts';
 
 /** A node serves reads if its agent is alive and says so, and the node is not in maintenance. */
 export const servesReads = ({ agent, agentAlive, membership }: View): boolean =>
@@ -30,39 +30,16 @@ function isReadable(known: ClusterKnown, node: NodeKnown, now: MonoMs): boolean 
   return servesReads(view) && !view.needsClone && !isElected(known, node);
 }
 
-/** Returns why readers are kept away from the data of the node that sent `view`, or ''. */
-function whyAvoided(known: ClusterKnown, view: View, now: MonoMs): string {
-  const why = ownSuspicion(view);
-  if (why === '' || !known.fallsBackToSuspects) return why;
-  const isTrustedReplica = (node: NodeKnown): boolean =>
-    node.view !== null && ownSuspicion(node.view) === '' && isReadable(known, node, now);
-  return known.nodes.some(isTrustedReplica) ? why : '';
-}
-
 /**
- * Returns the lag by which readers are routed, or null if it has no bound. A proxy that hears of no majority cannot
- * tell whether there is none, or whether it is cut off itself. It has nothing better to offer then, so only the lag
- * behind the node's own log counts.
+ * Returns the lag by which readers are routed, or null if it has no bound. With `readsWithoutMajority`, only the lag
+ * behind the node's own log counts while the proxy hears of no majority.
  */
-function routedLagOf(known: ClusterKnown, view: View, now: MonoMs): number | null {
+export function routedLagOf(known: ClusterKnown, view: View, now: MonoMs): number | null {
   if (!view.staleness) return view.lagMs;
   const hasMajority = (node: NodeKnown): boolean =>
     node.view?.quorum === true && !isCutOff(node.view) && isFresh(known.times, node, now);
   const isLastResort = known.readsWithoutMajority && isCutOff(view) && !known.nodes.some(hasMajority);
   return isLastResort ? view.lagMs : lagBoundOf(view);
-}
-
-/** A node that is cut off, or whose lag has no bound, keeps its readers for this long. */
-const UNKNOWN_LAG_MS_MAX = 10_000;
-
-/** Returns why the sessions on the node must end although it serves reads, or null. */
-function whyTooOld(known: ClusterKnown, view: View, now: MonoMs): string | null {
-  if (behindMsOf(view) <= UNKNOWN_LAG_MS_MAX) return null;
-  if (isCutOff(view) && !known.readsWithoutMajority) return 'it is cut off from the majority';
-  const isKnownReplica = (node: NodeKnown): boolean =>
-    node.view !== null && !node.view.staleness && isReadable(known, node, now);
-  const hasBetter = routedLagOf(known, view, now) === null && known.nodes.some(isKnownReplica);
-  return hasBetter ? 'it has not caught up since it started' : null;
 }
 
 /** A node that has fallen silent does not count, or the last commit of a dead master could end all reads. */
@@ -76,9 +53,9 @@ export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBa
   const replicas: ReplicaBackend[] = [];
   for (const node of known.nodes) {
     const { address, view } = node;
-    if (view === null || !isReadable(known, node, now) || whyAvoided(known, view, now) !== '') continue;
+    if (view === null || !isReadable(known, node, now) || ownSuspicion(view) !== '') continue;
     const lagMs = routedLagOf(known, view, now);
-    if (lagMs === null || whyTooOld(known, view, now) !== null) continue;
+    if (lagMs === null) continue;
     replicas.push({
       node: address.id,
       host: address.host,
@@ -90,6 +67,12 @@ export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBa
   return replicas;
 }
 
+export const lagsOf = (known: ClusterKnown, now: MonoMs): readonly ReportedLag[] =>
+  known.nodes.flatMap((node) => {
+    const { address, lag } = node;
+    return lag === null ? [] : { node: address.id, ms: Math.max(lag.ms, behindOthersMs(known, node, now)), at: lag.at };
+  });
+
 /**
  * Returns the replicas that are stopped, frozen, suspect or being cloned. A short interruption, such as a restarted
  * agent or a broken stream, ends no session.
@@ -99,8 +82,8 @@ export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostR
   const lost: LostReplica[] = [];
   for (const node of known.nodes) {
     if (node.view === null || node.servedAt === null || isElected(known, node)) continue;
-    const reason = whyAvoided(known, node.view, now) || whyTooOld(known, node.view, now);
-    if (reason !== null) lost.push({ node: node.address.id, reason });
+    const reason = ownSuspicion(node.view);
+    if (reason !== '') lost.push({ node: node.address.id, reason });
     else if (now - healthyUntil(times, node) > times.replicaLostMs)
       lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
   }

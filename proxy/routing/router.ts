@@ -1,7 +1,7 @@
 /** Chooses the server for a new connection from a view, without I/O. */
 import { createHash } from 'node:crypto';
 import type { MonoMs } from '../../base/brands.ts';
-import type { Backend, ProxyView, ReplicaBackend } from './view.ts';
+import type { Backend, ProxyView } from './view.ts';
 
 export type Route =
   /** `guarded` means that the target is the master, whose answers may be forwarded only while it is master (I5). */
@@ -24,20 +24,40 @@ export function routeWrite(view: ProxyView, now: MonoMs, wall: number): Route {
 /** A replica counts as equal to the least-lagged one if it is at most this much further behind. */
 const SAME_LAG_MS = 1000;
 
+/** A worker hears of each node more often than this, so a smaller limit is not broken by the time between reports. */
+const REPORT_AGE_MS_MAX = 3000;
+
+/**
+ * Returns why the node must not answer a read now, or null. A replica may have applied nothing since its last report,
+ * so the age of that report counts as lag. That also covers a supervisor that is frozen.
+ */
+export function whyTooOld(view: ProxyView, node: number, lagMsMax: number, now: MonoMs): string | null {
+  const report = view.lags?.find((each) => each.node === node);
+  const atMostMs = report === undefined ? 0 : report.ms + now - report.at;
+  const knownMs = report?.ms ?? view.replicas.find((each) => each.node === node)?.lagMs ?? 0;
+  const lagMs = atMostMs > REPORT_AGE_MS_MAX ? atMostMs : knownMs;
+  return lagMs > lagMsMax ? `node ${node} is ${(lagMs / 1000).toFixed(1)} s behind (bound ${lagMsMax / 1000} s)` : null;
+}
+
 /**
  * Routes a read-only connection. Among the replicas with about the least lag it prefers the local one, and then the one
- * with the fewest connections from this worker (`sessionsOf`). It never chooses one that lags more than `lagMsMax`, or
- * one in `avoid`, which holds those that have just failed.
+ * with the fewest connections from this worker (`sessionsOf`). It never chooses one that may lag more than `lagMsMax`,
+ * or one in `avoid`, which holds those that have just failed.
  */
 export function routeRead(
   view: ProxyView,
   lagMsMax: number,
   sessionsOf: (node: number) => number,
   avoid: ReadonlySet<number>,
+  now: MonoMs,
 ): Route {
-  const near = view.replicas.filter((replica) => replica.lagMs <= lagMsMax);
-  const usable = near.filter((replica) => !avoid.has(replica.node));
-  if (usable.length === 0) return { kind: 'wait', reason: whyNone(view, lagMsMax, avoid) };
+  const whyNot = ({ node }: Backend): string | null =>
+    whyTooOld(view, node, lagMsMax, now) ?? (avoid.has(node) ? `mysqld of node ${node} does not answer` : null);
+  const usable = view.replicas.filter((replica) => whyNot(replica) === null);
+  if (usable.length === 0) {
+    const reason = view.closed ?? (view.replicas.map(whyNot).join('; ') || 'no node reports a healthy replica');
+    return { kind: 'wait', reason };
+  }
   const least = Math.min(...usable.map((replica) => replica.lagMs));
   const best = usable
     .filter((replica) => replica.lagMs <= least + SAME_LAG_MS)
@@ -50,22 +70,6 @@ export function routeRead(
 
 export const hasHealthyReplica = ({ replicas }: ProxyView, lagMsMax: number): boolean =>
   replicas.some(({ lagMs }) => lagMs <= lagMsMax);
-
-/** Returns the replicas that lag more than the bound, provided that another one is within it and would serve better. */
-export function lateReplicas({ replicas }: ProxyView, lagMsMax: number): readonly ReplicaBackend[] {
-  const late = replicas.filter(({ lagMs }) => lagMs > lagMsMax);
-  return late.length < replicas.length ? late : [];
-}
-
-function whyNone({ replicas, closed }: ProxyView, lagMsMax: number, avoid: ReadonlySet<number>): string {
-  const details: string[] = [];
-  for (const { node, lagMs } of replicas) {
-    if (lagMs > lagMsMax) {
-      details.push(`node ${node} is ${(lagMs / 1000).toFixed(1)} s behind (bound ${lagMsMax / 1000} s)`);
-    } else if (avoid.has(node)) details.push(`mysqld of node ${node} does not answer`);
-  }
-  return closed ?? (details.length === 0 ? 'no node reports a healthy replica' : details.join('; '));
-}
 
 /**
  * Sends all read-only connections from one client address to the same replica.

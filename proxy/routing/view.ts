@@ -9,6 +9,9 @@ export type Backend = Readonly<{ node: number; host: string; port: number }>;
 
 export type ReplicaBackend = Backend & Readonly<{ lagMs: number; local: boolean }>;
 
+/** At the time `at`, the node's data was at most `ms` behind the cluster's. */
+export type ReportedLag = Readonly<{ node: number; ms: number; at: MonoMs }>;
+
 export type LostReplica = Readonly<{ node: number; reason: string }>;
 
 /**
@@ -54,6 +57,8 @@ export type ProxyView = Readonly<{
   replicas: readonly ReplicaBackend[];
   /** Replicas that have been unhealthy for a while. Read-only sessions on them must end. */
   lostReplicas: readonly LostReplica[];
+  /** The last known lag of each node, healthy or not. It is absent in the views of an older supervisor. */
+  lags?: readonly ReportedLag[];
   /**
    * The log has accepted at least this many appends, so a statement that is sent now can only be in a later one. It is
    * absent in the views of an older supervisor, which cannot search the log.

@@ -254,7 +254,7 @@ export class SplitPort implements SplitHost, DrainablePort {
       for (const session of this.#sessions.keys()) if (session.nodes.replica === node) count += 1;
       return count;
     };
-    return routeRead(this.#view, this.limits.lagMsMax, sessions, new Set(this.#paused.keys()));
+    return routeRead(this.#view, this.limits.lagMsMax, sessions, new Set(this.#paused.keys()), now);
   }
 
   nextView(ms: number): Promise<void> {

@@ -37,7 +37,8 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
 
   beforeAll(async () => {
     const env = { PHXSQL_FLOW_KILL_BLOCKERS_AFTER_MS: '600000' };
-    cluster = await PartitionedCluster.start(3, [env, env, { ...env, PHXSQL_PROXY_READS_WITHOUT_MAJORITY: 'false' }]);
+    const servesOldRows = { ...env, PHXSQL_PROXY_READS_WITHOUT_MAJORITY: 'true' };
+    cluster = await PartitionedCluster.start(3, [servesOldRows, servesOldRows, env]);
   });
   afterAll(() => cluster?.[Symbol.dispose]());
 
@@ -68,7 +69,7 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     });
     await until('a lag beyond the limit', async () => (await metric(replica, 'replication_lag_seconds')) > 12);
     expect(await codeOf(replica, '/replica')).toBe(503);
-    // The node cannot tell this from the loss of both others, so its port goes on serving.
+    // The node cannot tell this from the loss of both others, so with reads_without_majority its port goes on serving.
     expect((await read(replica)).output).toContain(`db${replica}`);
 
     await cluster.cut([]);
@@ -124,7 +125,7 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
     ).toEqual(['200 replica']);
   });
 
-  test('without any majority a replica serves reads, unless reads_without_majority is off', async () => {
+  test('without any majority a replica serves reads only with reads_without_majority', async () => {
     if ((await healed())[0] === 3) await cluster.succeed(3, 'switchover 1 --yes');
     const [, replica] = await healed();
     await cluster.cut([...cluster.linksOf(replica), ...cluster.linksOf(3)]);

@@ -1,7 +1,6 @@
 // Tests what happens to relayed sessions when a server or its lease is lost.
 
 import { describe, expect, it } from 'vitest';
-import type { MonoMs } from '../../../../base/brands.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
@@ -235,26 +234,19 @@ describe('sessions of a replica', () => {
     for (const client of clients) client[Symbol.dispose]();
   });
 
-  it('are closed when it keeps lagging beyond the limit and another replica does not', async () => {
+  it('are closed when it lags beyond the limit, even if no replica lags less', async () => {
     await using a = await server();
     await using b = await server();
-    let later = 0;
-    const clock = { ...systemClock, now: () => (systemClock.now() + later) as MonoMs };
-    await using proxy = await TestWorker.start({ lagMsMax: 5000 }, { clock });
+    await using proxy = await TestWorker.start({ lagMsMax: 5000 });
     const lags = (second: number, third: number): void =>
       proxy.replicas({ node: 2, port: a.port, lagMs: second }, { node: 3, port: b.port, lagMs: third });
     lags(0, 0);
     const clients = [proxy.ro(), proxy.ro()];
     for (const client of clients) await login(client);
-    lags(60_000, 60_000);
-    later += 10_000;
-    lags(60_000, 60_000);
-    expect(proxy.worker.stats.ro.sessions, 'nobody is closer').toEqual({ 2: 1, 3: 1 });
-    lags(60_000, 100);
-    expect(proxy.worker.stats.ro.sessions, 'it may catch up').toEqual({ 2: 1, 3: 1 });
-    later += 10_000;
-    lags(60_000, 100);
+    lags(5001, 5000);
     expect(proxy.worker.stats.ro.sessions).toEqual({ 3: 1 });
+    lags(60_000, 5001);
+    expect(proxy.worker.stats.ro.sessions).toEqual({});
     for (const client of clients) client[Symbol.dispose]();
   });
 });

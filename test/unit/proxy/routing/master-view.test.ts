@@ -71,30 +71,40 @@ describe('master view', () => {
 });
 
 it.each([
-  [false, [2], [3]],
-  [true, [2], [3]],
-  [false, [2, 3], []],
-  [true, [2, 3], [2, 3]],
-])('with fallsBackToSuspects %s and the suspects %j, readers go to %j', (fallsBackToSuspects, suspects, readable) => {
+  [[2], [3]],
+  [[2, 3], []],
+])('with the suspects %j, readers go to %j', (suspects, readable) => {
   const trust = { suspects: suspectsOf(...suspects), unlike: [] };
   const agent = { role: 'replica', servingReads: true } as View['agent'];
   const events = [2, 3].map((node) => toEvent({ view: { node, agent, agentAlive: true, trust } }, 0));
-  const known = events.reduce(learn, { ...initialKnown(nodes(3), 1), fallsBackToSuspects });
+  const known = events.reduce(learn, initialKnown(nodes(3), 1));
   const { replicas, lostReplicas } = proxyViewOf(known, monoMs(0), WALL_OFFSET);
   expect(replicas.map(({ node }) => node)).toEqual(readable);
   expect(lostReplicas.map(({ node }) => node)).toEqual([2, 3].filter((node) => !(readable as number[]).includes(node)));
 });
 
-it('a replica that is cut off takes readers only while no node with a majority is heard', () => {
+it.each([false, true])(
+  'the time that a replica is cut off is lag, with readsWithoutMajority %s',
+  (readsWithoutMajority) => {
+    const agent = { role: 'replica', servingReads: true } as View['agent'];
+    const staleness = { cutOff: true, ms: 20_000, unbounded: false };
+    const own = view({ node: 2, appendSeq: 7, quorum: false, agent, agentAlive: true, staleness });
+    const master = view({ node: 1, appendSeq: 8, quorum: true });
+    let known = { ...initialKnown(nodes(3), 2), readsWithoutMajority };
+    const lagAfter = (at: number, ...views: View[]): number | undefined => {
+      for (const each of views) known = learn(known, { kind: 'view', at: monoMs(at), view: each });
+      return proxyViewOf(known, monoMs(at), at).replicas.find(({ node }) => node === 2)?.lagMs;
+    };
+    expect(lagAfter(1000, master, own)).toBe(20_000);
+    expect(lagAfter(30_000, own)).toBe(readsWithoutMajority ? 0 : 20_000);
+  },
+);
+
+it('a replica whose lag has no bound after a restart keeps its last known lag, which goes on growing', () => {
   const agent = { role: 'replica', servingReads: true } as View['agent'];
-  const staleness = { cutOff: true, ms: 20_000, unbounded: false };
-  const own = view({ node: 2, appendSeq: 7, quorum: false, agent, agentAlive: true, staleness });
-  const master = view({ node: 1, appendSeq: 8, quorum: true });
-  let known = initialKnown(nodes(3), 2);
-  const lagAfter = (at: number, ...views: View[]): number | undefined => {
-    for (const each of views) known = learn(known, { kind: 'view', at: monoMs(at), view: each });
-    return proxyViewOf(known, monoMs(at), at).replicas.find(({ node }) => node === 2)?.lagMs;
-  };
-  expect(lagAfter(1000, master, own)).toBe(20_000);
-  expect(lagAfter(30_000, own)).toBe(0);
+  const report = { node: 2, agent, agentAlive: true };
+  const staleness = { cutOff: false, ms: 0, unbounded: true };
+  const events = [toEvent({ view: { ...report, lagMs: 70 } }, 1000), toEvent({ view: { ...report, staleness } }, 9000)];
+  const { replicas, lags } = proxyViewOf(events.reduce(learn, initialKnown(nodes(3), 1)), monoMs(9000), 0);
+  expect({ replicas, lags }).toEqual({ replicas: [], lags: [{ node: 2, ms: 70, at: 1000 }] });
 });

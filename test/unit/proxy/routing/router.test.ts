@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';
-import { routeRead, routeWrite } from '../../../../proxy/routing/router.ts';
+import { routeRead, routeWrite, whyTooOld } from '../../../../proxy/routing/router.ts';
 import { NO_VIEW, type ProxyView } from '../../../../proxy/routing/view.ts';
 
 const replica = (node: number, lagMs = 0, local = false) => ({ node, host: 'h', port: 3306 + node, lagMs, local });
@@ -34,7 +34,7 @@ describe('routeWrite', () => {
 
 describe('routeRead', () => {
   const pick = (replicas: ProxyView['replicas'], counts: Record<number, number> = {}, avoid = nobody) => {
-    const route = routeRead({ ...NO_VIEW, replicas }, 10_000, (node) => counts[node] ?? 0, avoid);
+    const route = routeRead({ ...NO_VIEW, replicas }, 10_000, (node) => counts[node] ?? 0, avoid, monoMs(0));
     return route.kind === 'target' ? route.target.node : route.reason;
   };
 
@@ -58,7 +58,7 @@ describe('routeRead', () => {
 
   it('gives the reason if the node routes no client', () => {
     const view: ProxyView = { ...NO_VIEW, closed: 'this node was removed from the cluster' };
-    expect(routeRead(view, 10_000, () => 0, nobody)).toEqual({ kind: 'wait', reason: view.closed });
+    expect(routeRead(view, 10_000, () => 0, nobody, monoMs(0))).toEqual({ kind: 'wait', reason: view.closed });
   });
 
   it('gives the reason if there is no replica', () => {
@@ -66,5 +66,20 @@ describe('routeRead', () => {
     expect(pick([replica(1, 15_000), replica(3)], {}, new Set([3]))).toBe(
       'node 1 is 15.0 s behind (bound 10 s); mysqld of node 3 does not answer',
     );
+  });
+});
+
+describe('whyTooOld', () => {
+  const view: ProxyView = { ...NO_VIEW, replicas: [replica(2, 400)], lags: [{ node: 2, ms: 400, at: monoMs(1000) }] };
+
+  it('counts the time since the last report as lag', () => {
+    expect(whyTooOld(view, 2, 10_000, monoMs(10_600))).toBeNull();
+    expect(whyTooOld(view, 2, 10_000, monoMs(10_700))).toBe('node 2 is 10.1 s behind (bound 10 s)');
+    expect(routeRead(view, 10_000, () => 0, nobody, monoMs(10_700)).kind).toBe('wait');
+  });
+
+  it('does not let the usual time between reports break a small limit', () => {
+    expect(whyTooOld(view, 2, 500, monoMs(3000))).toBeNull();
+    expect(whyTooOld(view, 2, 300, monoMs(1000))).toContain('0.4 s behind');
   });
 });
