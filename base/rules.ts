@@ -89,8 +89,6 @@ export const RULES = {
     'promises and catch-up replies carry the age of a renewal, so that a newcomer does not wait for it in full again',
   // Reads through the proxy.
   'log-position-is-asked-after': 'a read uses only a position of the log that was requested after the read arrived',
-  'write-is-shared-before-its-ok': 'a proxy worker tells the other workers of a write before it tells the client',
-  'missed-writes-are-looked-up': 'a proxy worker that may have missed a write asks the log before a replica reads',
   'unlisted-reads-are-looked-up':
     'after a replica has answered without its GTIDs, no other server answers until it is known what that may have shown',
   'read-only-commands-are-listed': 'a read-only connection sends the master only commands that are known not to write',

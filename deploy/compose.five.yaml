@@ -7,9 +7,8 @@ x-node: &node
   environment:
     PHXSQL_SERVER_MEMORY: ${PHXSQL_SERVER_MEMORY:-1G}
     PHXSQL_PROXY_EXTRA_RW_PORT: 3306
-    # With 3306 here, that port is statement-aware. Its clients are spread over the nodes, so they read on the master.
+    # With 3306 here, that port is statement-aware.
     PHXSQL_PROXY_EXTRA_SPLIT_PORT:
-    PHXSQL_SPLIT_READS: ${PHXSQL_PROXY_EXTRA_SPLIT_PORT:+master}
     PHXSQL_COMPOSE: node
   depends_on:
     setup: { condition: service_completed_successfully }

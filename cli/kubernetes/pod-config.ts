@@ -19,7 +19,7 @@ export type Part = 'founder' | 'alone' | 'member';
 
 export function podConfig(release: Release, node: number, part: Part): string {
   const ids = part === 'alone' ? [node] : [...new Set([...idsUpTo(FOUNDERS), node])];
-  const { split, backup, server } = release.settings;
+  const { backup, server } = release.settings;
   const tls = { ...HOST_TLS, ...(release.tlsSecret === '' ? {} : { mysql_ca: 'mysql-ca.pem' }) };
   return renderNodeConfig({
     cluster: release.name,
@@ -33,8 +33,6 @@ export function podConfig(release: Release, node: number, part: Part): string {
     tls,
     settings: {
       ...withoutDistinctIds(release.settings),
-      // A Service spreads the connections of one application over all pods.
-      split: { consistency: 'global', ...split },
       backup: { ...backup, ...(release.hasBackupKey ? { key_file: 'backup.key' } : {}) },
       server: { memory: 'auto', ...server },
     },

@@ -254,13 +254,14 @@ export const splitSchema = z.strictObject({
     .register(RELOADABLE),
   reads: z
     .enum(['replicas', 'master'])
-    .default('replicas')
-    .describe('Where reads outside transactions run. Sessions survive a change of master with either value.'),
+    .default('master')
+    .describe('Where reads outside transactions run. Sessions survive a change of master with either value.')
+    .register(RELOADABLE),
   consistency: z
     .enum(['session', 'node', 'global'])
-    .default('node')
+    .default('global')
     .describe(
-      'Which acknowledged writes a read sees: those of its own connection, those through this port of this node, or all in the cluster.',
+      'Which acknowledged writes a read on a replica sees. session: those of its own connection. global or node: all in the cluster.',
     ),
   lost_transactions: z
     .enum(['answer', 'close'])

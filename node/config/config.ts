@@ -214,7 +214,7 @@ function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, f
   return {
     /** If it is null, the port makes its own. */
     certificate: cert === undefined || key === undefined ? mysql : { cert: at(cert), key: at(key) },
-    consistency: split.consistency,
+    consistency: split.consistency === 'node' ? ('global' as const) : split.consistency,
     limits: {
       connectionsMax: split.max_connections,
       replicaWaitMs: split.slave_wait_ms,

@@ -110,7 +110,7 @@ export function fallbackOptions(
   return {
     limits: live.part(({ split, proxy }) => ({ ...DEFAULT_SPLIT_LIMITS, ...split.limits, ...proxy.limits })),
     settings: { ...settings, requireTls: false, access: [], rates: [] },
-    floor: readFloorFor('session', position, 'alone'),
+    floor: readFloorFor('session', position, null),
   };
 }
 
@@ -136,6 +136,7 @@ export function splitOptions(
     })),
     settings: {
       ...settings,
+      reads: () => live.now.split.settings.reads,
       certificate: shown === null ? null : () => shown.context,
       serverCa: servers === null ? null : () => servers.ca,
       serverNames: tls !== null && namesCount(tls),

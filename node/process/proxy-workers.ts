@@ -1,6 +1,6 @@
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import { createSharedFile, type SharedSlot } from '../../proxy/split/consistency/shared-writes.ts';
+import { createSharedFile, type SharedSlot } from '../../proxy/split/consistency/table-locks.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { Command } from './launcher.ts';
 
@@ -17,15 +17,14 @@ export function proxyCommands(command: Command, { proxy, self }: NodeConfig, log
     const inherits = [createSharedFile(proxy.workers)];
     return plain.map((_, index) => ({ ...command, inherits, env: { ...command.env, [WORKER_INDEX]: String(index) } }));
   } catch (error) {
-    const effect = "reads on the statement-aware port may be slower, and do not wait for other workers' LOCK TABLES";
+    const effect = "reads on replicas do not wait for other workers' LOCK TABLES";
     log.warn(`the proxy workers cannot share memory in /dev/shm, so ${effect}`, { reason: reasonOf(error) });
     return plain;
   }
 }
 
 /** Returns what this worker has inherited through `proxyCommands`. */
-export function inheritedSlot(workers: number): SharedSlot | 'alone' | 'unavailable' {
-  if (workers === 1) return 'alone';
+export function inheritedSlot(workers: number): SharedSlot | null {
   const index = process.env[WORKER_INDEX];
-  return index === undefined ? 'unavailable' : { fd: SHARED_FD, index: Number(index), workers };
+  return index === undefined ? null : { fd: SHARED_FD, index: Number(index), workers };
 }

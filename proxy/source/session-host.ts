@@ -28,6 +28,7 @@ const NO_REPLICA: Route = { kind: 'wait', reason: 'the dump port sends reads to 
 export function sessionHost(port: SplitPort, pinned: () => Backend | null): SplitHost {
   return {
     ...port,
+    readsOnMaster: true,
     replicaHealthyMs: 0,
     // A snapshot on a replica and a switchover must not wait for each other.
     get drain(): ProxyDrain | null {

@@ -1,4 +1,4 @@
-// This file implements the statement-aware port, which sends reads to replicas and everything else to the master.
+// This file implements the statement-aware port, whose sessions outlive their master, and which can send reads to replicas.
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -48,8 +48,8 @@ export type SplitSettings = Readonly<{
   rates: readonly DatabaseLimit[];
   /** The stored functions that only read, in upper case, with or without their schema. */
   functions: KnownFunctions;
-  /** Where reads outside transactions run. */
-  reads: 'replicas' | 'master';
+  /** Returns where reads outside transactions run now. */
+  reads: () => 'replicas' | 'master';
 }>;
 
 export type SplitStats = Readonly<{
@@ -128,9 +128,9 @@ export class SplitPort implements SplitHost, DrainablePort {
   readonly requireTls: boolean;
   readonly floor: ReadFloor;
   readonly readOnly: boolean;
-  readonly readsOnMaster: boolean;
   readonly random = randomBytes;
   readonly #admission: Admission;
+  readonly #reads: SplitSettings['reads'];
   /** Each session with its client's TCP socket, below any TLS. */
   readonly #sessions = new Map<SplitSession, Readonly<{ socket: Socket; channel: ClientChannel }>>();
   /** These are called at the next view. */
@@ -172,7 +172,7 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.requireTls = settings.requireTls;
     this.floor = options.floor ?? noFloor();
     this.readOnly = options.readOnly ?? false;
-    this.readsOnMaster = settings.reads === 'master' && !this.readOnly;
+    this.#reads = settings.reads;
     const { headersFrom, log } = options;
     this.#admission = new Admission({
       port: 'split',
@@ -221,6 +221,10 @@ export class SplitPort implements SplitHost, DrainablePort {
   }
 
   // --- SplitHost
+
+  get readsOnMaster(): boolean {
+    return this.#reads() === 'master' && !this.readOnly;
+  }
 
   get drain(): ProxyDrain | null {
     return this.#view.drain ?? null;

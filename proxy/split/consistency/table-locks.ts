@@ -1,7 +1,30 @@
 // Tells the reads of a node's statement-aware port whether any of its sessions has locked tables for writing.
 
-import { readSync, writeSync } from 'node:fs';
-import { LOCK_COUNTER_BYTES, lockCountersAt, type SharedSlot } from './shared-writes.ts';
+import { randomUUID } from 'node:crypto';
+import { closeSync, openSync, readSync, unlinkSync, writeFileSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+
+const COUNTER_BYTES = Uint32Array.BYTES_PER_ELEMENT;
+
+/** Where a worker finds the shared file, and which of its counters is the worker's own. */
+export type SharedSlot = Readonly<{ fd: number; index: number; workers: number }>;
+
+/**
+ * Creates the file that the workers of a node share, and returns its descriptor for them to inherit. The file has no
+ * name, so nothing is left to clean up. It lives in memory, so a stalled disk cannot block a worker.
+ */
+export function createSharedFile(workers: number, folder = '/dev/shm'): number {
+  const path = join(folder, `phxsql-${randomUUID()}`);
+  const fd = openSync(path, 'wx+', 0o600);
+  try {
+    unlinkSync(path);
+    writeFileSync(fd, new Uint32Array(workers));
+    return fd;
+  } catch (error) {
+    closeSync(fd);
+    throw error;
+  }
+}
 
 /**
  * Under LOCK TABLES … WRITE, each statement may commit by itself while MySQL makes the readers wait. The log does not show
@@ -39,7 +62,7 @@ export class TableLocks {
   /** Returns null while tables are locked. Two calls return the same number only if none were locked in between. */
   poll(): number | null {
     const slot = this.#slot;
-    if (slot !== null) readSync(slot.fd, this.#counters, 0, this.#counters.byteLength, lockCountersAt(slot.workers));
+    if (slot !== null) readSync(slot.fd, this.#counters, 0, this.#counters.byteLength, 0);
     let sum: number | null = 0;
     for (const counter of this.#counters) sum = sum === null || counter % 2 === 1 ? null : sum + counter;
     this.last = sum;
@@ -51,8 +74,8 @@ export class TableLocks {
     const index = slot?.index ?? 0;
     this.#counters[index]! += 1;
     if (slot === null) return;
-    const at = index * LOCK_COUNTER_BYTES;
-    writeSync(slot.fd, this.#counters, at, LOCK_COUNTER_BYTES, lockCountersAt(slot.workers) + at);
+    const at = index * COUNTER_BYTES;
+    writeSync(slot.fd, this.#counters, at, COUNTER_BYTES, at);
   }
 }
 

@@ -37,6 +37,8 @@ export class ReplicaLink {
   #state: State = { kind: 'none' };
   /** How many of the client's USE commands the open session has followed. */
   #uses = 0;
+  /** A read has asked for a replica. Otherwise the session is from a login without a master. */
+  #wasAskedFor = false;
 
   constructor(host: ServersHost, client: SessionState, opener: SessionOpener, on: ReplicaEvents) {
     this.#host = host;
@@ -53,7 +55,7 @@ export class ReplicaLink {
   healthy(): BackendSession | null {
     const { lagMsMax } = this.#host.limits;
     const { session } = this;
-    if (session === null || session.lost !== null || this.#host.readsOnMaster) return null;
+    if (session === null || session.lost !== null || (this.#host.readsOnMaster && !this.#wasAskedFor)) return null;
     const { elected, replicas } = this.#host.view;
     const { node } = session.target;
     return node !== elected && replicas.some((each) => each.node === node && each.lagMs <= lagMsMax) ? session : null;
@@ -66,6 +68,7 @@ export class ReplicaLink {
 
   /** Returns a session on a healthy replica, which it opens if necessary, or null. Rejects with SessionOver. */
   async ready(beforeLogin: (replica: Backend) => Promise<Privileges>): Promise<BackendSession | null> {
+    this.#wasAskedFor = true;
     const open = this.#isSuperseded ? null : this.healthy();
     // DROP DATABASE can leave the client without a database, and no command brings another session into that state.
     if (open !== null && (this.#client.database !== '' || open.database === '')) return open;

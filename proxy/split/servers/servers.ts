@@ -2,7 +2,6 @@
 
 import type { Backend } from '../../routing/view.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
-import { CommitWatch } from '../consistency/commit-watch.ts';
 import { ReadPosition } from '../consistency/read-position.ts';
 import { SessionTableLocks } from '../consistency/table-locks.ts';
 import { readPendingState } from '../state/master-reports.ts';
@@ -18,7 +17,6 @@ export class Servers implements Killer {
   readonly identity: Identity;
   readonly state: SessionState;
   readonly position = new ReadPosition();
-  readonly commits = new CommitWatch();
   readonly tableLocks: SessionTableLocks;
   readonly master: MasterLink;
   readonly replica: ReplicaLink;

@@ -30,6 +30,8 @@ import { type TransactionEffect, transactionEffect } from './transaction-effect.
 export type Statement = Readonly<{
   /** 'read': a replica may run it. 'follow': it asks about the previous statement, and goes to the same server. */
   route: 'read' | 'follow' | 'master';
+  /** It has the hint for a replica, which also counts while other reads run on the master. */
+  asksForReplica?: true;
   /** It certainly only reads, so running it twice does no harm. */
   replayable: boolean;
   effect: TransactionEffect;
@@ -234,7 +236,7 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
   const statement = { ...judgeOne(sql, tokens, known), effect: transactionEffect(sql, firstWord(tokens), tokens) };
   if (lexed.hint === 'master') return { ...statement, route: 'master' };
   if (lexed.hint === 'slave' && mayBeHinted(tokens)) {
-    return { ...NONE, route: 'read', replayable: true, effect: 'inside', cost: 'read' };
+    return { ...NONE, route: 'read', asksForReplica: true, replayable: true, effect: 'inside', cost: 'read' };
   }
   if (statement.route === 'master' || statement.cost !== 'read') return statement;
   const tables = tableNames(sql, lexed.tokens, mode);

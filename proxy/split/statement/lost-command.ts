@@ -71,8 +71,6 @@ async function find(servers: Servers, { master, statement, reply }: LostCommand,
   }
   // The row count and the insert id of any other statement are lost.
   if (statement.effect !== 'commit' || state.transaction.commitDoesMore) return 'unknown';
-  const end = Watermark.of(verdict.gtidSet);
-  position.masterAnswered(end);
-  host.floor.acknowledging(end);
+  position.masterAnswered(Watermark.of(verdict.gtidSet));
   return 'committed';
 }

@@ -26,7 +26,7 @@ export const keepsWarnings = ({ payload }: Command): boolean => KEEP_WARNINGS.ha
 
 /** Takes notes on one server's answer to one command. `statement` is null for a command that runs no SQL. */
 export class AnswerNotes {
-  /** It is a plain read, and no replica will get the next one. So the port need not know its position or changes yet. */
+  /** It is a plain read, and the next one is unlikely to go to a replica. So the port need not know its position or changes yet. */
   readonly canWait: boolean;
   readonly #servers: Servers;
   readonly #backend: BackendSession;
@@ -56,21 +56,15 @@ export class AnswerNotes {
     this.#wasOpen = servers.state.inTransaction;
   }
 
-  /**
-   * Takes the end of a result. That happens before the client gets it, because the client may then read on another
-   * worker. If it is not `complete`, a later OK packet has its changes.
-   */
+  /** Takes the end of a result. If it is not `complete`, a later OK packet has its changes. */
   resultEnded(ok: TrackedOk, complete: boolean): void {
-    const { host, state, commits } = this.#servers;
+    const { state } = this.#servers;
     this.#listed = this.learn(ok, this.#results);
     this.#results += 1;
     if (!this.#keepsWarnings) state.lastStatement.counted(ok.warnings);
     if (this.#statement?.keepsFoundRows === false) state.lastStatement.foundRowsOn(this.#backend);
-    if (!this.#backend.isMaster) return;
-    if (!complete) state.unreported = this.canWait && state.unreported !== true ? 'of reads' : true;
-    if (this.canWait) return;
-    const commit = commits.judge(this.#statement, ok, state.whyOnlyMaster !== '');
-    if (commit !== 'none') host.floor.acknowledging(commit === 'listed' ? this.#backend.executed : null);
+    if (this.#backend.isMaster && !complete)
+      state.unreported = this.canWait && state.unreported !== true ? 'of reads' : true;
   }
 
   /** Learns the changes in an OK packet. Returns true if it lists the server's executed GTIDs. */

@@ -98,13 +98,15 @@ export async function askMaster(servers: Servers): Promise<boolean> {
 
 // --- on the master
 
+const floorBindsMaster = (host: ServersHost): boolean => host.floor.bindsMaster && !host.readsOnMaster;
+
 /** Most statements find that `waitOnMaster` has nothing to do. This finds that out without a promise. */
 export const masterHasReached = ({ host, position }: Servers, master: BackendSession): boolean =>
-  position.replica === 'reported' && !host.floor.bindsMaster && master.executed.covers(position.seen);
+  position.replica === 'reported' && !floorBindsMaster(host) && master.executed.covers(position.seen);
 
 /**
  * A replica can show a transaction while the master still waits for its acknowledgement. So the master too has to reach
- * the client's position and, for a read with consistency `global`, the end of the log. Rejects with UNAVAILABLE.
+ * the client's position and, while replicas serve reads with consistency `global`, the end of the log. Rejects with UNAVAILABLE.
  */
 export async function waitOnMaster(servers: Servers, master: BackendSession, statement: Statement): Promise<void> {
   const { host, state, position } = servers;
@@ -112,7 +114,7 @@ export async function waitOnMaster(servers: Servers, master: BackendSession, sta
   if (position.replica === 'lost unreported' && !(await askLogEnd(servers)))
     throw new PhxError('UNAVAILABLE', NO_LOG_END);
   let required = position.seen;
-  if (host.floor.bindsMaster && statement.cost === 'read' && !state.inTransaction) {
+  if (floorBindsMaster(host) && statement.cost === 'read' && !state.inTransaction) {
     const floor = await host.floor.fetch();
     if (floor === null) throw new PhxError('UNAVAILABLE', NO_LOG_END);
     required = required.with(floor);

@@ -28,7 +28,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
   const scratch = mkdtempSync(join(tmpdir(), 'phx-seeds-'));
 
   beforeAll(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.start({ config: '[split]\nreads = "replicas"\n' });
     const tables = 'CREATE TABLE b.keyless (n INT); CREATE TABLE b.keyed (id INT PRIMARY KEY, v LONGTEXT)';
     await cluster.sql((await cluster.master()).rw, `CREATE DATABASE b; ${tables}`);
   });

@@ -20,7 +20,10 @@ const OPERATIONS = 3000;
 
 describe.runIf(FULL)('[split] consistency in a cluster with two workers on each node', () => {
   async function start(consistency: string): Promise<MachineTarget> {
-    const target = await MachineTarget.start(3, `[split]\nconsistency = "${consistency}"\n[proxy]\nworkers = 2\n`);
+    const target = await MachineTarget.start(
+      3,
+      `[split]\nreads = "replicas"\nconsistency = "${consistency}"\n[proxy]\nworkers = 2\n`,
+    );
     onTestFinished(() => target[Symbol.asyncDispose](), 60_000);
     const { cluster } = target;
     const tables = new VisibilityWorkload('node').tables.join(';');

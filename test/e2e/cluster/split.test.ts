@@ -32,7 +32,7 @@ describe('the statement-aware port of a cluster', () => {
 
   beforeAll(async () => {
     // Sessions that block an applier are not killed, because a test below stalls a replica by locking a row.
-    cluster = await TestCluster.start({ config: '[flow]\nkill_blockers_after_ms = 0\n' });
+    cluster = await TestCluster.start({ config: '[flow]\nkill_blockers_after_ms = 0\n[split]\nreads = "replicas"\n' });
     const { nodes } = await cluster.healthy();
     for (const { id } of nodes) {
       const [row] = await cluster.adminQuery<{ id: number }>(id, 'SELECT @@server_id AS id');

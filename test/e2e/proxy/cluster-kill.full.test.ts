@@ -9,7 +9,7 @@ import { eventually } from '../../support/wait.ts';
 const SLOW_READ = '/*phxsql:slave*/ SELECT 1 FROM d.t WHERE SLEEP(600)';
 
 it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a cluster that can start one', async () => {
-  const cluster = await TestCluster.start();
+  const cluster = await TestCluster.start({ config: '[split]\nreads = "replicas"\n' });
   onTestFinished(() => cluster.destroy());
   const { nodes, master } = await cluster.healthy();
   await cluster.sql(

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { LogPosition } from '../../../proxy/split/consistency/log-position.ts';
 import { type Consistency, readFloorFor } from '../../../proxy/split/consistency/read-floor.ts';
-import { createSharedFile } from '../../../proxy/split/consistency/shared-writes.ts';
+import { createSharedFile } from '../../../proxy/split/consistency/table-locks.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { FULL } from '../../support/tier.ts';
@@ -77,8 +77,8 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     return [await start(0), await start(1)];
   }
 
-  it('with consistency node, no read goes to a replica that lacks a write, however it was committed', async () => {
-    const workers = await node('node');
+  it('with consistency global, no read goes to a replica that lacks a write, however it was committed', async () => {
+    const workers = await node('global');
     const readers = await Promise.all(workers.map((worker) => dial(worker)));
     const readAt = (): Promise<string[]> => Promise.all(readers.map((reader) => who(reader)));
     for (const statements of COMMITS) {
@@ -120,7 +120,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
         return (await servers[server].query(sql)).length === count;
       });
 
-    it.each(['session', 'node', 'global'] as const)(
+    it.each(['session', 'global'] as const)(
       '%s: reads on all workers wait, and then see every write',
       async (level) => {
         const workers = await node(level);
@@ -144,7 +144,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     );
 
     it('count from the start of a query with several statements', async () => {
-      const [first, second] = await node('node');
+      const [first, second] = await node('global');
       const [writer, gate, reader] = [await connect(first), await connect(first), await connect(second)];
       await gate.query("DO GET_LOCK('gate', 0)");
       const written = writer.query(`${LOCK}; ${INSERT}; DO GET_LOCK('gate', 60); ${INSERT}; UNLOCK TABLES`);
@@ -164,7 +164,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
       ['COM_CHANGE_USER', (writer: Connection) => writer.changeUser({ database: 'd' })],
       ['the connection', (writer: Connection) => writer.destroy()],
     ])('end with %s', async (_, end) => {
-      const [first, second] = await node('node');
+      const [first, second] = await node('global');
       const [writer, reader] = [await connect(first), await connect(second)];
       await writer.query(LOCK);
       expect(await who(reader)).toBe('master');
@@ -173,7 +173,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     });
 
     it('keep no read from the replica if they are only for reading, or were refused', async () => {
-      const [worker] = await node('node');
+      const [worker] = await node('global');
       const [writer, reader] = [await connect(worker), await connect(worker)];
       await expect(writer.query('LOCK TABLES nothing WRITE')).rejects.toMatchObject({ errno: 1146 });
       expect(await who(reader, READ)).toBe('slave');
@@ -182,7 +182,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     });
 
     it('count although the session has switched their reports off', async () => {
-      const [worker] = await node('node');
+      const [worker] = await node('global');
       const [writer, reader] = [await connect(worker), await connect(worker)];
       await writer.query('SET session_track_transaction_info = OFF');
       await writer.query(LOCK);
@@ -193,7 +193,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
       ['runs again on the master', 'master'],
       ['is not repeated after KILL QUERY', 1317],
     ])('a read that the replica had not begun before the lock %s', async (_, outcome) => {
-      const [first, second] = await node('node');
+      const [first, second] = await node('global');
       const [writer, reader] = [await connect(first), await connect(second)];
       const delayer = await dial(first, { port: servers.replica.port });
       onTestFinished(() => delayer.destroy());
@@ -210,7 +210,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     });
 
     it('a read that has to follow the previous statement to the replica gets an error', async () => {
-      const [worker] = await node('node');
+      const [worker] = await node('global');
       const [writer, reader] = [await connect(worker), await connect(worker)];
       expect(await who(reader, READ)).toBe('slave');
       await writer.query(LOCK);
@@ -241,8 +241,8 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     );
   });
 
-  it('with consistency node, ordinary traffic needs no read barrier', async () => {
-    const [first, second] = await node('node');
+  it('with consistency session, ordinary traffic needs no read barrier', async () => {
+    const [first, second] = await node('session');
     const [writer, reader] = [await dial(first), await dial(second)];
     const round = async (): Promise<void> => {
       for (const sql of ['SET NAMES utf8mb4', INSERT, 'BEGIN', INSERT, 'SAVEPOINT s', 'SELECT 1', 'COMMIT']) {
@@ -263,7 +263,6 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
 
   it.each([
     ['session', 'slave', 'slave'],
-    ['node', 'master', 'slave'],
     ['global', 'master', 'master'],
   ] as const)(
     '%s: reads go to the %s after a write at this node, to the %s after one elsewhere',

@@ -428,7 +428,7 @@ describe('a drain of the statement-aware port', () => {
 describe('[split] reads = "master"', () => {
   beforeEach(async () => {
     await proxy.worker.close();
-    await start({ reads: 'master' });
+    await start({ reads: () => 'master' });
   });
 
   async function readAcrossFailover(table: string): Promise<string> {

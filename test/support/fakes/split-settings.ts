@@ -11,5 +11,5 @@ export const DEFAULT_SPLIT_SETTINGS: SplitSettings = {
   access: [],
   rates: [],
   functions: new Set(),
-  reads: 'replicas',
+  reads: () => 'replicas',
 };

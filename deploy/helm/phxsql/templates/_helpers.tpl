@@ -65,6 +65,7 @@ counts, and NOTES.txt names the other. But the longer retention always counts, b
 {{- define "phxsql.releaseEnv" -}}
 {{- $settings := omit (deepCopy .Values.settings) "listen" }}
 {{- $_ := set $settings "mysqld" .Values.mysqld }}
+{{- if .Values.readyWithoutMajority }}{{ $settings = merge $settings (dict "proxy" (dict "reads_without_majority" true)) }}{{ end }}
 {{- with include "phxsql.backup" . | fromJson }}{{ $_ := set $settings "backup" . }}{{ end }}
 {{- $release := dict "name" (include "phxsql.name" .) "namespace" .Release.Namespace "domain" .Values.clusterDomain "settings" $settings }}
 {{- with .Values.settings.listen }}{{ $_ := set $release "listen" . }}{{ end }}

@@ -14,7 +14,7 @@ const LOG_UUID = '00000000-0000-0000-0000-000000000001';
 const LONG_MS = 60_000;
 
 /** Both servers have executed the log up to 4. It ends at `logEnd`, or no majority answers if that is null. */
-async function start(logEnd: number | null) {
+async function start(logEnd: number | null, reads = DEFAULT_SPLIT_SETTINGS.reads) {
   const [master, replica] = await Promise.all([FakeMysqld.start('master'), FakeMysqld.start('replica')]);
   master.executed = 4;
   replica.executed = 4;
@@ -22,8 +22,11 @@ async function start(logEnd: number | null) {
     position.answered(ticket, logEnd === null ? null : `${LOG_UUID}:1-${logEnd}`),
   );
   const limits = { ...DEFAULT_SPLIT_LIMITS, replicaWaitMs: LONG_MS, masterWaitMs: LONG_MS };
-  const floor = readFloorFor('global', position, 'alone');
-  const proxy = await TestWorker.start({}, { split: { limits, settings: DEFAULT_SPLIT_SETTINGS, floor } });
+  const floor = readFloorFor('global', position, null);
+  const proxy = await TestWorker.start(
+    {},
+    { split: { limits, settings: { ...DEFAULT_SPLIT_SETTINGS, reads }, floor } },
+  );
   proxy.master(1, master.port, 1);
   proxy.replicas({ node: 2, port: replica.port });
   const port = proxy.worker.ports.split;
@@ -55,5 +58,30 @@ describe('consistency = "global"', () => {
       errno: 1053,
       message: expect.stringMatching(/no majority/),
     });
+  });
+});
+
+describe('reads = "master"', () => {
+  it('asks no majority for a read', async () => {
+    const { who } = await start(null, () => 'master');
+    expect(await who('SELECT name')).toBe('master');
+  });
+
+  it('sends a read with the hint to a replica, once that has reached the end of the log', async () => {
+    const { who, master, replica } = await start(5, () => 'master');
+    expect(await who('SELECT name')).toBe('master');
+    const answer = who('/*phxsql:slave*/ SELECT name');
+    await until(() => replica.statements.some((each) => each.includes(`${LOG_UUID}:5`)), 'the wait');
+    master.executed = 5;
+    replica.executed = 5;
+    expect([await answer, await who('SELECT name')]).toEqual(['replica', 'master']);
+  });
+
+  it('can be changed while a session is open', async () => {
+    let reads: 'master' | 'replicas' = 'master';
+    const { who } = await start(4, () => reads);
+    const servers = [];
+    for (reads of ['master', 'replicas', 'master'] as const) servers.push(await who('SELECT name'));
+    expect(servers).toEqual(['master', 'replica', 'master']);
   });
 });

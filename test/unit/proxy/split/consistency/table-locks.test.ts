@@ -3,8 +3,7 @@
 import { closeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import { createSharedFile } from '../../../../../proxy/split/consistency/shared-writes.ts';
-import { TableLocks } from '../../../../../proxy/split/consistency/table-locks.ts';
+import { createSharedFile, TableLocks } from '../../../../../proxy/split/consistency/table-locks.ts';
 
 function workers(): (index: number) => TableLocks {
   const fd = createSharedFile(3, tmpdir());
