@@ -448,7 +448,7 @@ export const httpSchema = z.strictObject({
   read_token_file: path
     .optional()
     .describe(
-      'A file (mode 0600) with the token that the status page, /status, /events and /cluster require. They are then served only over TLS, on the same port. Health checks and /metrics stay open. Absent: everything can be read without a token.',
+      "A file (mode 0600) with the token that the status page, /status, /events and /cluster require. Health checks and /metrics need none. Absent: the token is derived from the cluster's secret, and phxsql account http show prints it.",
     ),
   token_file: path
     .optional()

@@ -395,16 +395,8 @@ function hookCommands({ hooks }: ConfigFile, at: (name: string) => string): Read
   };
 }
 
-/** A token must not cross the network in plain text. */
-function httpFaults({ http, tls, nodes, node, listen }: ConfigFile): string[] {
-  const faults: string[] = [];
-  if (http.tls && tls === undefined) faults.push('http.tls: needs the certificate of [tls]');
-  const own = [nodes.find(({ id }) => id === node)?.host, listen];
-  const host = own.find((each) => each !== undefined && !isLoopback(each));
-  if (http.token_file !== undefined && !http.tls && http.read_token_file === undefined && host !== undefined) {
-    faults.push(`http.token_file: needs http.tls = true, because ${host} is not a loopback address`);
-  }
-  return faults;
+function httpFaults({ http, tls }: ConfigFile): string[] {
+  return http.tls && tls === undefined ? ['http.tls: needs the certificate of [tls]'] : [];
 }
 
 function splitFaults({ split }: ConfigFile): string[] {

@@ -90,9 +90,6 @@ gtid_mode = "OFF"
       expect(() => parse(text)).toThrow(`tls: needed because listen = "${address}"`);
       const keyed = `${text}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\n`;
       expect(parse(keyed).listen).toBe(address);
-      expect(() => parse(`${keyed}[http]\ntoken_file = "token"\n`)).toThrow(
-        `needs http.tls = true, because ${address}`,
-      );
     },
   );
 
