@@ -58,6 +58,12 @@ export class Servers implements Killer {
     return null;
   }
 
+  /** Forgets a first server at which the login has failed. */
+  abandon(backend: BackendSession): void {
+    this.master.lostInUse(backend);
+    this.replica.drop();
+  }
+
   /** Follows a COM_RESET_CONNECTION. `master` has run it, or is null if there is no session there. */
   async reset(master: BackendSession | null): Promise<void> {
     this.state.reset();
