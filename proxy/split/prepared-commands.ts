@@ -15,12 +15,13 @@ import {
   withStatementId,
 } from '../../mysql/protocol/statement.ts';
 import type { ClientChannel, Command } from './connections/client-channel.ts';
+import type { Outgoing } from './connections/sending.ts';
 import type { Servers } from './servers/servers.ts';
 import { SessionOver } from './servers/session-opener.ts';
 import { isSystemSchema, type Statement, WITHOUT_SQL } from './sql/classify.ts';
 import { connectionIdOf, type KillRequest } from './sql/kill-statement.ts';
 import type { Home, PreparedStatement, PreparedStatements } from './state/prepared.ts';
-import { type Job, type Outgoing, unchanged } from './statement/relay.ts';
+import { type Job, unchanged } from './statement/relay.ts';
 import type { Runner } from './statement/runner.ts';
 
 /** What these commands share with text queries (commands.ts). */

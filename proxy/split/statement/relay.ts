@@ -1,19 +1,16 @@
 // Step 4 of a statement: sends it to the chosen server, and passes the answer to the client.
 
-import { PhxError } from '../../../base/errors.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import type { TrackedOk } from '../../../mysql/protocol/session-track.ts';
 import { type Prepared, withStatementId } from '../../../mysql/protocol/statement.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
-import { type ClientChannel, type Command, endOfFile, endsCommand } from '../connections/client-channel.ts';
+import type { ClientChannel, Command } from '../connections/client-channel.ts';
 import { type FollowUp, Reply, type ReplyShape } from '../connections/reply.ts';
+import { LARGE_COMMAND_BYTES, type Outgoing, passFile, sendCommand } from '../connections/sending.ts';
 import type { ServerConnection } from '../connections/server-connection.ts';
 import type { Servers } from '../servers/servers.ts';
 import type { Statement } from '../sql/classify.ts';
 import { AnswerNotes } from './note-state.ts';
-
-/** A whole payload, or a long command that is streamed, with the statement id to put into it. */
-export type Outgoing = Buffer | Readonly<{ statementId: number | null }>;
 
 /** A client's command, and what is special about it. */
 export type Job = Readonly<{
@@ -47,12 +44,6 @@ export type Outcome = Readonly<{ reply: Reply }> &
     /** The client has got nothing of a replica's answer, because tables were locked before it began. */
     | { kind: 'discarded' }
   >;
-
-/** A shorter command is written in one piece, before the server can refuse it. */
-const LARGE_COMMAND_BYTES = 64 * 1024;
-/** How long a server gets to refuse a packet by its header. A packet of exactly the limit is sometimes accepted. */
-const REFUSAL_MS = 2000;
-const HEADER_BYTES = 4;
 
 /** Back-pressure works both ways: neither side is read while the other one cannot take more. */
 export class Relay {
@@ -119,7 +110,9 @@ export class Relay {
       if (discarded) return;
       if (!this.#channel.writeAll(pieces)) connection.pause(); // The client's 'drain' event resumes it.
       if (!reply.takeFileRequest()) return;
-      file = this.#passFile(connection, reply.serverSequence).catch((error: Error) => connection.stopWaiting(error));
+      file = passFile(this.#channel, connection, reply.serverSequence).catch((error: Error) =>
+        connection.stopWaiting(error),
+      );
     });
     let errorSequence: number | undefined;
     try {
@@ -129,7 +122,7 @@ export class Relay {
         void connection.write(followUp?.sent === true ? Buffer.concat([packet, followUp.packet()]) : packet);
       } else {
         answered.catch(() => {}); // It is awaited below, unless sending fails first.
-        errorSequence = await this.#send(backend, command, outgoing, { reply, answered });
+        errorSequence = await sendCommand(this.#channel, backend, command, outgoing, { reply, answered });
       }
       await answered;
       if (file !== null) await file;
@@ -172,91 +165,6 @@ export class Relay {
   /** Sends a command that has no answer, for the statement with this id on the server. Rejects with MYSQL_DOWN. */
   async sendOnly(backend: BackendSession, command: Command, statementId: number): Promise<void> {
     const outgoing = command.long === null ? withStatementId(command.payload, statementId) : { statementId };
-    await this.#send(backend, command, outgoing, null);
-  }
-
-  /**
-   * Sends a command. If the server refuses it as too large, returns the sequence number that the client expects next.
-   *
-   * MySQL refuses a packet by its header and closes the connection. Writing more would cause a reset, and Node would
-   * drop the unread error with the socket. So the body of a packet that reaches the limit waits for the server's
-   * verdict.
-   */
-  async #send(
-    backend: BackendSession,
-    command: Command,
-    outgoing: Outgoing,
-    answer: Readonly<{ reply: Reply; answered: Promise<void> }> | null,
-  ): Promise<number | undefined> {
-    let announced = 0;
-    const refused = (): boolean => answer?.reply.done ?? false;
-    const writeHeader = async (header: Buffer): Promise<void> => {
-      announced += header.readUIntLE(0, 3);
-      await backend.connection.write(header);
-      if (answer === null || announced < (backend.packetLimit ?? Number.POSITIVE_INFINITY)) return;
-      await backend.connection.waitAtMost(REFUSAL_MS, answer.answered);
-    };
-    if (Buffer.isBuffer(outgoing)) {
-      const packet = encodePacket(outgoing, 0);
-      await writeHeader(packet.subarray(0, HEADER_BYTES));
-      if (refused()) return command.sequence + 1;
-      await backend.connection.write(packet.subarray(HEADER_BYTES));
-      return undefined;
-    }
-    let dropped = false;
-    let at = 0;
-    const id = Buffer.alloc(4);
-    if (outgoing.statementId !== null) id.writeUInt32LE(outgoing.statementId);
-    let inHeader = false;
-    const { complete, sequence } = await this.#channel.passPackets(
-      endsCommand,
-      (bytes) => {
-        dropped ||= refused();
-        if (dropped) return null;
-        const mayChange = !inHeader && outgoing.statementId !== null && at < ID_END;
-        const passed = mayChange ? Buffer.from(bytes) : bytes;
-        if (mayChange) {
-          for (let i = 0; i < passed.length; i += 1) {
-            const place = at + i;
-            if (place >= ID_START && place < ID_END) passed[i] = id[place - ID_START]!;
-          }
-        }
-        if (backend.lost !== null) throw new PhxError('MYSQL_DOWN', backend.lost);
-        if (inHeader) {
-          inHeader = false;
-          return writeHeader(bytes);
-        }
-        at += bytes.length;
-        return backend.connection.write(passed);
-      },
-      () => {
-        inHeader = true;
-      },
-    );
-    if (!complete) throw new PhxError('CANCELLED', `the client left in the middle of command ${command.payload[0]}`);
-    return dropped ? sequence + 1 : undefined;
-  }
-
-  /**
-   * Passes on the client's file for LOAD DATA LOCAL INFILE. Its packets are numbered anew, because a client that
-   * compresses counts frames instead.
-   */
-  async #passFile(connection: ServerConnection, requestSequence: number): Promise<void> {
-    let sequence = requestSequence;
-    const { complete } = await this.#channel.passPackets(
-      endOfFile(),
-      (bytes) => connection.write(bytes),
-      (header) => {
-        sequence += 1;
-        header[3] = sequence & 0xff;
-      },
-    );
-    if (complete || connection.lost !== null) return;
-    connection.fail('the client left in the middle of a file');
-    throw new PhxError('CANCELLED', 'the client left in the middle of a file');
+    await sendCommand(this.#channel, backend, command, outgoing, null);
   }
 }
-
-/** Where the statement id is in a command's payload. */
-const ID_START = 1;
-const ID_END = 5;
