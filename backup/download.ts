@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import { inParallel } from '../base/parallel.ts';
 import { syncDirectory } from '../base/system/durable-file.ts';
-import { type Contents, contentsSchema, folderOf, type Manifest } from './manifest.ts';
+import { type Contents, contentsSchema, factsSchema, folderOf, MANIFEST, type Manifest } from './manifest.ts';
 import { PIECES_AT_ONCE, type Span, spansOfPieces } from './pieces.ts';
 import type { Watched } from './progress.ts';
 import { type BackupKey, requireKey } from './target/encryption.ts';
@@ -30,6 +30,9 @@ export async function openBackup(
   const { data: contents } = contentsSchema.safeParse(await Promise.try(JSON.parse, text.toString()).catch(() => null));
   if (contents === undefined || spansOfPieces(contents.files, contents.pieceBytes).length !== contents.pieces.length) {
     throw damaged(name, 'it does not describe a data directory');
+  }
+  if (contents.facts !== undefined && JSON.stringify(contents.facts) !== JSON.stringify(factsSchema.parse(manifest))) {
+    throw damaged(MANIFEST, 'it differs from its encrypted copy');
   }
   const sizes = new Map((await target.list(folder, signal)).map((object) => [object.name, object.bytes]));
   for (const piece of contents.pieces) {

@@ -60,12 +60,24 @@ const manifestSchema = z.object({
   contents: packedFile,
 });
 
+/** What a manifest says of the data, as opposed to the files that hold it. */
+export const factsSchema = manifestSchema.omit({
+  format: true,
+  finishedAt: true,
+  keyId: true,
+  dataBytes: true,
+  storedBytes: true,
+  contents: true,
+});
+
 export const contentsSchema = z.object({
   folders: z.array(innerPath),
   /** In the order in which they are joined. */
   files: z.array(z.object({ path: innerPath, bytes: size })),
   pieceBytes: z.int().positive(),
   pieces: z.array(packedFile),
+  /** An encrypted backup repeats them here, where they cannot be forged. Releases up to 0.5.0 do not. */
+  facts: factsSchema.optional(),
 });
 
 export type Manifest = Readonly<z.infer<typeof manifestSchema>>;

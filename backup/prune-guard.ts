@@ -4,7 +4,7 @@ import { PhxError } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { formatGtid } from '../mysql/gtid/gtid.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
-import { type Archive, listFiles } from './archive/files.ts';
+import { type Archive, forComparing, listFiles } from './archive/files.ts';
 import { readHead } from './archive/head.ts';
 import { transactionAt, unlessDamaged } from './archive/history.ts';
 import type { Manifest } from './manifest.ts';
@@ -24,7 +24,7 @@ export async function requireOneHistory(archive: Archive, backups: readonly Mani
 }
 
 async function amongBackups(archive: Archive, backups: readonly Manifest[]): Promise<string | null> {
-  const archived = GtidSet.parse((await readHead(archive).catch(unlessDamaged))?.gtidSet ?? '');
+  const archived = GtidSet.parse((await readHead(forComparing(archive)).catch(unlessDamaged))?.gtidSet ?? '');
   const sets = backups.map(({ id, gtidSet, history }) => ({ id, held: GtidSet.parse(gtidSet), ...history }));
   for (const [index, earlier] of sets.entries()) {
     for (const later of sets.slice(index + 1)) {

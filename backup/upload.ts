@@ -22,7 +22,7 @@ export type UploadOptions = Watched &
     target: Target;
     key: BackupKey | null;
     datadir: string;
-    facts: Omit<Manifest, 'format' | 'finishedAt' | 'keyId' | 'dataBytes' | 'storedBytes' | 'contents'>;
+    facts: NonNullable<Contents['facts']>;
     throttle?: Throttle | undefined;
     pieceBytes?: number;
   }>;
@@ -58,7 +58,7 @@ export async function uploadBackup(options: UploadOptions): Promise<Manifest> {
       pieces[index] = await put(`data-${String(index).padStart(6, '0')}`, read(spans));
       report();
     });
-    const listed: Contents = { folders, files, pieceBytes, pieces };
+    const listed: Contents = { folders, files, pieceBytes, pieces, ...(key !== null && { facts }) };
     const contents = await put('contents.json', Buffer.from(JSON.stringify(listed)));
     const manifest: Manifest = {
       format: BACKUP_FORMAT,

@@ -42,7 +42,7 @@ export const IGNORED_FLAGS: Readonly<Record<string, readonly Rule[]>> = {
   'log search': [
     NAMES_ITS_TARGET,
     { flags: ['--timeout'], with: ['--from'] },
-    { flags: ['--key-file'], without: '--from' },
+    { flags: ['--key-file', '--allow-unencrypted'], without: '--from' },
   ],
   'member remove': [{ flags: ['--delete-data'], with: ['--config'] }],
   restore: [{ flags: ['--scratch', '--password-file', '--timeout', '--accept-differences'], without: '--table' }],

@@ -9,12 +9,15 @@
  *
  * Two nodes may archive the same transactions. Their files then overlap, and a reader skips what it has already seen.
  */
-import type { BackupKey } from '../target/encryption.ts';
+import { allowingUnencrypted, type BackupKey } from '../target/encryption.ts';
 import { packedSuffix } from '../target/packed.ts';
 import type { Target } from '../target/target.ts';
 
 /** A target, and the key with which its files are encrypted. */
 export type Archive = Readonly<{ target: Target; key: BackupKey | null }>;
+
+/** For a reader that only compares or prunes files, and passes nothing of them on. */
+export const forComparing = (archive: Archive): Archive => ({ ...archive, key: allowingUnencrypted(archive.key) });
 
 /** A file holds the transactions after position `from`, up to position `to`. None committed after `untilMs`. */
 export type ArchiveFile = Readonly<{ name: string; from: number; to: number; untilMs: number; bytes: number }>;

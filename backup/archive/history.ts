@@ -13,7 +13,7 @@ import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { formatGtid, type Gtid, parseGtid, sidOf } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { lineageIn } from '../../proto/view-history.ts';
-import { type Archive, type ArchiveFile, fileNamed, listFiles, withoutDuplicates } from './files.ts';
+import { type Archive, type ArchiveFile, fileNamed, forComparing, listFiles, withoutDuplicates } from './files.ts';
 import type { Head, LogFacts } from './head.ts';
 import { readFiles } from './read-files.ts';
 import type { Transaction } from './transactions.ts';
@@ -136,7 +136,7 @@ export async function transactionAt(
   position: number,
   signal?: AbortSignal,
 ): Promise<Transaction | null> {
-  for await (const { parts } of readFiles(archive, [file], signal)) {
+  for await (const { parts } of readFiles(forComparing(archive), [file], signal)) {
     const found = parts.find(({ transaction }) => transaction.position === position);
     if (found !== undefined) return found.transaction;
   }

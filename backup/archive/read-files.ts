@@ -7,7 +7,7 @@ import { EventSplitter } from '../../mysql/binlog/event-splitter.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { getPacked } from '../target/packed.ts';
-import type { Archive, ArchiveFile } from './files.ts';
+import { type Archive, type ArchiveFile, forComparing } from './files.ts';
 import { type Part, TransactionGrouper } from './transactions.ts';
 
 /** A quiet cluster leaves many small files, so the time for a request to the target must overlap with others. */
@@ -53,7 +53,7 @@ export async function* readFiles(
 
 /** Returns the log's GTID set before the file. */
 export async function previousGtids(archive: Archive, file: ArchiveFile, signal?: AbortSignal): Promise<GtidSet> {
-  for await (const { previous } of readFile(archive, file, signal)) return previous;
+  for await (const { previous } of readFile(forComparing(archive), file, signal)) return previous;
   throw damaged(archive, file, 'it is empty');
 }
 

@@ -11,7 +11,7 @@ import { type OpenBackup, openBackup } from '../download.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import { type ReplaySettings, replaySettingsOf, valuesIn } from '../replay-settings.ts';
-import { type BackupKey, requireKey } from '../target/encryption.ts';
+import { type BackupKey, requireKey, requireNoKey } from '../target/encryption.ts';
 import type { Target } from '../target/target.ts';
 
 export type RestoreRequest = Readonly<{
@@ -33,7 +33,7 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   const newest = manifests.at(-1);
   if (newest === undefined) throw unreadable(entries.at(-1) as BackupEntry);
   if (newest.keyId !== null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
-  else if (key !== null) say?.(`warning: a key was given, but backup ${newest.id} is not encrypted.`);
+  else requireNoKey(`Backup ${newest.id}`, key);
   say?.('Checking the archive.');
   const replay = withSkipped(await planReplay({ target, key }, manifests, stop, { signal }), skip);
   // A newer backup with an unreadable manifest may hold transactions that the archive lacks, so it is not skipped.

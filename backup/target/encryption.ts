@@ -30,7 +30,14 @@ type Key = Readonly<{ id: string; secret: Buffer }>;
  * Files are written with the key of the key file's bytes, as every release reads it. `otherForms` are the keys of the
  * same text as other editors save it, and serve only for reading.
  */
-export type BackupKey = Key & Readonly<{ otherForms: readonly Key[] }>;
+export type BackupKey = Key & Readonly<{ otherForms: readonly Key[]; allowsUnencrypted?: true }>;
+
+/**
+ * Anybody who can write to a target can put an unencrypted file there, so a reader with a key refuses those. Releases up
+ * to 0.5.0 let a target get its key later, and this key opens both parts of such a target.
+ */
+export const allowingUnencrypted = (key: BackupKey | null): BackupKey | null =>
+  key && { ...key, allowsUnencrypted: true };
 
 export const keyFrom = (content: Buffer): BackupKey => ({
   ...keyOfBytes(content),
@@ -101,6 +108,20 @@ export function requireKey(what: string, keyId: string, key: BackupKey | null): 
   throw new PhxError('CONFIG_INVALID', message, {
     hint: 'Name the key file that it was written with: --key-file FILE.',
   });
+}
+
+/** `what` is not encrypted. @throws PhxError CONFIG_INVALID if the reader has a key that does not allow that */
+export function requireNoKey(what: string, key: BackupKey | null): void {
+  if (key === null || key.allowsUnencrypted) return;
+  throw new PhxError(
+    'CONFIG_INVALID',
+    `${what} is not encrypted, although a key was given, so anybody with access to the target may have written it.`,
+    {
+      hint:
+        'If it was stored before the target had this key, add --allow-unencrypted to restore, verify or search it. ' +
+        'To encrypt new backups, give the cluster a new target.',
+    },
+  );
 }
 
 export async function* encrypt(

@@ -19,6 +19,7 @@ import {
   findKey,
   keyIdIn,
   requireKey,
+  requireNoKey,
 } from './encryption.ts';
 import { type Bytes, chunksOf, type Target } from './target.ts';
 import type { Throttle } from './throttle.ts';
@@ -76,7 +77,7 @@ export async function putPacked(target: Target, name: string, source: Bytes, opt
 /**
  * Yields the content of a packed file. The checksum is compared at the end, so what was yielded may be trusted only
  * once the iteration has ended. A file is decrypted if it is encrypted, whatever its name.
- * @throws PhxError STORE_CORRUPT if it is missing or damaged, CONFIG_INVALID for a missing or wrong key, UNAVAILABLE
+ * @throws PhxError STORE_CORRUPT if it is missing or damaged, CONFIG_INVALID if the key does not fit it, UNAVAILABLE
  */
 export async function* getPacked(target: Target, name: string, options: GetOptions): AsyncGenerator<Buffer> {
   const body = checkedBody(target, name, options);
@@ -88,6 +89,9 @@ export async function* getPacked(target: Target, name: string, options: GetOptio
       if (findKey(keyIdIn(header), options.key) === undefined) await checkPacked(target, name, options);
       const key = requireKey(`${target.url}/${name}`, keyIdIn(header), options.key);
       compressed = decrypt(header, following(start.subarray(header.length), body), key, name);
+    } else if (options.key !== null && !options.key.allowsUnencrypted) {
+      await checkPacked(target, name, options); // An encrypted file with a damaged header is called damaged.
+      requireNoKey(`${target.url}/${name}`, options.key);
     }
     let isRead = false;
     async function* noted(): AsyncGenerator<Buffer> {

@@ -22,7 +22,13 @@ const releaseSchema = z.object({
 
 const secretSchema = z.object({ name: z.string().min(1), generate: z.boolean() });
 
-const restoreSchema = z.object({ from: z.string(), toTime: z.string(), toGtid: z.string(), beforeGtid: z.string() });
+const restoreSchema = z.object({
+  from: z.string(),
+  toTime: z.string(),
+  toGtid: z.string(),
+  beforeGtid: z.string(),
+  allowUnencrypted: z.boolean().optional(),
+});
 
 /** Only the jobs get this. */
 const requestSchema = z.object({

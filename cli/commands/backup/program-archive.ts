@@ -24,7 +24,7 @@ function rowCount(text: string): number {
 export function addArchiveCommand(backup: Command): void {
   withWhere(backup.command('archive').description('bring the archive in a target up to date with the log, once'))
     .option('--to <target>', 'a directory or s3://BUCKET/PREFIX (default: target in [backup])')
-    .option('--key-file <file>', 'encrypt the archive with this key')
+    .option('--key-file <file>', 'encrypt the archive with this key (default: key_file in [backup])')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -53,6 +53,7 @@ export function addLogCommand(program: Command): void {
     .option('--max <n>', 'show at most this many of the newest transactions', atLeastOne, 50)
     .option('--from <target>', "search the archive in this target instead of the running cluster's log")
     .option('--key-file <file>', 'with --from: the key of the archive')
+    .option('--allow-unencrypted', 'with a key: also accept the files that were stored before the target had it')
     .option('--json', 'print JSON, for scripts')
     .addHelpText(
       'after',

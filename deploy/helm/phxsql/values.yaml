@@ -70,6 +70,8 @@ restore:
   toTime: ""
   toGtid: ""
   beforeGtid: ""
+  # With backup.keySecret, files that are not encrypted are refused. This accepts those from before the target had the key.
+  # allowUnencrypted: true
 
 # These need the Prometheus operator.
 monitoring:

@@ -28,7 +28,7 @@ import { spansOfPieces } from '../../../backup/pieces.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { planRestore } from '../../../backup/restore/plan.ts';
 import { DirectoryTarget } from '../../../backup/target/directory-target.ts';
-import type { BackupKey } from '../../../backup/target/encryption.ts';
+import { allowingUnencrypted, type BackupKey } from '../../../backup/target/encryption.ts';
 import type { Target } from '../../../backup/target/target.ts';
 import { uploadBackup } from '../../../backup/upload.ts';
 import { PhxError } from '../../../base/errors.ts';
@@ -80,6 +80,26 @@ describe.each(Array.from({ length: BACKUP_FORMAT }, (_, i) => i + 1))('the fixtu
     expect((await listBackups(target)).complete).toMatchObject([{ ...SAMPLE_FACTS, format, dataBytes: 5200 }]);
     expect(await restored(target, key)).toEqual(SAMPLE_TREE);
   });
+});
+
+it('restores an unencrypted backup with a key only if that is allowed', async () => {
+  await expect(restored(copyOfFixture(), SAMPLE_KEY)).rejects.toMatchObject({
+    message: expect.stringContaining('is not encrypted'),
+    hint: expect.stringContaining('--allow-unencrypted'),
+  });
+  expect(await restored(copyOfFixture(), allowingUnencrypted(SAMPLE_KEY))).toEqual(SAMPLE_TREE);
+});
+
+it('does not believe a changed manifest of an encrypted backup, or one that only claims to be encrypted', async () => {
+  const [encrypted, plain] = [new DirectoryTarget(fresh()), new DirectoryTarget(fresh())];
+  const change = (target: Target, manifest: Manifest) =>
+    target.put(`${FOLDER}/manifest.json`, Buffer.from(manifestText(manifest)));
+  const manifest = await uploadBackup({ target: encrypted, key: SAMPLE_KEY, datadir, facts: SAMPLE_FACTS });
+  expect(await restored(encrypted, SAMPLE_KEY)).toEqual(SAMPLE_TREE);
+  await change(encrypted, { ...manifest, gtidSet: `${manifest.gtidSet}:58` });
+  await expect(restored(encrypted, SAMPLE_KEY)).rejects.toThrow('differs from its encrypted copy');
+  await change(plain, { ...(await upload(plain)), keyId: SAMPLE_KEY.id });
+  await expect(restored(plain, SAMPLE_KEY)).rejects.toThrow('contents.json.zst is not encrypted');
 });
 
 it('reads back what it has written', async () => {

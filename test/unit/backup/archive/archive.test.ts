@@ -13,7 +13,7 @@ import { type BackupFacts, planReplay } from '../../../../backup/archive/plan.ts
 import { type Criteria, searchArchive } from '../../../../backup/archive/search.ts';
 import { parseStopPoint, type StopFlags } from '../../../../backup/archive/stop-point.ts';
 import { pruneArchive } from '../../../../backup/prune.ts';
-import { keyFrom } from '../../../../backup/target/encryption.ts';
+import { allowingUnencrypted, keyFrom } from '../../../../backup/target/encryption.ts';
 import { openTarget } from '../../../../backup/target/open-target.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { BinlogFileScanner } from '../../../../mysql/binlog/binlog-file.ts';
@@ -91,6 +91,18 @@ describe('archiving', () => {
     expect([`${lost}`, head.resumedAt]).toEqual([`${UUID}:4-5`, 5]);
     await expect(plan(archive, [upTo(2)])).rejects.toThrow(`lacks the transactions ${UUID}:4-5 between`);
     expect((await plan(archive, [upTo(2), upTo(6)])).transactions).toBe(7);
+  });
+
+  it('continues an archive that got its key later, and replays its unencrypted part only if that is allowed', async () => {
+    const archive = { ...(await archiveUpTo(4)), key: keyFrom(Buffer.from('k'.repeat(64))) };
+    await expect(claimTarget(archive, logFacts(upTo(4)))).rejects.toThrow('head is not encrypted');
+    // This is what release 0.5.0 did with a new key.
+    const allowing = { ...archive, key: allowingUnencrypted(archive.key) };
+    await archiveBinlogs(allowing, [BINLOG], logFacts(upTo(6)));
+    await archiveBinlogs(archive, [BINLOG], logFacts(upTo(13)));
+    expect((await plan(archive, [upTo(4)])).transactions).toBe(9);
+    await expect(plan(archive, [upTo(2)])).rejects.toThrow('.binlog.zst is not encrypted');
+    expect((await plan(allowing, [upTo(2)])).transactions).toBe(11);
   });
 
   it('refuses the target of another cluster, another history or another key', async () => {
@@ -238,7 +250,9 @@ describe('an archive of format 1', () => {
     const archive = await archiveUpTo();
     cpSync(pathOf('test/fixtures/archive-format-1'), archive.dir, { recursive: true });
     const stored = { ...archive, key: keyFrom(readFileSync(join(archive.dir, 'key'))) };
-    expect(await plan(stored, [''])).toMatchObject({ transactions: 10, bytes: 2989, skipped: `${UUID}:4` });
+    // Its first file is from before the target had a key.
+    const allowing = { ...stored, key: allowingUnencrypted(stored.key) };
+    expect(await plan(allowing, [''])).toMatchObject({ transactions: 10, bytes: 2989, skipped: `${UUID}:4` });
     await archiveBinlogs(stored, [BINLOG], logFacts(upTo(13)));
     expect(await ranges(stored)).toEqual(['0-4', '4-10', '10-13']);
   });
