@@ -1,10 +1,16 @@
 /** Finds the account that MySQL chooses for a login, on a server that runs with skip_name_resolve. */
 
+import { setBounded } from '../base/bounded-map.ts';
+
 export type AccountName = Readonly<{ user: string; host: string }>;
 
 /** The forms of an IPv4 host, in the order in which MySQL tries them. */
 const FORM = { ADDRESS: 0, CIDR: 1, NETMASK: 2, OTHER: 3 } as const;
 const FULL_MASK = 0xffff_ffff;
+
+const MATCHERS_MAX = 50_000;
+/** Each login compares an address with every host, of which there may be thousands. */
+const matchers = new Map<string, (address: string, ipv4: number | null) => boolean>();
 
 type Subnet = Readonly<{ form: number; address: number; mask: number }>;
 
@@ -22,15 +28,43 @@ export function matchAccounts<T extends AccountName>(accounts: readonly T[], use
 
 /** Says whether the host part of an account admits a TCP connection from `address`. A host name never does. */
 export function hostMatches(host: string, address: string): boolean {
-  if (host === '') return true;
+  return cachedMatcher(host)(address, parseIpv4(address));
+}
+
+/** Returns the hosts that match only one of two addresses. Without any, both get the same account for every name. */
+export function separatingHosts(hosts: readonly string[], a: string, b: string): string[] {
+  const [ipv4A, ipv4B] = [parseIpv4(a), parseIpv4(b)];
+  return hosts.filter((host) => {
+    const matches = cachedMatcher(host);
+    return matches(a, ipv4A) !== matches(b, ipv4B);
+  });
+}
+
+/** Says whether `user` gets the same account from both addresses, or none from either. */
+export function getsSameAccount(accounts: readonly AccountName[], user: string, a: string, b: string): boolean {
+  const [fromA, fromB] = [matchAccounts(accounts, user, a), matchAccounts(accounts, user, b)];
+  return fromA.length === fromB.length && fromA.every((account) => fromB.includes(account));
+}
+
+function cachedMatcher(host: string): (address: string, ipv4: number | null) => boolean {
+  let matcher = matchers.get(host);
+  if (matcher === undefined) {
+    matcher = matcherOf(host);
+    setBounded(matchers, host, matcher, MATCHERS_MAX);
+  }
+  return matcher;
+}
+
+function matcherOf(host: string): (address: string, ipv4: number | null) => boolean {
+  if (host === '') return () => true;
   const subnet = parseSubnet(host);
-  const ipv4 = parseIpv4(address);
-  if (subnet !== null) return ipv4 !== null && (ipv4 & subnet.mask) >>> 0 === subnet.address;
+  if (subnet !== null) return (_, ipv4) => ipv4 !== null && (ipv4 & subnet.mask) >>> 0 === subnet.address;
   const pattern = host.replace(/%+|\\?./gs, (part) => {
     if (part.startsWith('%')) return '.*';
     return part === '_' ? '.' : part.slice(-1).replace(/\W/, '\\$&');
   });
-  return new RegExp(`^${pattern}$`, 'i').test(address);
+  const expression = new RegExp(`^${pattern}$`, 'i');
+  return (address) => expression.test(address);
 }
 
 function compareAccounts(a: AccountName, b: AccountName): number {

@@ -3,6 +3,7 @@
 import type { MonoMs } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import { AddressCount } from './address-count.ts';
+import { FailedLogins } from './failed-logins.ts';
 
 /** The waiting clients of one address, in the order of their arrival, and the time of that address's last login. */
 type Queue = { readonly turns: Set<() => void>; movedAt: MonoMs | null };
@@ -21,6 +22,8 @@ export type QueuePlace = Readonly<{
  * only slowed down.
  */
 export class Logins {
+  /** All ports of a worker share one limit of rate. */
+  readonly failed: FailedLogins;
   readonly #limits: Readonly<{ addressLoginsMax: number }>;
   readonly #clock: Clock;
   readonly #counts = new AddressCount();
@@ -29,6 +32,7 @@ export class Logins {
   constructor(limits: Readonly<{ addressLoginsMax: number }>, clock: Clock) {
     this.#limits = limits;
     this.#clock = clock;
+    this.failed = new FailedLogins(clock);
   }
 
   /** How many logins each address may have in progress. */

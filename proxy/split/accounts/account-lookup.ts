@@ -1,15 +1,31 @@
 /** Reads from a server's mysql.user which account a client's login would get there. */
 
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
-import { plainAddress } from '../../../base/connections-by-subnet.ts';
-import { isLoopback } from '../../../base/topology.ts';
-import { matchAccounts } from '../../../mysql/account-match.ts';
+import { getsSameAccount, matchAccounts, separatingHosts } from '../../../mysql/account-match.ts';
 import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
+import { RESULT_ROWS_MAX } from '../../../mysql/protocol/result-reader.ts';
 import type { Backend } from '../../routing/view.ts';
 import { BackendSession } from '../connections/backend-session.ts';
 import { literal } from '../connections/own-sql.ts';
-import { type BackendHost, type OwnAnswer, ServerConnection, ServerRefused } from '../connections/server-connection.ts';
+import {
+  type BackendHost,
+  type Credentials,
+  type OwnAnswer,
+  ServerConnection,
+  ServerRefused,
+} from '../connections/server-connection.ts';
+import {
+  ACCOUNTS_UNREADABLE,
+  accessDenied,
+  headerNames,
+  isReadAsSent,
+  type LoginName,
+  matchedAddress,
+  needsNoCheck,
+  otherAccount,
+  unclearName,
+} from './address-rule.ts';
 import { LOGIN_ERROR } from './login-errors.ts';
 
 export type Account = Readonly<{
@@ -30,6 +46,25 @@ export type Account = Readonly<{
 /** 'unknown' means that the port may not read the accounts, as during an upgrade, or that two of them fit equally. */
 export type LookupResult = Account | 'none' | 'unknown';
 
+export type Judgement = Readonly<{
+  /** The accounts of which the server will choose one, or null if that is not known. */
+  candidates: readonly Account[] | null;
+  /** An ERR packet if the login must not go to that server (address-rule.ts). */
+  refusal: Buffer | null;
+}>;
+
+/** The hosts of accounts that match either a client's address or the one that the server sees, but not both. */
+export type Separation = Readonly<{ hosts: readonly string[]; client: string; seen: string }>;
+
+export const loginNameOf = (login: Readonly<{ credentials: Credentials; charset: number }>): LoginName => ({
+  user: login.credentials.user,
+  charset: login.charset,
+  hasPassword: login.credentials.password.length > 0,
+});
+
+export const resultOf = ({ candidates }: Pick<Judgement, 'candidates'>): LookupResult =>
+  candidates === null || candidates.length > 1 ? 'unknown' : (candidates[0] ?? 'none');
+
 /** A slow query gets as long as any statement of the port, and a separate connection, so that it delays no login. */
 export type Pace = 'quick' | 'slow';
 
@@ -38,13 +73,17 @@ type Rows = OwnAnswer['rows'];
 /** An unused connection is closed after this time. */
 const IDLE_MS = 2000;
 /** A server that refused the port's own account is not asked again for this long. */
-const REFUSED_PAUSE_MS = 30_000;
+const REFUSED_PAUSE_MS = 1000;
 const CAPABILITIES = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.PLUGIN_AUTH;
 /**
  * Undoes the server's defaults and its init_connect. With autocommit off, every query would read the snapshot of the
  * first one, and PAD_CHAR_TO_FULL_LENGTH would add blanks to the names of accounts.
  */
 const OWN_SETTINGS = 'SET NAMES utf8mb4, autocommit=1, sql_mode=0, sql_big_selects=ON, max_execution_time=0';
+const PROXY_ADDRESS = "SUBSTRING_INDEX(USER(), '@', -1)";
+/** The table's key begins with the host, so this reads one row for each host. */
+const HOSTS_SQL = `SELECT ${PROXY_ADDRESS}, Host FROM (SELECT DISTINCT Host FROM mysql.user) known
+  LIMIT ${RESULT_ROWS_MAX + 1}`;
 const LOCAL_CLIENT = { address: '127.0.0.1', port: 0 };
 /** These errors say that the server cannot take any login now, and nothing about the port's account. */
 const SERVER_UNAVAILABLE: ReadonlySet<number> = new Set([
@@ -74,15 +113,52 @@ export class AccountLookup {
 
   /** The result is never older than the call. Rejects with MYSQL_DOWN or ServerRefused. */
   async find(target: Backend, user: string, clientAddress: string): Promise<LookupResult> {
-    // The client wrote the name in a character set other than UTF-8.
-    if (user.includes('\ufffd')) return 'unknown';
-    const rows = await this.query(target, accountsSql(user));
-    if (rows === null) return 'unknown';
-    const proxyAddress = rows[0]?.[0] ?? '';
-    const serverSeesClient = this.#host.sendsHeader && !isLoopback(clientAddress);
-    const address = plainAddress(serverSeesClient ? clientAddress : proxyAddress);
-    const candidates = matchAccounts(rows.map(accountOf), user, address);
-    return candidates.length > 1 ? 'unknown' : (candidates[0] ?? 'none');
+    return resultOf(await this.judge(target, { user, charset: CHARSET_UTF8MB4, hasPassword: true }, clientAddress));
+  }
+
+  /** False if the login of a client at that address can go to `target` without `judge`. */
+  mustJudge(target: Backend, clientAddress: string): boolean {
+    return !needsNoCheck(target, matchedAddress(clientAddress), this.#host.sendsHeader);
+  }
+
+  /** Says which account a login gets at `target`, and whether it may. It is as fresh as `find`, and rejects alike. */
+  async judge(target: Backend, name: LoginName, clientAddress: string): Promise<Judgement> {
+    const isChecked = this.mustJudge(target, clientAddress);
+    if (!isReadAsSent(name)) {
+      const refusal = isChecked ? await this.refusalOfAnyName(target, name, clientAddress) : null;
+      return { candidates: null, refusal };
+    }
+    const rows = await this.query(target, accountsSql(name.user));
+    if (rows === null) return { candidates: null, refusal: isChecked ? ACCOUNTS_UNREADABLE : null };
+    const { client, seen } = this.#addresses(rows, clientAddress);
+    const accounts = rows.map(accountOf);
+    const candidates = matchAccounts(accounts, name.user, seen);
+    if (!isChecked || getsSameAccount(accounts, name.user, client, seen)) return { candidates, refusal: null };
+    const hasOwn = matchAccounts(accounts, name.user, client).length > 0;
+    return { candidates, refusal: hasOwn ? otherAccount(name, client, seen) : accessDenied(name, client) };
+  }
+
+  /** Judges a login whose name may mean any account. */
+  async refusalOfAnyName(target: Backend, name: LoginName, clientAddress: string): Promise<Buffer | null> {
+    const separation = await this.separation(target, clientAddress);
+    if (separation === null) return ACCOUNTS_UNREADABLE;
+    return separation.hosts.length === 0 ? null : unclearName(name, separation.client);
+  }
+
+  /** Resolves with null if the accounts cannot be read. All clients that wait together share one query. */
+  async separation(target: Backend, clientAddress: string): Promise<Separation | null> {
+    const rows = await this.query(target, HOSTS_SQL);
+    if (rows === null) return null;
+    const { client, seen } = this.#addresses(rows, clientAddress);
+    const hosts = rows.map(([, host]) => host ?? '');
+    return { hosts: separatingHosts(hosts, client, seen), client, seen };
+  }
+
+  /** Each row begins with the address of the proxy as the server sees it, which is right behind NAT too. */
+  #addresses(rows: Rows, clientAddress: string): Omit<Separation, 'hosts'> {
+    const client = matchedAddress(clientAddress);
+    const proxy = rows[0]?.[0] ?? '';
+    return { client, seen: this.#host.sendsHeader && headerNames(client, proxy) ? client : proxy };
   }
 }
 
@@ -184,11 +260,11 @@ class AccountReader {
  * scan of all accounts at each login. The LIMIT overrides a global sql_select_limit.
  */
 function accountsSql(user: string): string {
-  const named = (name: string): string => `SELECT SUBSTRING_INDEX(USER(), '@', -1), User, u.Host, plugin,
+  const named = (name: string): string => `SELECT ${PROXY_ADDRESS}, User, u.Host, plugin,
       HEX(authentication_string), HEX(User_attributes->>'$.additional_password'), ssl_type, account_locked,
       password_expired, @@require_secure_transport, User_attributes->'$.Password_locking' IS NOT NULL
     FROM known STRAIGHT_JOIN mysql.user u ON u.Host = known.Host WHERE User = ${literal(name)}`;
-  const names = user.trimEnd() === '' ? [''] : ['', user];
+  const names = /^ *$/.test(user) ? [''] : ['', user];
   return `WITH known AS (SELECT DISTINCT Host FROM mysql.user) ${names.map(named).join(' UNION ALL ')} LIMIT 10000`;
 }
 

@@ -22,6 +22,9 @@ export const LOGIN_ERROR = {
   ACCOUNT_BLOCKED: 3955,
 } as const;
 
+/** The errors of a login whose password is wrong, or has been too often. */
+export const WRONG_PASSWORD: ReadonlySet<number> = new Set([LOGIN_ERROR.ACCESS_DENIED, LOGIN_ERROR.ACCOUNT_BLOCKED]);
+
 /** An ERR payload that the port itself has to say, marked as such. */
 export function portError(errno: number, sqlState: string, message: string): Buffer {
   return encodeErr({ errno, sqlState, message: `phxsql: ${message}` });
@@ -30,10 +33,12 @@ export function portError(errno: number, sqlState: string, message: string): Buf
 /** The login has failed. The client gets `packet` in place of the OK, and its connection is closed. */
 export class LoginRefused extends PhxError {
   readonly packet: Buffer;
+  readonly errno: number;
 
   /** `sequence` follows that of the client's last packet. With any other, clients report a lost connection. */
   constructor(err: Buffer, sequence: number) {
     super('MYSQL_AUTH', parseErr(err).message);
+    this.errno = parseErr(err).errno;
     this.packet = encodePacket(err, sequence & 0xff);
   }
 }

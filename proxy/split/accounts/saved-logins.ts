@@ -18,11 +18,10 @@ import { shaCryptSteps } from '../../../mysql/sha-crypt.ts';
 import type { HeaderSource } from '../../net/proxy-header.ts';
 import type { Backend } from '../../routing/view.ts';
 import { type Credentials, ServerRefused } from '../connections/server-connection.ts';
-import type { Account, AccountLookup } from './account-lookup.ts';
-import { LOGIN_ERROR, portError } from './login-errors.ts';
+import { type Account, type AccountLookup, loginNameOf, resultOf } from './account-lookup.ts';
+import { LOGIN_ERROR, portError, WRONG_PASSWORD } from './login-errors.ts';
 
 const ENTRIES_MAX = 10_000;
-const WRONG_PASSWORD: ReadonlySet<number> = new Set([LOGIN_ERROR.ACCESS_DENIED, LOGIN_ERROR.ACCOUNT_BLOCKED]);
 
 export class SavedLogins {
   readonly #accounts: AccountLookup;
@@ -40,10 +39,15 @@ export class SavedLogins {
   }
 
   /** Call it before dialling `target`. Rejects with ServerRefused if the login would fail, or with MYSQL_DOWN. */
-  async check(target: Backend, session: Readonly<{ credentials: Credentials; client: HeaderSource }>): Promise<void> {
-    if (!ruleHolds('saved-password-is-checked')) return;
+  async check(
+    target: Backend,
+    session: Readonly<{ credentials: Credentials; charset: number; client: HeaderSource }>,
+  ): Promise<void> {
     const { credentials, client } = session;
-    const account = await this.#accounts.find(target, credentials.user, client.address);
+    const judgement = await this.#accounts.judge(target, loginNameOf(session), client.address);
+    if (judgement.refusal !== null) throw new ServerRefused(`log in at node ${target.node}`, judgement.refusal);
+    if (!ruleHolds('saved-password-is-checked')) return;
+    const account = resultOf(judgement);
     const obstacle = account === 'unknown' ? null : await this.#obstacle(account, credentials);
     const refusals = this.#refusals.get(this.#key(credentials));
     if (obstacle === '') refusals?.delete(target.node);

@@ -1,11 +1,13 @@
 /** Exchanges packets with a client until the port has what it needs to log in at servers in the client's name. */
 
 import { PhxError } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/ports.ts';
 import { AUTH_PLUGIN, recoverNative } from '../../../mysql/protocol/auth.ts';
 import { encodeAuthSwitch, type RawNames } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import type { Logins } from '../../net/logins.ts';
 import type { Backend } from '../../routing/view.ts';
+import { matchedAddress } from '../accounts/address-rule.ts';
 import { LOGIN_ERROR, LoginRefused, portError } from '../accounts/login-errors.ts';
 import type { ClientChannel } from '../connections/client-channel.ts';
 import type { Credentials } from '../connections/server-connection.ts';
@@ -17,6 +19,7 @@ import type { PortKeys } from './port-keys.ts';
 
 /** What a login needs from its port (split-port.ts). */
 export interface LoginHost extends ServersHost {
+  readonly log: Logger;
   readonly logins: Logins;
   readonly keys: PortKeys;
   readonly passwords: CredentialCache;
@@ -94,12 +97,32 @@ export type LoginRequest = Readonly<{
   server: Backend | null;
 }>;
 
-/** `last` is a packet that must precede the OK. Rejects with LoginRefused. */
-export async function authenticate(
+/** `last` is a packet that must precede the OK. */
+type Authenticated = Readonly<{ credentials: Credentials; last: Buffer | null }>;
+
+/** Rejects with LoginRefused. */
+export function authenticate(exchange: LoginExchange, host: LoginHost, request: LoginRequest): Promise<Authenticated> {
+  return loggingFailure(host, request.user, request.address, obtainCredentials(exchange, host, request));
+}
+
+/** Passes on the outcome of one part of a login, and logs it if it is a refusal. */
+export async function loggingFailure<T>(host: LoginHost, user: string, address: string, part: Promise<T>): Promise<T> {
+  try {
+    return await part;
+  } catch (error) {
+    if (error instanceof LoginRefused) {
+      const { errno, message: reason } = error;
+      host.logins.failed.note(host.log, { address: matchedAddress(address), user, errno, reason });
+    }
+    throw error;
+  }
+}
+
+async function obtainCredentials(
   exchange: LoginExchange,
   host: LoginHost,
   request: LoginRequest,
-): Promise<Readonly<{ credentials: Credentials; last: Buffer | null }>> {
+): Promise<Authenticated> {
   const { user, rawNames, address, plugin, nonce, secure, authResponse } = request;
   if (!host.access.mayConnect(user, address)) {
     const why = `account '${user.slice(0, 64)}' may not connect from ${address} (access rules of this port)`;

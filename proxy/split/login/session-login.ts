@@ -6,13 +6,16 @@ import { encodePackets } from '../../../mysql/protocol/packet.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encodeTrackedOk, parseTrackedOk } from '../../../mysql/protocol/session-track.ts';
 import { encodeEarlyError } from '../../net/client-error.ts';
+import { loginNameOf } from '../accounts/account-lookup.ts';
+import { namingClient } from '../accounts/address-rule.ts';
 import { LOGIN_ERROR, LoginRefused, portError } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { ClientChannel } from '../connections/client-channel.ts';
 import { QUERY_INTERRUPTED, ServerRefused } from '../connections/server-connection.ts';
 import type { Servers } from '../servers/servers.ts';
-import { SessionOver } from '../servers/session-opener.ts';
-import type { LoginHost } from './authenticate.ts';
+import { type Identity, SessionOver } from '../servers/session-opener.ts';
+import { type LoginHost, loggingFailure } from './authenticate.ts';
+import { refusalOfMaster } from './blocked-accounts.ts';
 import { firstServer, RETRY_MS } from './first-server.ts';
 import type { Greeted } from './greet.ts';
 import { tlsRefusal } from './tls-requirement.ts';
@@ -70,7 +73,7 @@ export async function inLoginSlot(
  * Logs the client in at `first`, or at the next server if that one goes away meanwhile. Returns the packets that end
  * the client's login, or null if the client has left. Rejects with LoginRefused.
  */
-export async function logInAtServer(
+export function logInAtServer(
   channel: ClientChannel,
   host: LoginHost,
   servers: Servers,
@@ -79,10 +82,23 @@ export async function logInAtServer(
   guest: LoginCheck | null = null,
 ): Promise<Buffer | null> {
   const { credentials, client } = greeted.identity;
+  const login = tryServers(channel, host, servers, greeted, first, guest);
+  return loggingFailure(host, credentials.user, client.address, login);
+}
+
+async function tryServers(
+  channel: ClientChannel,
+  host: LoginHost,
+  servers: Servers,
+  greeted: Greeted,
+  first: BackendSession,
+  guest: LoginCheck | null,
+): Promise<Buffer | null> {
+  const { credentials, client } = greeted.identity;
   const deadline = host.clock.now() + host.limits.writeWaitMs;
   let server: BackendSession | null = first;
   while (server !== null) {
-    const err = await tryServer(host, servers, server, guest);
+    const err = await tryServer(host, servers, server, guest, deadline);
     if (err === null) {
       host.passwords.remember(credentials);
       host.savedLogins.accepted(credentials);
@@ -93,11 +109,12 @@ export async function logInAtServer(
     server.connection.close();
     const { errno } = parseErr(err);
     if (!SERVER_IS_LEAVING.has(errno) || host.clock.now() >= deadline) {
-      if (errno !== LOGIN_ERROR.ACCESS_DENIED) throw new LoginRefused(err, greeted.sequence);
+      const named = namingClient(err, client.address);
+      if (errno !== LOGIN_ERROR.ACCESS_DENIED) throw new LoginRefused(named, greeted.sequence);
       host.passwords.forget(credentials);
       // MySQL gives the same error for a missing certificate as for a wrong password.
       const hint = Buffer.from(channel.hasCertificate ? CERTIFICATE_HINT : '');
-      throw new LoginRefused(Buffer.concat([err, hint]), greeted.sequence);
+      throw new LoginRefused(Buffer.concat([named, hint]), greeted.sequence);
     }
     if (!server.isMaster) host.pauseReplica(server.target.node);
     await host.nextView(RETRY_MS);
@@ -112,11 +129,14 @@ async function tryServer(
   servers: Servers,
   server: BackendSession,
   guest: LoginCheck | null,
+  deadline: number,
 ): Promise<Buffer | null> {
   const { credentials, client } = servers.identity;
   try {
     const refused =
-      (await servers.logIn(server)) ?? (await tlsRefusal(server, credentials, client.address, host.accounts));
+      (await accountRefusal(host, servers.identity, server, deadline)) ??
+      (await servers.logIn(server)) ??
+      (await tlsRefusal(server, credentials, client.address, host.accounts));
     return refused ?? (await guest?.refusal(server)) ?? null;
   } catch (error) {
     if (error instanceof ServerRefused) return error.err;
@@ -127,6 +147,19 @@ async function tryServer(
     if (error.code === 'MYSQL_AUTH') return portError(LOGIN_ERROR.UNSUPPORTED_AUTH, '08004', error.message);
     return portError(LOGIN_ERROR.MALFORMED_PACKET, 'HY000', error.message);
   }
+}
+
+/** Applies what `server` cannot know: the client's address, and which accounts the master has blocked. */
+async function accountRefusal(
+  host: LoginHost,
+  identity: Identity,
+  { target, isMaster }: BackendSession,
+  deadline: number,
+): Promise<Buffer | null> {
+  const { address } = identity.client;
+  if (isMaster && !host.accounts.mustJudge(target, address)) return null;
+  const { refusal, candidates } = await host.accounts.judge(target, loginNameOf(identity), address);
+  return refusal ?? (isMaster ? null : refusalOfMaster(host, identity, candidates ?? [], deadline));
 }
 
 /** The client gets the server's own OK. Its status flags tell drivers, for example, how to escape strings. */

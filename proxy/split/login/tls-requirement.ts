@@ -8,6 +8,7 @@
 import { ruleHolds } from '../../../base/rules.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
 import type { AccountLookup } from '../accounts/account-lookup.ts';
+import { accessDenied } from '../accounts/address-rule.ts';
 import { LOGIN_ERROR, portError } from '../accounts/login-errors.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { type Credentials, ServerRefused } from '../connections/server-connection.ts';
@@ -36,11 +37,8 @@ export async function tlsRefusal(
   switch (requirement) {
     case 'none':
       return null;
-    case 'account': {
-      const usedPassword = credentials.password.length > 0 ? 'YES' : 'NO';
-      const message = `Access denied for user '${credentials.user}'@'${clientAddress}' (using password: ${usedPassword})`;
-      return encodeErr({ errno: LOGIN_ERROR.ACCESS_DENIED, sqlState: '28000', message });
-    }
+    case 'account':
+      return accessDenied({ user: credentials.user, hasPassword: credentials.password.length > 0 }, clientAddress);
     case 'server': {
       const message = 'Connections using insecure transport are prohibited while --require_secure_transport=ON.';
       return encodeErr({ errno: LOGIN_ERROR.INSECURE_TRANSPORT, sqlState: 'HY000', message });

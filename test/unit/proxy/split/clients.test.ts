@@ -57,16 +57,18 @@ describe('sessions of the statement-aware port when their master is lost', () =>
 describe('the address of a client behind a load balancer', () => {
   const header = (address: string): Buffer =>
     encodeProxyHeader({ address, port: 4711 }, { address: '10.0.0.9', port: 54323 });
+  /** The port reads the accounts before it lets a client of another address in. */
+  const ownPasswords = (): string[] => ['own'];
   const access = [{ user: 'app', allow: ['10.0.0.0/8'], deny: ['10.9.0.0/16'] }];
 
   it('is used for the access rules and passed to the servers', async () => {
     await using first = await FakeMysqld.start('first');
-    await using proxy = await start({}, { access }, ['127.0.0.1']);
+    await using proxy = await start({}, { access, ownPasswords }, ['127.0.0.1']);
     proxy.master(1, first.port, 1);
     const { split } = proxy.worker.ports;
     using allowed = await RawSession.open(split, app, 0, header('10.1.2.3'));
     expect((await allowed.ask(encodeQueryFor('SELECT name', false), 1))[0]?.[0]).toBe(1);
-    expect(first.logins[0]?.attributes).toMatchObject({ phxsql_client: '10.1.2.3:4711' });
+    expect(first.logins.at(-1)?.attributes).toMatchObject({ phxsql_client: '10.1.2.3:4711' });
     for (const address of ['10.9.2.3', '192.0.2.1']) {
       await expect(RawSession.open(split, app, 0, header(address))).rejects.toThrow(
         `account 'app' may not connect from ${address}`,
@@ -88,7 +90,7 @@ describe('the address of a client behind a load balancer', () => {
 
   it('counts against max_connections_per_address', async () => {
     await using first = await FakeMysqld.start('first');
-    await using proxy = await start({ addressConnectionsMax: 1 }, {}, ['127.0.0.1']);
+    await using proxy = await start({ addressConnectionsMax: 1 }, { ownPasswords }, ['127.0.0.1']);
     proxy.master(1, first.port, 1);
     const { split } = proxy.worker.ports;
     using one = await RawSession.open(split, app, 0, header('10.1.2.3'));
