@@ -248,9 +248,7 @@ async function howToConnect(dir: string, cluster: Cluster, stop: string): Promis
     `  read-only        ports ${ports('ro')}: each leads to a replica`,
     ...(ports('split') === ''
       ? []
-      : [
-          `  statement-aware  ports ${ports('split')}: reads go to a replica that has your writes, the rest to the master`,
-        ]),
+      : [`  statement-aware  ports ${ports('split')}: the master, in sessions that survive a switchover`]),
     `  root's password  ${isOther ? `as where the data came from; write it into ${file} for phxsql sql` : `in ${file}`}`,
     `  stop             ${stop}`,
   ].join('\n');
