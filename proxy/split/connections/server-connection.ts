@@ -323,7 +323,10 @@ export class ServerConnection implements ReadHolder {
     );
     if (result.kind === 'refused') return result.err;
     if (result.kind === 'unable') {
-      const advice = result.needsMore === true ? '; use the read-write or the read-only port' : '';
+      const advice =
+        result.needsMore === true
+          ? '; use the read-write port, or the read-only port from an address in [proxy] ro_pass_through_from'
+          : '';
       throw new PhxError('MYSQL_AUTH', `mysqld of node ${this.target.node}: ${result.why}${advice}`);
     }
     this.loginOk = result.ok;

@@ -12,7 +12,6 @@ import { LOGIN_ERROR, LoginRefused, portError } from '../accounts/login-errors.t
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { ClientChannel } from '../connections/client-channel.ts';
 import { QUERY_INTERRUPTED, ServerRefused } from '../connections/server-connection.ts';
-import type { Servers } from '../servers/servers.ts';
 import { type Identity, SessionOver } from '../servers/session-opener.ts';
 import { type LoginHost, loggingFailure } from './authenticate.ts';
 import { refusalOfMaster } from './blocked-accounts.ts';
@@ -26,6 +25,17 @@ export interface LoginCheck {
   refusal(server: BackendSession): Promise<Buffer | null>;
 }
 
+/** What holds a client's session on its first server. */
+export interface LoginTarget {
+  readonly identity: Identity;
+  /** Returns the ERR packet if the server refuses the client. */
+  logIn(server: BackendSession): Promise<Buffer | null>;
+  /** The login has failed, and `server` is about to be closed. */
+  abandon(server: BackendSession): void;
+  /** Replaces `firstServer` for another attempt. */
+  nextServer?(sequence: number): Promise<BackendSession | null>;
+}
+
 /** A server says these while it hands over its role or stops. The next master takes the login. */
 const SERVER_IS_LEAVING: ReadonlySet<number> = new Set([
   LOGIN_ERROR.SHUTDOWN,
@@ -33,8 +43,8 @@ const SERVER_IS_LEAVING: ReadonlySet<number> = new Set([
   QUERY_INTERRUPTED,
 ]);
 const CERTIFICATE_HINT =
-  ' (phxsql: if this account requires a client certificate, use the read-write or the read-only port. ' +
-  'The statement-aware port cannot pass a certificate on.)';
+  ' (phxsql: if this account requires a client certificate, use the read-write port, or the read-only port ' +
+  'from an address in [proxy] ro_pass_through_from. This connection cannot pass a certificate on.)';
 
 /**
  * Runs `logIn` in one of the login slots of the client's address (max_logins_per_address). A client that hangs up gives
@@ -76,7 +86,7 @@ export async function inLoginSlot(
 export function logInAtServer(
   channel: ClientChannel,
   host: LoginHost,
-  servers: Servers,
+  servers: LoginTarget,
   greeted: Greeted,
   first: BackendSession,
   guest: LoginCheck | null = null,
@@ -89,7 +99,7 @@ export function logInAtServer(
 async function tryServers(
   channel: ClientChannel,
   host: LoginHost,
-  servers: Servers,
+  servers: LoginTarget,
   greeted: Greeted,
   first: BackendSession,
   guest: LoginCheck | null,
@@ -104,8 +114,7 @@ async function tryServers(
       host.savedLogins.accepted(credentials);
       return welcome(greeted, server);
     }
-    servers.master.lostInUse(server);
-    servers.replica.drop();
+    servers.abandon(server);
     server.connection.close();
     const { errno } = parseErr(err);
     if (!SERVER_IS_LEAVING.has(errno) || host.clock.now() >= deadline) {
@@ -118,7 +127,8 @@ async function tryServers(
     }
     if (!server.isMaster) host.pauseReplica(server.target.node);
     await host.nextView(RETRY_MS);
-    server = await firstServer(channel, host, client, greeted.sequence, deadline);
+    server = await (servers.nextServer?.(greeted.sequence) ??
+      firstServer(channel, host, client, greeted.sequence, deadline));
   }
   return null;
 }
@@ -126,7 +136,7 @@ async function tryServers(
 /** Returns null if the session is open, and otherwise an ERR that says why it is not. */
 async function tryServer(
   host: LoginHost,
-  servers: Servers,
+  servers: LoginTarget,
   server: BackendSession,
   guest: LoginCheck | null,
   deadline: number,
