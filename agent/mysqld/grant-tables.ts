@@ -11,11 +11,11 @@ import { NO_PASSWORD } from '../../mysqld/accounts/lost-passwords.ts';
 import { WILDCARD_MARKER } from '../../mysqld/accounts/partial-revokes.ts';
 import { hashMatches, hashMatchesInSteps } from '../../mysqld/accounts/password-hash.ts';
 import {
-  ADMIN_PORT_PRIVILEGE,
   AGENT_ACCOUNT,
   accountName,
   CLUSTER_ACCOUNTS,
   hashOf,
+  LATER_PRIVILEGES,
   MYSQL_ACCOUNTS,
   PRIVILEGE_COLUMNS,
   type ServiceAccount,
@@ -111,7 +111,7 @@ export class GrantTableCheck {
       const needed =
         account === AGENT_ACCOUNT
           ? [...account.dynamic, REPAIR_DONE]
-          : account.dynamic.filter((privilege) => privilege !== ADMIN_PORT_PRIVILEGE);
+          : account.dynamic.filter((privilege) => !LATER_PRIVILEGES.includes(privilege));
       return !(
         user !== undefined &&
         this.#canLogIn(account, user) &&

@@ -13,13 +13,13 @@ import { keepGrants } from './bypass-privileges.ts';
 import { KILL_PROCEDURE_STATEMENTS, KILL_PROCEDURES, KILL_VERSION } from './kill-procedures.ts';
 import { CREATE_WILDCARD_MARKER, GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from './partial-revokes.ts';
 import {
-  ADMIN_PORT_PRIVILEGE,
   accountName,
   CLUSTER_ACCOUNTS,
   grantStatements,
   HIDDEN_FROM_VERIFY,
   hashOf,
   hashUnder,
+  LATER_PRIVILEGES,
   type ServiceAccount,
   VERIFY_ACCOUNT,
 } from './service-accounts.ts';
@@ -58,9 +58,15 @@ function unlessRefused(error: unknown): void {
 const FIRST_SETUP = 'first setup';
 const KILLS = 'kill procedures';
 const ADMIN = 'administration procedures';
-const ADMIN_PORT = 'use of the administrative port';
+const LATER = 'privileges that earlier releases did not grant';
 
-const ADMIN_PORT_ACCOUNTS = CLUSTER_ACCOUNTS.filter(({ dynamic }) => dynamic.includes(ADMIN_PORT_PRIVILEGE));
+const LATER_GRANTS = CLUSTER_ACCOUNTS.flatMap((account) =>
+  account.dynamic.filter((name) => LATER_PRIVILEGES.includes(name)).map((privilege) => ({ account, privilege })),
+);
+const LACKS_LATER_GRANT = LATER_GRANTS.map(
+  ({ account, privilege }) => `user = ${sqlText(account.user)}
+    AND user NOT IN (SELECT USER FROM mysql.global_grants WHERE PRIV = '${privilege}')`,
+).join(' OR ');
 
 /** An attribute of root until it has all its privileges. It tells a half-made root from one that was locked. */
 const UNFINISHED = 'phxsql_unfinished';
@@ -73,8 +79,7 @@ const countOf = (procedures: readonly string[], version: string): string =>
 const PRESENT_SQL = `SELECT user, account_locked AS locked,
     JSON_CONTAINS_PATH(User_attributes, 'one', '$.metadata.${UNFINISHED}') AS unfinished,
     ${countOf(KILL_PROCEDURES, KILL_VERSION)} AS kills, ${countOf(ADMIN_PROCEDURES, ADMIN_VERSION)} AS admin,
-    (SELECT COUNT(*) FROM mysql.user WHERE (user, host) IN (${ADMIN_PORT_ACCOUNTS.map(({ user }) => `(${sqlText(user)}, '%')`).join(', ')})
-       AND user NOT IN (SELECT USER FROM mysql.global_grants WHERE PRIV = '${ADMIN_PORT_PRIVILEGE}')) AS shut_out
+    (SELECT COUNT(*) FROM mysql.user WHERE host = '%' AND (${LACKS_LATER_GRANT})) AS lacking
   FROM (SELECT 1) AS always LEFT JOIN mysql.user
     ON host = '%' AND user IN ('root', ${REMOTE.map(({ user }) => sqlText(user)).join(', ')})`;
 
@@ -100,7 +105,7 @@ export async function missingAccounts({
     ...REMOTE.filter(({ user }) => rowOf(user)?.['locked'] !== 'N').map(({ user }) => user),
     ...(count('kills') < KILL_PROCEDURES.length ? [KILLS] : []),
     ...(count('admin') < ADMIN_PROCEDURES.length ? [ADMIN] : []),
-    ...(count('shut_out') > 0 ? [ADMIN_PORT] : []),
+    ...(count('lacking') > 0 ? [LATER] : []),
   ];
 }
 
@@ -131,9 +136,8 @@ export async function makeAccounts(
     if (!missing.includes(VERIFY_ACCOUNT.user)) await query(VERIFY_MAY_CALL).catch(unlessRefused);
     await oneByOne(query, ADMIN_PROCEDURE_STATEMENTS);
   }
-  // Earlier releases created these accounts without the privilege.
-  for (const account of missing.includes(ADMIN_PORT) ? ADMIN_PORT_ACCOUNTS : []) {
-    await query(`GRANT ${ADMIN_PORT_PRIVILEGE} ON *.* TO ${accountName(account)}`).catch(unlessRefused);
+  for (const { account, privilege } of missing.includes(LATER) ? LATER_GRANTS : []) {
+    await query(`GRANT ${privilege} ON *.* TO ${accountName(account)}`).catch(unlessRefused);
   }
   // The grant tables may be damaged, which would make CREATE USER fail. tasks/guards/account-guard.ts repairs them.
   if (marked && !missing.includes(FIRST_SETUP)) return;

@@ -65,8 +65,9 @@ function account(user: string, host: string, login: InternalAccount | null, need
 const ours = (login: InternalAccount, host: string, needs: Needs): ServiceAccount =>
   account(INTERNAL_ACCOUNTS[login], host, login, needs);
 
-/** The privilege for the administrative port. An account without it still works, so its lack is no damage. */
-export const ADMIN_PORT_PRIVILEGE = 'SERVICE_CONNECTION_ADMIN';
+const ADMIN_PORT_PRIVILEGE = 'SERVICE_CONNECTION_ADMIN';
+/** Earlier releases created the accounts without these. A new master grants them, so their lack is no damage. */
+export const LATER_PRIVILEGES: readonly string[] = [ADMIN_PORT_PRIVILEGE, 'SHOW_ROUTINE'];
 
 /** The agent is granted ALL. The dynamic privileges named here are those that it needs even to repair the others. */
 export const AGENT_ACCOUNT = ours('agent', 'localhost', {
@@ -92,6 +93,8 @@ export const CLUSTER_ACCOUNTS: readonly ServiceAccount[] = [
   ours('clone', '%', { dynamic: ['BACKUP_ADMIN', ADMIN_PORT_PRIVILEGE] }),
   VERIFY_ACCOUNT,
   ours('proxy', '%', {
+    // The read-only port reads a procedure before it lets a replica run it.
+    dynamic: ['SHOW_ROUTINE'],
     // It calls the function of lock-function.ts. The procedures there check their caller, and refuse it.
     schemas: [['mysql', 'EXECUTE']],
     tables: [
