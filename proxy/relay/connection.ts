@@ -19,8 +19,10 @@ import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import type { Route } from '../routing/router.ts';
 import type { Backend } from '../routing/view.ts';
+import type { AccountGuard, RelayPlan } from './account-guard.ts';
 import type { GateOptions } from './gate.ts';
 import type { LoginChecks, UnseenLogin } from './login-checks.ts';
+import { LoginScreen } from './login-screen.ts';
 import { Splice } from './splice.ts';
 
 /**
@@ -33,7 +35,7 @@ import { Splice } from './splice.ts';
  *    └─── not reachable, epoch over ─────┘                  └─ cut, client gone ─► closed
  *
  * A MySQL server speaks first. Until its first bytes the client has seen nothing, so another server may be tried, or
- * the read-only port's fallback may take the client over. What the client sends too early is kept and sent later. After
+ * the port's fallback may take the client over. What the client sends too early is kept and sent later. After
  * the first bytes, splice.ts relays both directions.
  */
 export type ConnectionState = 'waiting' | 'opening' | 'spliced' | 'closing' | 'closed';
@@ -63,13 +65,15 @@ export interface ConnectionHost {
   readonly logins: Logins;
   readonly loginChecks: LoginChecks;
   readonly ids: ConnectionIds;
+  /** It is missing if the worker has no account of its own. */
+  readonly accountGuard?: AccountGuard | undefined;
   /** Set if the master's answers are held back until a majority has confirmed its epoch. */
   readonly confirmer: ReadConfirmer | null;
   /** Servers get the client's address in a PROXY header. */
   readonly sendsHeader: boolean;
   /** All connections of a worker read into this buffer. What must be kept is copied before the event loop turns. */
   readonly readBuffer: Buffer;
-  /** Takes over the clients of the read-only port for which there is no replica. */
+  /** Takes over the clients that cannot be relayed, because there is no replica or their account depends on their address. */
   readonly fallback: Readonly<{ serve(client: Admitted): () => void }> | null;
   /** Why this node routes no client any more. Waiting would only keep the client from trying another node. */
   readonly whyClosed: string | undefined;
@@ -100,6 +104,9 @@ export class ProxyConnection implements WireOwner {
   #target: Backend | null = null;
   /** The id in the server's last greeting. */
   #connectionId: number | null = null;
+  /** The question whether the client may be relayed to the target, and then its answer. */
+  #planning: Promise<RelayPlan> | null = null;
+  #plan: Extract<RelayPlan, { kind: 'relay' }> | null = null;
   #epoch = 0;
   #guarded = false;
   #connected = false;
@@ -157,13 +164,17 @@ export class ProxyConnection implements WireOwner {
   #fallBack(waitedEnough: boolean): boolean {
     const { fallback } = this.#host;
     if (fallback === null || !this.#host.fallsBack(waitedEnough)) return false;
+    this.#handOver(fallback);
+    return true;
+  }
+
+  #handOver(fallback: NonNullable<ConnectionHost['fallback']>): void {
     this.#dropBackend();
     this.#move('closed');
     this.#cancelDeadline();
     this.#leaveQueue();
     this.#admitted.socket.off('end', this.#onClientLeft).off('close', this.#onClientLeft);
     this.#closeFallback = fallback.serve(this.#admitted);
-    return true;
   }
 
   get state(): ConnectionState {
@@ -340,7 +351,28 @@ export class ProxyConnection implements WireOwner {
     this.#epoch = epoch;
     this.#guarded = guarded;
     this.#move('opening');
-    this.#dial(target);
+    this.#connected = false;
+    this.#plan = null;
+    const { accountGuard, fallback } = this.#host;
+    const planning =
+      accountGuard?.plan({ target, isMaster: guarded, clientAddress: this.#admitted.source.address }) ?? null;
+    this.#planning = planning;
+    if (planning === null) {
+      this.#dial(target);
+      return;
+    }
+    this.#reason = `mysqld of node ${target.node} has not yet said which accounts it has`;
+    void planning.then((plan) => {
+      if (this.#planning !== planning || this.#state !== 'opening') return;
+      if (plan.kind === 'relay') {
+        this.#plan = plan;
+        this.#dial(target);
+      } else if (plan.kind === 'hand over') {
+        if (fallback !== null) this.#handOver(fallback);
+        else this.#refuse('HOST_NOT_ALLOWED', 'some accounts depend on the address, which this port cannot pass on');
+      } else if (plan.kind === 'full' && guarded) this.#refuse('TOO_MANY_CONNECTIONS', plan.reason);
+      else this.#openFailed(plan.reason);
+    });
   }
 
   #dial(target: Backend): void {
@@ -350,6 +382,7 @@ export class ProxyConnection implements WireOwner {
       host: target.host,
       port: target.port,
       lookup,
+      ...(this.#plan?.sourceAddress === undefined ? {} : { localAddress: this.#plan.sourceAddress }),
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: KEEPALIVE_MS,
@@ -498,6 +531,9 @@ export class ProxyConnection implements WireOwner {
       clock,
       handshakeMs: limits.handshakeMs,
       unseenLoginMs: limits.unseenLoginMs,
+      screen: this.#plan && new LoginScreen(this.#plan.watch(this.#connectionId)),
+      loginFailed: (failure) =>
+        this.#host.accountGuard?.noteFailure({ address: this.#admitted.source.address, ...failure }),
       mayBeIn: () => this.#checkLogin(splice),
       loggedIn: () => {
         this.#endLogin(true);

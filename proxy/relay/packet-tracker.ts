@@ -66,6 +66,11 @@ export class PacketTracker {
     return this.#answered;
   }
 
+  /** True if the client's next bytes begin a command that can be read. */
+  get awaitsCommand(): boolean {
+    return !this.#opaque && this.#stage.idle && this.#client.between;
+  }
+
   get compressed(): boolean {
     return this.#compressed;
   }

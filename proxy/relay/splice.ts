@@ -11,6 +11,8 @@ import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer, ReadHolder } from '../routing/read-confirmer.ts';
 import { Gate, type GatedSession, type GateOptions } from './gate.ts';
 import { LastAlert } from './last-alert.ts';
+import { type Failure, LoginOutcome } from './login-outcome.ts';
+import type { LoginScreen, Stop } from './login-screen.ts';
 import { PacketTracker } from './packet-tracker.ts';
 
 /** How long a server may go on answering a client that has closed its side. A client that is gone looks the same. */
@@ -29,6 +31,9 @@ export type SpliceOptions = Readonly<{
   clock: Clock;
   handshakeMs: number;
   unseenLoginMs: number;
+  /** Null if the client may log in under any name. */
+  screen: LoginScreen | null;
+  loginFailed: (failure: Failure) => void;
   /** Called after each answer that may have ended a login whose packets cannot be read. */
   mayBeIn: () => void;
   /** Called once when the server has accepted the login, or would have closed the connection by now. */
@@ -47,7 +52,7 @@ export type SpliceOptions = Readonly<{
  * one chunk is buffered in each direction. Only the beginning of each packet is inspected (packet-tracker.ts).
  *
  *   server ──read──► lease guard ──► [held until a majority confirms] ──► tracker ──► client
- *   client ──read──► [gate, during a drain] ──► tracker ──► server
+ *   client ──read──► [screen, for a new login] ──► [gate, during a drain] ──► tracker ──► server
  */
 export class Splice implements WireOwner, ReadHolder {
   readonly #options: SpliceOptions;
@@ -55,6 +60,10 @@ export class Splice implements WireOwner, ReadHolder {
   readonly #server: Wire;
   readonly #tracker = new PacketTracker();
   readonly #held: HeldReads | null;
+  readonly #outcome: LoginOutcome;
+  /** A chunk of the client waits for the screen. */
+  #isScreening = false;
+  #closed = false;
   #gate: Gate | null = null;
   /** Set once the gate has closed the direction to the server. */
   #lastAlert: LastAlert | null = null;
@@ -74,8 +83,9 @@ export class Splice implements WireOwner, ReadHolder {
     this.#cancelLogin = clock.after(handshakeMs, () => this.#afterHandshakeMs());
     client.owner = this;
     server.owner = this;
-    for (const bytes of options.early) this.#toServer(bytes);
-    if (!server.queued) client.resume();
+    this.#outcome = new LoginOutcome(options.loginFailed);
+    if (options.early.length > 0) this.#screen(Buffer.concat(options.early));
+    if (!server.queued && !this.#isScreening) client.resume();
   }
 
   onBytes(wire: Wire, length: number): void {
@@ -84,7 +94,28 @@ export class Splice implements WireOwner, ReadHolder {
     if (wire === this.#server) {
       if (this.#lastAlert === null) this.#fromServer(bytes);
       else for (const chunk of this.#lastAlert.filter(bytes)) this.#fromServer(chunk);
-    } else if (this.#gate === null) this.#toServer(bytes);
+    } else this.#screen(bytes);
+  }
+
+  #screen(bytes: Buffer): void {
+    const checked = this.#options.screen?.check(bytes, this.#tracker.opaque) ?? null;
+    if (checked === null) this.#fromClient(bytes);
+    else void this.#passAfter(checked, bytes);
+  }
+
+  async #passAfter(checked: Promise<Stop | null>, bytes: Buffer): Promise<void> {
+    this.#isScreening = true;
+    this.#client.pause();
+    const stop = await checked;
+    this.#isScreening = false;
+    if (this.#closed) return;
+    if (stop !== null) return this.#options.ended(this.#tracker.betweenPackets ? stop.last : null);
+    this.#client.resume();
+    this.#fromClient(bytes);
+  }
+
+  #fromClient(bytes: Buffer): void {
+    if (this.#gate === null) this.#toServer(bytes);
     else {
       this.#client.pause(); // It is resumed when the gate passes these bytes.
       this.#gate.fromClient(bytes);
@@ -130,7 +161,7 @@ export class Splice implements WireOwner, ReadHolder {
       return;
     }
     this.#server.write(QUIT);
-    this.#options.ended(this.#gate?.isHolding ? null : last);
+    this.#options.ended(this.#gate?.isHolding || this.#isScreening ? null : last);
   }
 
   onReadEnd(wire: Wire, reason: string): void {
@@ -148,12 +179,13 @@ export class Splice implements WireOwner, ReadHolder {
 
   onDrained(wire: Wire): void {
     if (wire === this.#server) {
-      if (this.#gate?.isHolding !== true) this.#client.resume();
+      if (this.#gate?.isHolding !== true && !this.#isScreening) this.#client.resume();
     } else if (this.#held?.full !== true) this.#server.resume();
     this.#gate?.poll();
   }
 
   #toServer(bytes: Buffer): void {
+    this.#outcome.fromClient(bytes, this.#tracker.awaitsCommand);
     this.#tracker.fromClient(bytes);
     // A server that accepts nothing more may have said why. So we read it to its end, and drop what the client sends.
     if (this.#server.write(bytes) === 'queued') this.#client.pause(); // `onDrained` resumes it.
@@ -178,6 +210,7 @@ export class Splice implements WireOwner, ReadHolder {
   }
 
   #toClient(bytes: Buffer): void {
+    this.#outcome.fromServer(bytes);
     this.#tracker.fromServer(bytes);
     if (!this.#letIn) this.#lookAtLogin();
     const written = this.#client.write(bytes);
@@ -253,6 +286,9 @@ export class Splice implements WireOwner, ReadHolder {
 
   /** Stops the splice's timers. The wires belong to the connection again. */
   close(): void {
+    this.#closed = true;
+    this.#outcome.ended();
+    this.#options.screen?.close();
     this.#gate?.remove();
     this.#cancelLogin();
     this.#cancelHalfClosed();

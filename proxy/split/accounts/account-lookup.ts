@@ -5,6 +5,7 @@ import { getsSameAccount, matchAccounts, separatingHosts } from '../../../mysql/
 import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { RESULT_ROWS_MAX } from '../../../mysql/protocol/result-reader.ts';
+import type { LoginName } from '../../relay/account-guard.ts';
 import type { Backend } from '../../routing/view.ts';
 import { BackendSession } from '../connections/backend-session.ts';
 import { literal } from '../connections/own-sql.ts';
@@ -20,7 +21,6 @@ import {
   accessDenied,
   headerNames,
   isReadAsSent,
-  type LoginName,
   matchedAddress,
   needsNoCheck,
   otherAccount,
@@ -72,6 +72,8 @@ type Rows = OwnAnswer['rows'];
 
 /** An unused connection is closed after this time. */
 const IDLE_MS = 2000;
+/** One that logins wait for stays longer, so that an occasional client does not pay for a second login. */
+const LOGINS_IDLE_MS = 60_000;
 /** A server that refused the port's own account is not asked again for this long. */
 const REFUSED_PAUSE_MS = 1000;
 const CAPABILITIES = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.PLUGIN_AUTH;
@@ -105,10 +107,14 @@ export class AccountLookup {
 
   /** Runs a query as the port's own account. Resolves with null if the server does not allow it. */
   query(target: Backend, sql: string, pace: Pace = 'quick'): Promise<Rows | null> {
+    return this.#reader(target, pace).read(sql, IDLE_MS);
+  }
+
+  #reader(target: Backend, pace: Pace): AccountReader {
     const key = `${target.host}:${target.port} ${pace}`;
     const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords, pace);
     this.#readers.set(key, reader);
-    return reader.read(sql);
+    return reader;
   }
 
   /** The result is never older than the call. Rejects with MYSQL_DOWN or ServerRefused. */
@@ -121,16 +127,20 @@ export class AccountLookup {
     return !needsNoCheck(target, matchedAddress(clientAddress), this.#host.sendsHeader);
   }
 
-  /** Says which account a login gets at `target`, and whether it may. It is as fresh as `find`, and rejects alike. */
-  async judge(target: Backend, name: LoginName, clientAddress: string): Promise<Judgement> {
+  /**
+   * Says which account a login gets at `target`, and whether it may. It is as fresh as `find`, and rejects alike. `name`
+   * is null if it is not known. `source` is the address from which the proxy dials, unless that is the usual one.
+   */
+  async judge(target: Backend, name: LoginName | null, clientAddress: string, source?: string): Promise<Judgement> {
     const isChecked = this.mustJudge(target, clientAddress);
-    if (!isReadAsSent(name)) {
-      const refusal = isChecked ? await this.refusalOfAnyName(target, name, clientAddress) : null;
-      return { candidates: null, refusal };
+    if (name === null || !isReadAsSent(name)) {
+      const separation = isChecked ? await this.separation(target, clientAddress, source) : undefined;
+      if (separation === null) return { candidates: null, refusal: ACCOUNTS_UNREADABLE };
+      return { candidates: null, refusal: separation?.hosts.length ? unclearName(name, separation.client) : null };
     }
-    const rows = await this.query(target, accountsSql(name.user));
+    const rows = await this.#reader(target, 'quick').read(accountsSql(name.user), isChecked ? LOGINS_IDLE_MS : IDLE_MS);
     if (rows === null) return { candidates: null, refusal: isChecked ? ACCOUNTS_UNREADABLE : null };
-    const { client, seen } = this.#addresses(rows, clientAddress);
+    const { client, seen } = this.#addresses(rows, clientAddress, source);
     const accounts = rows.map(accountOf);
     const candidates = matchAccounts(accounts, name.user, seen);
     if (!isChecked || getsSameAccount(accounts, name.user, client, seen)) return { candidates, refusal: null };
@@ -138,26 +148,19 @@ export class AccountLookup {
     return { candidates, refusal: hasOwn ? otherAccount(name, client, seen) : accessDenied(name, client) };
   }
 
-  /** Judges a login whose name may mean any account. */
-  async refusalOfAnyName(target: Backend, name: LoginName, clientAddress: string): Promise<Buffer | null> {
-    const separation = await this.separation(target, clientAddress);
-    if (separation === null) return ACCOUNTS_UNREADABLE;
-    return separation.hosts.length === 0 ? null : unclearName(name, separation.client);
-  }
-
   /** Resolves with null if the accounts cannot be read. All clients that wait together share one query. */
-  async separation(target: Backend, clientAddress: string): Promise<Separation | null> {
-    const rows = await this.query(target, HOSTS_SQL);
+  async separation(target: Backend, clientAddress: string, source?: string): Promise<Separation | null> {
+    const rows = await this.#reader(target, 'quick').read(HOSTS_SQL, LOGINS_IDLE_MS);
     if (rows === null) return null;
-    const { client, seen } = this.#addresses(rows, clientAddress);
+    const { client, seen } = this.#addresses(rows, clientAddress, source);
     const hosts = rows.map(([, host]) => host ?? '');
     return { hosts: separatingHosts(hosts, client, seen), client, seen };
   }
 
   /** Each row begins with the address of the proxy as the server sees it, which is right behind NAT too. */
-  #addresses(rows: Rows, clientAddress: string): Omit<Separation, 'hosts'> {
+  #addresses(rows: Rows, clientAddress: string, source: string | undefined): Omit<Separation, 'hosts'> {
     const client = matchedAddress(clientAddress);
-    const proxy = rows[0]?.[0] ?? '';
+    const proxy = source ?? rows[0]?.[0] ?? '';
     return { client, seen: this.#host.sendsHeader && headerNames(client, proxy) ? client : proxy };
   }
 }
@@ -173,6 +176,7 @@ class AccountReader {
   #running = false;
   #session: BackendSession | null = null;
   #refusedUntil = 0;
+  #keptUntil = 0;
   #cancelIdle: () => void = () => {};
 
   constructor(target: Backend, host: BackendHost, passwords: () => readonly string[], pace: Pace) {
@@ -183,7 +187,8 @@ class AccountReader {
   }
 
   /** Resolves with null if the server does not let the port read its accounts. */
-  read(sql: string): Promise<Rows | null> {
+  read(sql: string, idleMs: number): Promise<Rows | null> {
+    this.#keptUntil = Math.max(this.#keptUntil, this.#host.clock.now() + idleMs);
     const query = this.#queued.get(sql) ?? Promise.withResolvers<Rows | null>();
     this.#queued.set(sql, query);
     if (!this.#running) void this.#runQueue();
@@ -204,7 +209,9 @@ class AccountReader {
       }
     }
     this.#running = false;
-    if (this.#session !== null) this.#cancelIdle = this.#host.clock.after(IDLE_MS, () => this.#disconnect());
+    const { clock } = this.#host;
+    const idleMs = Math.max(IDLE_MS, this.#keptUntil - clock.now());
+    if (this.#session !== null) this.#cancelIdle = clock.after(idleMs, () => this.#disconnect());
   }
 
   async #query(sql: string): Promise<Rows | null> {

@@ -10,11 +10,9 @@ import { plainAddress } from '../../../base/connections-by-subnet.ts';
 import { isLoopback } from '../../../base/topology.ts';
 import { isUtf8Collation } from '../../../mysql/binlog/client-charsets.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
+import type { LoginName } from '../../relay/account-guard.ts';
 import type { Backend } from '../../routing/view.ts';
 import { LOGIN_ERROR, portError } from './login-errors.ts';
-
-/** A name as a client sent it, and the collation in which it did. */
-export type LoginName = Readonly<{ user: string; charset: number; hasPassword: boolean }>;
 
 /** Counts as a server that is not ready, so the login is tried again until its time is up. */
 export const ACCOUNTS_UNREADABLE = portError(
@@ -53,7 +51,8 @@ export const headerNames = (address: string, other: string): boolean =>
   !isLoopback(address) && isIP(address) === isIP(other);
 
 /** MySQL's own answer to a wrong password, and to a name without an account for that address. */
-export function accessDenied({ user, hasPassword }: Omit<LoginName, 'charset'>, address: string, why = ''): Buffer {
+export function accessDenied(name: Omit<LoginName, 'charset'> | null, address: string, why = ''): Buffer {
+  const { user = '', hasPassword = true } = name ?? {};
   const denied = `Access denied for user '${user.slice(0, 48)}'@'${address}' (using password: ${hasPassword ? 'YES' : 'NO'})`;
   const message = why === '' ? denied : `${denied} (phxsql: ${why})`;
   return encodeErr({ errno: LOGIN_ERROR.ACCESS_DENIED, sqlState: '28000', message });
@@ -73,7 +72,7 @@ export const otherAccount = (name: LoginName, address: string, proxyAddress: str
       "Give that account a host that matches both, such as '%', and limit addresses with [proxy] allow_from.",
   );
 
-export const unclearName = (name: LoginName, address: string): Buffer =>
+export const unclearName = (name: LoginName | null, address: string): Buffer =>
   accessDenied(
     name,
     address,
