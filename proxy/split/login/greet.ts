@@ -63,6 +63,9 @@ const PASSED_ON =
   );
 const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.PLUGIN_AUTH;
 
+/** Each connection that the port makes for a client has its address and TCP port in this attribute. */
+export const CLIENT_ATTRIBUTE = 'phxsql_client';
+
 export type Greeted = Readonly<{
   identity: Identity;
   /** The capabilities that were negotiated with the client. */
@@ -215,7 +218,7 @@ function attributesFor(
   client: Readonly<{ address: string; port: number }>,
   sessionId: number,
 ): Readonly<Record<string, string>> {
-  const ours = { phxsql_client: `${client.address}:${client.port}`, ...sessionAttribute(sessionId) };
+  const ours = { [CLIENT_ATTRIBUTE]: `${client.address}:${client.port}`, ...sessionAttribute(sessionId) };
   return { ...ours, ...attributes, ...ours };
 }
 

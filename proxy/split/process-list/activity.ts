@@ -1,14 +1,18 @@
-// Finds out what the sessions of the statement-aware port do on the replicas, whichever node they came through.
+// Finds out where the sessions of the statement-aware port come from, and what they do on the replicas, through any node.
 
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
 import { RESULT_ROWS_MAX } from '../../../mysql/protocol/result-reader.ts';
 import type { Backend } from '../../routing/view.ts';
+import { CLIENT_ATTRIBUTE } from '../login/greet.ts';
 import type { ServersHost } from '../servers/host.ts';
 
 /** The columns of the process list that say what a session does. */
 export type Activity = Readonly<{ command: string; seconds: number; state: string | null; info: string | null }>;
+
+/** What the master's process list lacks, by the ids there. A host is a client's address and TCP port. */
+export type Additions = Readonly<{ hosts: ReadonlyMap<number, string>; activities: ReadonlyMap<number, Activity> }>;
 
 export const SLEEP = 'Sleep';
 
@@ -19,17 +23,23 @@ type Connection = Readonly<{ id: number; key: string; activity: Activity }>;
 const REPLICA_MS_MAX = 1000;
 
 /** A join would search all threads once for each session. */
-const ATTRIBUTES_SQL = `SELECT PROCESSLIST_ID, ATTR_VALUE FROM performance_schema.session_connect_attrs
-  WHERE ATTR_NAME = '${SESSION_ATTRIBUTE}' LIMIT ${RESULT_ROWS_MAX}`;
+const attributeSql = (name: string): string => `SELECT PROCESSLIST_ID, ATTR_VALUE
+  FROM performance_schema.session_connect_attrs WHERE ATTR_NAME = '${name}' LIMIT ${RESULT_ROWS_MAX}`;
 const THREADS_SQL = `SELECT PROCESSLIST_ID, PROCESSLIST_USER, PROCESSLIST_COMMAND, PROCESSLIST_TIME, PROCESSLIST_STATE,
   PROCESSLIST_INFO FROM performance_schema.threads WHERE PROCESSLIST_USER IS NOT NULL LIMIT ${RESULT_ROWS_MAX}`;
 
-/**
- * Returns the activity of each session by its id on `master`. It asks as the port's own account, so a client must get
- * only the entries for the rows that MySQL shows it. While a replica does not answer, any session may be at work there,
- * and none counts as idle.
- */
-export async function askActivity(host: ServersHost, master: Backend): Promise<ReadonlyMap<number, Activity>> {
+/** It asks as the port's own account, so a client must get only the entries for the rows that MySQL shows it. */
+export async function askAdditions(host: ServersHost, master: Backend): Promise<Additions> {
+  const [rows, activities] = await Promise.all([
+    host.accounts.query(master, attributeSql(CLIENT_ATTRIBUTE), 'slow').catch(unanswered),
+    askActivity(host, master),
+  ]);
+  const addresses = (rows ?? []).filter(([, text]) => /^[\da-f.:]{1,51}$/i.test(text ?? ''));
+  return { hosts: new Map(addresses.map(([id, text]) => [Number(id), text ?? ''])), activities };
+}
+
+/** While a replica does not answer, any session may be at work there, and none counts as idle. */
+async function askActivity(host: ServersHost, master: Backend): Promise<ReadonlyMap<number, Activity>> {
   const replicas = host.view.replicas.filter(({ node }) => node !== master.node);
   if (replicas.length === 0) return new Map();
   const [onMaster, ...onReplicas] = await Promise.all([
@@ -65,7 +75,7 @@ export function busier(a: Activity, b: Activity | undefined): Activity {
 /** Returns null if the server does not let the port ask. */
 async function connectionsOn({ accounts }: ServersHost, server: Backend): Promise<readonly Connection[] | null> {
   const [attributes, threads] = await Promise.all(
-    [ATTRIBUTES_SQL, THREADS_SQL].map((sql) => accounts.query(server, sql, 'slow')),
+    [attributeSql(SESSION_ATTRIBUTE), THREADS_SQL].map((sql) => accounts.query(server, sql, 'slow')),
   );
   if (!attributes || !threads) return null;
   const sessionIds = new Map(attributes.map(([id, sessionId]) => [id, sessionId]));

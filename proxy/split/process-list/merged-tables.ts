@@ -1,5 +1,5 @@
 /**
- * Lets a query of information_schema.processlist or performance_schema.processlist see the replicas' activity.
+ * Lets a query of information_schema.processlist or performance_schema.processlist see what activity.ts finds.
  *
  * Its conditions have to apply to the merged rows, so a derived table takes the place of the table. That joins it with
  * a user variable, which the port sets before each execution.
@@ -10,7 +10,7 @@ import { literal } from '../connections/own-sql.ts';
 import type { Servers } from '../servers/servers.ts';
 import { readPendingState } from '../state/master-reports.ts';
 import type { Job } from '../statement/relay.ts';
-import { askActivity, SLEEP, unanswered } from './activity.ts';
+import { askAdditions, SLEEP, unanswered } from './activity.ts';
 import { SHORT_INFO_CHARS, showOf, tableUses } from './statements.ts';
 
 const VARIABLE = '@phxsql_replica_activity';
@@ -23,15 +23,18 @@ const FIELDS = [
   'seconds INT',
   `state VARCHAR(64) ${TEXT}`,
   `info TEXT ${TEXT}`,
+  `host VARCHAR(261) ${TEXT}`,
 ];
 const COLUMNS = FIELDS.map((field, i) => `${field} PATH '$[${i}]'`).join(', ');
 /** In a statement that is prepared before the variable has a value, that is a binary string. */
 const ACTIVITY = `JSON_TABLE(CONVERT(${VARIABLE} USING utf8mb4), '$[*]' COLUMNS (${COLUMNS}))`;
+const whileAsleep = (column: string, value: string): string => `IF(p.COMMAND = '${SLEEP}', ${value}, p.${column})`;
 const MERGED: Readonly<Record<string, string>> = {
-  COMMAND: 'COALESCE(a.command, p.COMMAND)',
-  TIME: `IF(a.command <> '${SLEEP}' OR a.seconds < p.TIME, a.seconds, p.TIME)`,
-  STATE: 'COALESCE(a.state, p.STATE)',
-  INFO: 'COALESCE(a.info, p.INFO)',
+  HOST: 'COALESCE(a.host, p.HOST)',
+  COMMAND: whileAsleep('COMMAND', 'COALESCE(a.command, p.COMMAND)'),
+  TIME: whileAsleep('TIME', `IF(a.command <> '${SLEEP}' OR a.seconds < p.TIME, a.seconds, p.TIME)`),
+  STATE: whileAsleep('STATE', 'COALESCE(a.state, p.STATE)'),
+  INFO: whileAsleep('INFO', 'COALESCE(a.info, p.INFO)'),
 };
 
 /** Returns the text to run in the place of `sql`, or null if that has to stay as it is. */
@@ -68,7 +71,7 @@ async function columnsOf({ host }: Servers, schema: string): Promise<readonly st
 
 function derivedTable(schema: string, columns: readonly string[]): string {
   const values = columns.map((name) => (name in MERGED ? `${MERGED[name]} AS ${name}` : `p.${name}`));
-  const join = `LEFT JOIN (SELECT * FROM ${ACTIVITY} j ${ALL_ROWS}) a ON a.id = p.ID AND p.COMMAND = '${SLEEP}'`;
+  const join = `LEFT JOIN (SELECT * FROM ${ACTIVITY} j ${ALL_ROWS}) a ON a.id = p.ID`;
   return `(SELECT ${values.join(', ')} FROM ${schema}.processlist p ${join} ${ALL_ROWS})`;
 }
 
@@ -80,13 +83,14 @@ export function withActivityVariable({ host, state }: Servers, job: Job): Job {
       // The answers to the port's statements would hide what the master has yet to report.
       await readPendingState(state, master, true);
       // The client can read the variable, so that gets only the sessions which MySQL shows to this account.
-      const [activities, visible] = await Promise.all([
-        askActivity(host, master.target),
+      const [{ hosts, activities }, visible] = await Promise.all([
+        askAdditions(host, master.target),
         master.query('SHOW PROCESSLIST'),
       ]);
       const rows = visible.rows.flatMap(([id]) => {
-        const found = activities.get(Number(id));
-        return found === undefined ? [] : [[Number(id), found.command, found.seconds, found.state, found.info]];
+        const [found, address] = [activities.get(Number(id)), hosts.get(Number(id))];
+        if (found === undefined && address === undefined) return [];
+        return [[Number(id), found?.command, found?.seconds, found?.state, found?.info, address]];
       });
       await master.query(`SET ${VARIABLE} = ${literal(JSON.stringify(rows))}`);
       return job.outgoing(master);
