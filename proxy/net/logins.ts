@@ -1,9 +1,9 @@
 // Limits the logins in progress of each client address.
 
 import type { MonoMs } from '../../base/brands.ts';
+import { FailedLogins } from '../../base/failed-logins.ts';
 import type { Clock } from '../../base/ports.ts';
 import { AddressCount } from './address-count.ts';
-import { FailedLogins } from './failed-logins.ts';
 
 /** The waiting clients of one address, in the order of their arrival, and the time of that address's last login. */
 type Queue = { readonly turns: Set<() => void>; movedAt: MonoMs | null };

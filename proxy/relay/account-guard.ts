@@ -1,6 +1,6 @@
 // Defines what a relayed port must ask, so that no client gets an account that its own address would not get.
 
-import type { FailedLogin } from '../net/failed-logins.ts';
+import type { FailedLogin } from '../../base/failed-logins.ts';
 import type { Backend } from '../routing/view.ts';
 
 /** A name as a client sent it, and the collation in which it did. */

@@ -1,9 +1,9 @@
 // Tells from the bytes of a relayed session that a login has failed.
 
+import type { FailedLogin } from '../../base/failed-logins.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { isSslRequest } from '../../mysql/protocol/handshake.ts';
 import { isErr, parseErr } from '../../mysql/protocol/result.ts';
-import type { FailedLogin } from '../net/failed-logins.ts';
 import { firstPayload, nameIn } from './login-screen.ts';
 
 export type Failure = Omit<FailedLogin, 'address'>;

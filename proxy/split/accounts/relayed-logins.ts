@@ -2,13 +2,13 @@
 
 import { isIP } from 'node:net';
 import { PhxError } from '../../../base/errors.ts';
+import type { FailedLogin } from '../../../base/failed-logins.ts';
 import type { Clock, Logger } from '../../../base/ports.ts';
 import { isLoopback } from '../../../base/topology.ts';
 import { type AccountName, getsSameAccount, matchAccounts, separatingHosts } from '../../../mysql/account-match.ts';
 import { CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { RESULT_ROWS_MAX } from '../../../mysql/protocol/result-reader.ts';
-import type { FailedLogin } from '../../net/failed-logins.ts';
 import type { Logins } from '../../net/logins.ts';
 import type { AccountGuard, Destination, LoginName, RelayPlan, SessionWatch } from '../../relay/account-guard.ts';
 import type { Backend } from '../../routing/view.ts';

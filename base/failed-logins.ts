@@ -1,7 +1,7 @@
 // Logs the logins that have failed, with the address of the client, which mysqld does not know.
 
-import { networkOf } from '../../base/connections-by-subnet.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
+import { networkOf } from './connections-by-subnet.ts';
+import type { Clock, Logger } from './ports.ts';
 
 /** `user` and `errno` are missing if the login was inside TLS that the proxy has only relayed. */
 export type FailedLogin = Readonly<{ address: string; user?: string; errno?: number; reason: string }>;
