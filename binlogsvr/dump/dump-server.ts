@@ -3,6 +3,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as loopTurn } from 'node:timers/promises';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { FailedLogins } from '../../base/failed-logins.ts';
 import { CutOffClients } from './cut-off-clients.ts';
 import { type DumpServerOptions, DumpSession } from './dump-session.ts';
 import { DumpSlots } from './dump-slots.ts';
@@ -20,7 +21,8 @@ export interface DumpServer extends AsyncDisposable {
 export async function startDumpServer(options: DumpServerOptions): Promise<DumpServer> {
   const slots = new DumpSlots<DumpSession>();
   const cutOff = new CutOffClients(options.clock, options.isCurrent ?? (() => true));
-  const shared = { slots, cutOff, log: new DumpedLog(options), takeTurn: takingTurns() };
+  const failedLogins = new FailedLogins(options.clock);
+  const shared = { slots, cutOff, log: new DumpedLog(options), takeTurn: takingTurns(), failedLogins };
   let connectionId = 0;
   const server: Server = createServer({ noDelay: true }, (socket: Socket) => {
     connectionId += 1;

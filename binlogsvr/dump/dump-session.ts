@@ -5,7 +5,9 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
 import { BATCH_USER } from '../../base/accounts.ts';
+import { plainAddress } from '../../base/connections-by-subnet.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { FailedLogins } from '../../base/failed-logins.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isLoopback } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -104,6 +106,7 @@ export type Shared = Readonly<{
   cutOff: CutOffClients;
   log: DumpedLog;
   takeTurn: Arrival['takeTurn'];
+  failedLogins: FailedLogins;
 }>;
 
 /** Outside clients read the log in pieces of this size. They take turns after every RUNS_BYTES that they send. */
@@ -218,7 +221,7 @@ export class DumpSession {
           cancel();
           return await this.#relay(relay, greeted);
         }
-        await this.#logIn(greeted);
+        if (!(await this.#logIn(greeted))) return;
       } finally {
         cancel();
       }
@@ -320,8 +323,8 @@ export class DumpSession {
     if (failure !== undefined) throw failure.error;
   }
 
-  async #logIn({ nonce, response, sequence }: Greeted): Promise<void> {
-    const { account } = this.#options;
+  async #logIn({ nonce, response, sequence }: Greeted): Promise<boolean> {
+    const { account, log } = this.#options;
     let packet = { sequence: sequence - 1, payload: response.authResponse };
     let proof: Uint8Array = response.authResponse;
     if (response.plugin !== AUTH_PLUGIN.CACHING_SHA2) {
@@ -334,10 +337,13 @@ export class DumpSession {
     if (![account.user, BATCH_USER].includes(response.user) || !fits) {
       const message = `Access denied for user '${response.user}' (using password: ${proof.length > 0 ? 'YES' : 'NO'})`;
       this.#send(encodeErr({ errno: 1045, sqlState: '28000', message }), packet.sequence + 1);
-      throw new PhxError('MYSQL_AUTH', `log in: wrong account or password for '${response.user}'`);
+      const address = plainAddress(this.address);
+      this.#shared.failedLogins.note(log, { address, user: response.user, errno: 1045, reason: message });
+      return false;
     }
     this.#send(encodeAuthMoreData(Buffer.from([FAST_AUTH_OK])), packet.sequence + 1);
     this.#send(encodeOk({}), packet.sequence + 2);
+    return true;
   }
 
   /** Any bytes after the SSL request are the client's first TLS record and must never be parsed as a packet. */

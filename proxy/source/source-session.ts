@@ -87,6 +87,13 @@ export class SourceSession implements Guest {
     const address = plainAddress(this.#client.address);
     if (!allowed.empty && !allowed.has(address)) {
       const why = `${address} may not connect with a MySQL account (see [proxy] allow_from)`;
+      const { user } = this.#arrival.response;
+      this.#host.logins.failed.note(this.#host.log, {
+        address,
+        user,
+        errno: LOGIN_ERROR.HOST_NOT_ALLOWED,
+        reason: why,
+      });
       return this.#channel.end(encodePacket(portError(LOGIN_ERROR.HOST_NOT_ALLOWED, 'HY000', why), this.sequence));
     }
     // A statement may wait on the replica for a long time, and the lock must not outlast the client for that long.
