@@ -5,6 +5,7 @@ import { ConnectionsBySubnet, plainAddress } from '../../base/connections-by-sub
 import { PhxError } from '../../base/errors.ts';
 import { INCIDENTS } from '../../base/journal.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { isLoopback } from '../../base/topology.ts';
 import { AddressCount } from './address-count.ts';
 import { encodeRefusal, type RefusalCode } from './client-error.ts';
 import { isNearLimit, readFileLimit } from './file-limit.ts';
@@ -238,7 +239,10 @@ export class Admission {
       over();
       socket.pause();
       const early = result.length === bytes.length ? null : bytes.subarray(result.length);
-      this.#admit(socket, result.source ?? peer, early);
+      // The loopback of another host is not this node's, whose clients are trusted with more accounts.
+      const { source } = result;
+      const isOnBalancer = source === null || (isLoopback(plainAddress(source.address)) && !isLoopback(peer.address));
+      this.#admit(socket, isOnBalancer ? peer : source, early);
     });
     socket.resume();
   }
