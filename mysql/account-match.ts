@@ -4,6 +4,9 @@ import { setBounded } from '../base/bounded-map.ts';
 
 export type AccountName = Readonly<{ user: string; host: string }>;
 
+/** The condition for a row of mysql.user whose account a client can get over TCP. */
+export const ALLOWS_LOGIN = "(account_locked = 'N' AND plugin NOT IN ('auth_socket', 'mysql_no_login'))";
+
 /** The forms of an IPv4 host, in the order in which MySQL tries them. */
 const FORM = { ADDRESS: 0, CIDR: 1, NETMASK: 2, OTHER: 3 } as const;
 const FULL_MASK = 0xffff_ffff;
@@ -30,6 +33,9 @@ export function matchAccounts<T extends AccountName>(accounts: readonly T[], use
 export function hostMatches(host: string, address: string): boolean {
   return cachedMatcher(host)(address, parseIpv4(address));
 }
+
+/** False for `localhost` and other names, which no address matches. */
+export const isAddressPattern = (host: string): boolean => /^[\d.%_/]*$|^[\da-f.%_]*:[\da-f.:%_]*$/i.test(host);
 
 /** Returns the hosts that match only one of two addresses. Without any, both get the same account for every name. */
 export function separatingHosts(hosts: readonly string[], a: string, b: string): string[] {

@@ -1,10 +1,11 @@
-/** The check of `phxsql doctor` for accounts whose host part does not mean behind a proxy what it seems to. */
+/** The check of `phxsql doctor` for accounts whose host makes the proxy refuse some of their clients. */
 
 import { lookup } from 'node:dns/promises';
+import ipaddr from 'ipaddr.js';
 import { agentLogin, INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { connectToMysql } from '../../base/system/mysql-connection.ts';
 import { isLoopback, type Security } from '../../base/topology.ts';
-import { type AccountName, hostMatches } from '../../mysql/account-match.ts';
+import { type AccountName, ALLOWS_LOGIN, hostMatches, isAddressPattern } from '../../mysql/account-match.ts';
 import { sourceIn, wayBackIn } from '../../mysqld/standby-source.ts';
 import { type ProxyConfig, readNodeConfig } from '../../node/config/config.ts';
 import type { Reply } from '../../node/status/reply.ts';
@@ -16,10 +17,11 @@ import { type Finding, ok, warning } from './finding.ts';
 const CHECK = 'account-hosts';
 const SQL_MS = 5_000;
 const NAMED_MAX = 10;
-/** Locked accounts are roles, definers or MySQL's own, and auth_socket is meant for the local socket. */
-const ACCOUNTS_SQL = `SELECT User AS user, Host AS host FROM mysql.user
-  WHERE account_locked = 'N' AND plugin NOT IN ('auth_socket', 'mysql_no_login') ORDER BY User, Host`;
-const EXPLANATION = "MySQL matches user@host against the address of the node's proxy, not that of the client.";
+const ACCOUNTS_SQL = `SELECT User AS user, Host AS host, ${ALLOWS_LOGIN} AS isUsable FROM mysql.user ORDER BY User, Host`;
+const EXPLANATION =
+  "MySQL matches user@host against the address of the node's proxy, which refuses a client whose own address would get another account.";
+
+type Account = AccountName & Readonly<{ isUsable: boolean | number }>;
 
 /** All nodes have the same accounts, so this reads them from the first node on this machine that answers. */
 export async function judgeAccountHosts(
@@ -51,15 +53,15 @@ export async function sourceAddress(host: string): Promise<string> {
   return family === 4 && isLoopback(address) ? '127.0.0.1' : address;
 }
 
-async function readAccounts(socketPath: string, security: Security): Promise<readonly AccountName[]> {
+async function readAccounts(socketPath: string, security: Security): Promise<readonly Account[]> {
   const connection = await connectToMysql({ socketPath, ...agentLogin(security), connectTimeout: SQL_MS });
   const [rows] = await connection.query({ sql: ACCOUNTS_SQL, timeout: SQL_MS }).finally(() => connection.destroy());
-  return rows as AccountName[];
+  return rows as Account[];
 }
 
 /** With `hasPlainServer`, a server without a proxy has the same accounts: the source, or the old server of a move. */
 export function accountHostFindings(
-  accounts: readonly AccountName[],
+  accounts: readonly Account[],
   proxyAddresses: readonly string[],
   { sendsHeader, limits }: Pick<ProxyConfig, 'sendsHeader'> & { limits: Pick<ProxyConfig['limits'], 'allowFrom'> },
   hasPlainServer = false,
@@ -67,25 +69,39 @@ export function accountHostFindings(
   if (sendsHeader) return [ok(CHECK, 0, 'MySQL matches user@host against the address in the PROXY header')];
   const addresses = [...new Set(proxyAddresses)];
   const matchCount = (host: string): number => addresses.filter((address) => hostMatches(host, address)).length;
+  const usable = Map.groupBy(
+    accounts.filter(({ isUsable }) => isUsable),
+    ({ user }) => user,
+  );
   const reachable = (user: string): boolean =>
-    addresses.every((address) => accounts.some((each) => each.user === user && hostMatches(each.host, address)));
+    addresses.every((address) => usable.get(user)?.some(({ host }) => hostMatches(host, address)));
   const internal: readonly string[] = Object.values(INTERNAL_ACCOUNTS);
-  const restricted = accounts.filter(
-    ({ user, host }) => host !== '%' && !internal.includes(user) && !(host === 'localhost' && reachable(user)),
+  const bound = accounts.filter(({ user, host }) => host !== '%' && host !== '' && !internal.includes(user));
+  const restricted = bound.filter(({ user, host, isUsable }) => isUsable && !(host === 'localhost' && reachable(user)));
+  // Other locked accounts are roles, definers or MySQL's own, and auth_socket is meant for the local socket.
+  const shadows = bound.filter(
+    ({ user, host, isUsable }) => !isUsable && isAddressPattern(host) && (user === '' || usable.has(user)),
   );
   const unusable = restricted.filter(({ host }) => matchCount(host) === 0);
-  const partial = restricted.filter(({ user, host }) => matchCount(host) > 0 && !reachable(user));
-  const open = restricted.filter(({ user, host }) => matchCount(host) > 0 && reachable(user));
-  const nodes = `all nodes (${addresses.join(', ')})`;
+  const partial = restricted.filter(({ host }) => matchCount(host) > 0 && matchCount(host) < addresses.length);
+  const narrow = restricted.filter(
+    ({ host }) => matchCount(host) === addresses.length && !coversAll(host, limits.allowFrom),
+  );
+  const both = `both their clients and all nodes (${addresses.join(', ')})`;
   const change = hasPlainServer
-    ? `The old server has the same accounts and no proxy, so do not widen them. If clients need one, create another for ${nodes} and no other host.`
-    : `Use RENAME USER to give them a host that matches ${nodes}, such as '%'.`;
+    ? `The old server has the same accounts and no proxy, so widen them no further than to ${both}.`
+    : `Use RENAME USER to give them a host that matches ${both}, such as '%'.`;
   const rename = `${EXPLANATION} ${change} Limit client networks with [proxy] allow_from.`;
-  const limit = `${EXPLANATION} Limit client networks with [proxy] allow_from.`;
+  const cost = 'The read-write port also has to end the TLS of other clients, which rules out client certificates.';
   const cases = [
     [unusable, 'no client can log in to these accounts through a proxy', rename],
-    [partial, 'these accounts work through the proxies of only some nodes', rename],
-    [limits.allowFrom.length === 0 ? open : [], 'these accounts admit clients from every address', limit],
+    [partial, 'these accounts work with only some nodes, and refuse clients outside their hosts', `${rename} ${cost}`],
+    [narrow, 'clients outside the hosts of these accounts are refused under their names', `${rename} ${cost}`],
+    [
+      shadows,
+      'these accounts allow no login, and keep clients from others of their names',
+      'Drop those that are not meant to.',
+    ],
   ] as const;
   const findings = cases
     .filter(([found]) => found.length > 0)
@@ -93,6 +109,16 @@ export function accountHostFindings(
   return findings.length > 0
     ? findings
     : [ok(CHECK, 0, 'the host of every account matches the addresses of all proxies')];
+}
+
+/** Whether `host` matches the first and the last address of each network. No networks stand for every address. */
+function coversAll(host: string, networks: readonly string[]): boolean {
+  const ends = (network: string): string[] => {
+    if (!network.includes('/')) return [network];
+    const family = network.includes(':') ? ipaddr.IPv6 : ipaddr.IPv4;
+    return [family.networkAddressFromCIDR(network), family.broadcastAddressFromCIDR(network)].map(String);
+  };
+  return networks.length > 0 && networks.flatMap(ends).every((address) => hostMatches(host, address));
 }
 
 function names(accounts: readonly AccountName[]): string {

@@ -1,5 +1,6 @@
 /** Compares the accounts of two running sides, and finds those that could not log in after a change of sides. */
-import { hostMatches } from '../../mysql/account-match.ts';
+import { isLoopback } from '../../base/topology.ts';
+import { hostMatches, isAddressPattern } from '../../mysql/account-match.ts';
 import { accountList, NEW_PASSWORD_SQL } from '../../mysqld/accounts/lost-passwords.ts';
 import type { Fault } from '../../mysqld/datadir/adoption.ts';
 import { LOCAL_PLUGINS } from '../accounts/accounts.ts';
@@ -44,7 +45,7 @@ export async function compareAccounts(
     ],
     host: [
       `could not log in to ${copy.name}, where MySQL sees a client at the address of a node (${copy.cluster?.proxies.join(', ')})`,
-      `on ${origin.name}, give each user another account whose host matches all of those addresses. With '%', it would be open to every host there too. ${unused}`,
+      `on ${origin.name}, use RENAME USER to give each a host that matches both its clients and all of those addresses. With '%', it would be open to every host there too. ${unused}`,
     ],
   };
   return [...Map.groupBy(found, ([, { fault }]) => fault)].map(([fault, accounts]) => ({
@@ -80,7 +81,10 @@ export function accountFaults(
     if (!logsIn) return null;
     if (!copy.plugins.includes(theirs.plugin)) return 'plugin';
     if (theirs.needsTls && !copy.hasTls) return 'tls';
-    return isReachable(user) ? null : 'host';
+    // The clients of a local account will come from elsewhere. Others are refused unless the proxies match their host.
+    const isLocal = isLoopback(host) || !isAddressPattern(host);
+    const works = isLocal ? isReachable(user) : (copy.proxies ?? []).every((address) => hostMatches(host, address));
+    return works ? null : 'host';
   };
   const names = [...new Set([...origin.byName.keys(), ...copy.byName.keys()])].sort();
   return new Map(

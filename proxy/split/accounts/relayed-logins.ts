@@ -5,7 +5,13 @@ import { PhxError } from '../../../base/errors.ts';
 import type { FailedLogin } from '../../../base/failed-logins.ts';
 import type { Clock, Logger } from '../../../base/ports.ts';
 import { isLoopback } from '../../../base/topology.ts';
-import { type AccountName, getsSameAccount, matchAccounts, separatingHosts } from '../../../mysql/account-match.ts';
+import {
+  type AccountName,
+  ALLOWS_LOGIN,
+  getsSameAccount,
+  matchAccounts,
+  separatingHosts,
+} from '../../../mysql/account-match.ts';
 import { CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { RESULT_ROWS_MAX } from '../../../mysql/protocol/result-reader.ts';
@@ -22,14 +28,13 @@ const WATCH_MS = 1000;
 /** A mysqld on loopback can be dialled from here, so that it does not take the client for one of 127.0.0.1. */
 const OTHER_SOURCE = '127.0.0.254';
 
-const IS_USABLE = "account_locked = 'N' AND plugin NOT IN ('auth_socket', 'mysql_no_login')";
 /** An account with a certificate, a second factor or a foreign plugin works only through a relay. */
-const NEEDS_RELAY_SQL = `SELECT 1 FROM mysql.user WHERE ${IS_USABLE} AND (ssl_type IN ('X509', 'SPECIFIED')
+const NEEDS_RELAY_SQL = `SELECT 1 FROM mysql.user WHERE ${ALLOWS_LOGIN} AND (ssl_type IN ('X509', 'SPECIFIED')
   OR plugin NOT IN ('caching_sha2_password', 'sha256_password', 'mysql_native_password')
   OR User_attributes->'$.multi_factor_authentication' IS NOT NULL) LIMIT 1`;
 const COUNTS_FAILURES_SQL = `SELECT 1 FROM mysql.user
-  WHERE ${IS_USABLE} AND User_attributes->'$.Password_locking' IS NOT NULL LIMIT 1`;
-const BOUND_ACCOUNTS_SQL = `SELECT User, Host, ${IS_USABLE} FROM mysql.user WHERE User = ''
+  WHERE ${ALLOWS_LOGIN} AND User_attributes->'$.Password_locking' IS NOT NULL LIMIT 1`;
+const BOUND_ACCOUNTS_SQL = `SELECT User, Host, ${ALLOWS_LOGIN} FROM mysql.user WHERE User = ''
   OR User IN (SELECT User FROM mysql.user WHERE Host NOT IN ('%', 'localhost')) LIMIT ${RESULT_ROWS_MAX + 1}`;
 const userSql = (connectionId: number): string =>
   `SELECT PROCESSLIST_USER FROM performance_schema.threads WHERE THREAD_ID = PS_THREAD_ID(${connectionId}) LIMIT 1`;

@@ -44,7 +44,8 @@ const SERVER_IS_LEAVING: ReadonlySet<number> = new Set([
 ]);
 const CERTIFICATE_HINT =
   ' (phxsql: if this account requires a client certificate, use the read-write port, or the read-only port ' +
-  'from an address in [proxy] ro_pass_through_from. This connection cannot pass a certificate on.)';
+  'from an address in [proxy] ro_pass_through_from. This connection cannot pass a certificate on. ' +
+  'If it is one of those, the host of another account prevents that, which phxsql doctor names.)';
 
 /**
  * Runs `logIn` in one of the login slots of the client's address (max_logins_per_address). A client that hangs up gives
