@@ -131,6 +131,8 @@ export interface StandbyHost {
   seal(password: string): string;
   /** `isCurrent` is false if it was sealed with a secret that is being replaced. Throws CONFIG_INVALID. */
   unseal(sealed: string): Readonly<{ password: string; isCurrent: boolean }>;
+  /** Writes the authority of the source to a file that mysqld can read, and returns its path. */
+  writeAuthority(certificates: string): Promise<string>;
   /** The durable note of what mysqld had executed before it began to follow the source (recovery/source-tail.ts). */
   fromLog(): Promise<FromLog | null>;
   noteFromLog(gtids: string): Promise<void>;

@@ -14,10 +14,15 @@ import { copyRelayLog, RELAY_NAME } from './relay-log-copy.ts';
 /** Older releases write one line break, and read over the second. */
 const NOTE_END = '\n\n';
 
-export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security: Security): StandbyHost {
+export function localStandby({ fromLog: noteFile, datadir, runDir }: NodePaths, security: Security): StandbyHost {
   return {
     seal: (password) => sealPassword(password, security.clusterSecret),
     unseal: (sealed) => unsealPassword(sealed, security),
+    writeAuthority: async (certificates) => {
+      const file = join(runDir, 'source-ca.pem');
+      await writeDurably(file, certificates);
+      return file;
+    },
     fromLog: async () => {
       const text = await readIfThere(noteFile);
       return text === null ? null : { gtids: GtidSet.parse(text.trim()), mayBeStale: !text.endsWith(NOTE_END) };

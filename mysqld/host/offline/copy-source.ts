@@ -1,10 +1,12 @@
 /** Copies a running MySQL server, and turns the copy into the data of a standby cluster's first node. */
+
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { exists, makePrivateDirectory, syncDirectory, writeDurably } from '../../../base/system/durable-file.ts';
+import { readText } from '../../../base/system/text-file.ts';
 import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Fault, serverFaults } from '../../datadir/adoption.ts';
@@ -96,7 +98,10 @@ async function clone(options: CopyOptions, recipient: string, copy: string): Pro
   const done = new AbortController();
   const watching = showProgress(server, options, done.signal);
   try {
-    await cloneInstance({ ...donor, usesTls: donor.sslMode !== 'DISABLED' }, (sql) => server.query(sql), copy);
+    // AppArmor may keep mysqld from reading the operator's file.
+    const sslCa = donor.sslCa && join(recipient, 'source-ca.pem');
+    if (sslCa !== '') await writeDurably(sslCa, readText(donor.sslCa));
+    await cloneInstance({ ...donor, sslCa, usesTls: donor.sslMode !== 'DISABLED' }, (sql) => server.query(sql), copy);
   } catch (error) {
     // The cause is left out, because it holds the statement and so the password.
     throw new PhxError('MYSQL_UNSUITABLE', `Cannot copy ${addressText(donor)}: ${reasonOf(error)}`);

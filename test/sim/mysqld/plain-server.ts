@@ -96,6 +96,7 @@ export abstract class PlainServer {
     connect: noStandby,
     seal: noStandby,
     unseal: noStandby,
+    writeAuthority: noStandby,
     noteFromLog: noStandby,
     inspectRelayLog: noStandby,
     copyRelayLog: noStandby,
