@@ -157,8 +157,6 @@ export interface MysqldStartup {
   readonly partialRevokes: boolean;
   /** The statements that undo a replica's settings when it is promoted. */
   readonly masterSettings: readonly string[];
-  /** The statements that give mysqld the default sql_mode of its data. */
-  readonly sqlMode: readonly string[];
   /** Throws RetryLaterError if another start may let the agent in. A standby's source may have changed its account. */
   loginFailed(error: unknown, isStandby?: boolean): void;
   /** Sets up components and resource groups. Throws RetryLaterError if mysqld has to be started again. */

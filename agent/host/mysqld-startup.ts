@@ -18,7 +18,6 @@ import {
   setupWarnings,
 } from '../../mysqld/objects/server-objects.ts';
 import { masterSettings } from '../../mysqld/settings/applier-settings.ts';
-import { defaultSqlMode } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { GRANT_ROWS_SQL, GrantTableCheck, rescueScript, SERVICE_ACCOUNTS } from '../mysqld/grant-tables.ts';
 import { RetryLaterError } from '../shared/errors.ts';
@@ -58,10 +57,6 @@ export class LocalStartup implements MysqldStartup {
     return masterSettings(this.#options.runningSettings());
   }
 
-  get sqlMode(): readonly string[] {
-    return defaultSqlMode(this.#options.runningSettings());
-  }
-
   /** The next start repeats the last one, in which the grant tables shut the agent out. */
   get repeatsStart(): boolean {
     return this.#rescue === 'next';
@@ -86,7 +81,6 @@ export class LocalStartup implements MysqldStartup {
     await this.#options.seal?.();
     if (await this.#accountsAreDamaged()) this.#startAgain('the grant tables are damaged');
     const { admin, settings, version, log } = this.#options;
-    for (const sql of this.sqlMode) await admin.work([sql], STATEMENT_MS_MAX).catch(refusedAs(null));
     const found = await admin.work(SERVER_OBJECTS_SQL, STATEMENT_MS_MAX).catch(refusedAs(null));
     const statements = found === null ? [] : setupStatements(settings, version, found);
     if (statements.length === 0) return;

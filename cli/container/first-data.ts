@@ -11,7 +11,6 @@ import { parsePassword } from '../../base/text/secret-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { quotedName } from '../../mysql/sql/quoted-name.ts';
 import { firstAccountStatements } from '../../mysqld/accounts/first-account.ts';
-import { MARK_FOR_SUBSTITUTION } from '../../mysqld/accounts/substitution-marker.ts';
 import { FOREIGN_TABLES_SQL, GTID_TODO, serverFaults } from '../../mysqld/datadir/adoption.ts';
 import { type AdoptedFile, adoptedFileOf } from '../../mysqld/host/files/adopted-file.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
@@ -72,7 +71,6 @@ export async function createFirstData(config: NodeConfig, given: Variables, step
   try {
     await server.query(`SET sql_mode = '${AGENT_SQL_MODE}', autocommit = 1`);
     await createAccounts(server, variables, partialRevokes);
-    for (const sql of MARK_FOR_SUBSTITUTION) await server.query(sql);
     for (const missing of await installComponents((sql) => server.query(sql), config.server, install.version)) {
       say(`warning: ${missing}`);
     }

@@ -23,7 +23,6 @@ import {
   type ServiceAccount,
   VERIFY_ACCOUNT,
 } from './service-accounts.ts';
-import { MARK_FOR_SUBSTITUTION } from './substitution-marker.ts';
 
 /** Each statement waits for its acknowledgement. */
 const STATEMENT_MS_MAX = 10_000;
@@ -44,9 +43,6 @@ export const TIME_ZONE_TABLES: readonly string[] = ['', '_name', '_transition', 
   (name) => `time_zone${name}`,
 );
 const TIME_ZONE_GRANTS = TIME_ZONE_TABLES.map((table) => `GRANT INSERT, DROP ON mysql.${table} TO ${ROOT}`);
-
-const USER_SCHEMA_SQL = `SELECT SCHEMA_NAME FROM information_schema.SCHEMATA
-  WHERE SCHEMA_NAME NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') LIMIT 1`;
 
 const VERIFY_MAY_CALL = `GRANT EXECUTE ON mysql.* TO ${accountName(VERIFY_ACCOUNT)}`;
 
@@ -123,9 +119,6 @@ export async function makeAccounts(
   const wildcards = marked || marks;
   await oneByOne(query, [...(marks ? [CREATE_WILDCARD_MARKER] : []), SET_PARTIAL_REVOKES]);
   if (missing.includes('root')) {
-    // An adopted server may lack that account too.
-    const isNew = (await query(USER_SCHEMA_SQL)).length === 0;
-    if (isNew) await oneByOne(query, [...MARK_FOR_SUBSTITUTION, ...server.startup.sqlMode]);
     await makeRoot(query, await server.rootPassword(), security, wildcards);
     log.info(`created ${ROOT}`, { partialRevokes: !wildcards });
   } else if (missing.includes(FIRST_SETUP) && !wildcards) await oneByOne(query, TIME_ZONE_GRANTS);

@@ -24,8 +24,8 @@ const REMEDIES: ReadonlyMap<string, string> = new Map([
   ],
   [
     'Storage engine %s is disabled (Table creation is disallowed).',
-    'Only InnoDB survives a failover. The statement-aware port (54323 by default) substitutes it for MyISAM and MEMORY, ' +
-      'unless the global sql_mode has NO_ENGINE_SUBSTITUTION. It does not act like any other engine. See "MyISAM and MEMORY tables" in MYSQL.md.',
+    'Only InnoDB survives a failover, so write ENGINE=InnoDB. The statement-aware port (54323 by default) does that for ' +
+      'MyISAM and MEMORY, if the statement is alone in its query. See "MyISAM and MEMORY tables" in MYSQL.md.',
   ],
   [
     'Statement violates GTID consistency: CREATE TABLE ... SELECT.',

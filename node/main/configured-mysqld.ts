@@ -8,7 +8,6 @@ import { CALM_BEAT_MS } from '../../base/timing.ts';
 import { countExecuted } from '../../mysqld/applier/executed-count.ts';
 import { AdminConnection } from '../../mysqld/host/connections/admin-connection.ts';
 import type { Query } from '../../mysqld/mysqld-admin.ts';
-import { IS_DECIDED_SQL } from '../../mysqld/settings/engine-substitution.ts';
 import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import {
   type SettingsAt,
@@ -27,8 +26,6 @@ export class ConfiguredMysqld extends LocalMysqld {
   readonly settings: SettingsKeeper;
   readonly #options: Options;
   readonly #connection: AdminConnection;
-  /** The settings for which mysqld has the right sql_mode. */
-  #sqlModeFor: UserSettings | null = null;
 
   constructor(options: Options, live: LiveConfig) {
     const { dataDir, mysqlInstall, host, security, clock, log } = options;
@@ -68,12 +65,9 @@ export class ConfiguredMysqld extends LocalMysqld {
     for (;;) {
       await nextBeat(clock, CALM_BEAT_MS);
       if (host.current() === null) continue;
-      await this.settings
-        .poll(isServing())
-        .then(() => (isServing() ? this.#keepSqlMode() : undefined))
-        .catch((error: unknown) => {
-          log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });
-        });
+      await this.settings.poll(isServing()).catch((error: unknown) => {
+        log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });
+      });
       this.#connection.destroy();
     }
   }
@@ -82,14 +76,6 @@ export class ConfiguredMysqld extends LocalMysqld {
     const query: Query = async (sql) => (await this.#connection.run([sql], STATEMENT_MS_MAX))[0] ?? [];
     const values = unloggedSettingsIn(await query(UNLOGGED_SETTINGS_SQL));
     return { position: await countExecuted(query), values };
-  }
-
-  /** A new replica gets the marker of the default sql_mode after its start, and `config unset` restores MySQL's own. */
-  async #keepSqlMode(): Promise<void> {
-    const { running } = this.settings;
-    if (running === this.#sqlModeFor) return;
-    const [decided = []] = await this.#connection.run([IS_DECIDED_SQL, ...this.startup.sqlMode], STATEMENT_MS_MAX);
-    if (decided.length > 0) this.#sqlModeFor = running;
   }
 
   /**

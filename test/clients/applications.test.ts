@@ -37,9 +37,9 @@ describe.skipIf(process.env['PHXSQL_CLIENTS'] === 'short')('real applications', 
     });
 
     test.each([
-      ['MediaWiki', 'rw', installMediaWiki],
+      ['MediaWiki', 'split', installMediaWiki],
       ['Zabbix', 'split', installZabbix],
-      ['Gitea', 'split', installGitea],
+      ['Gitea', 'rw', installGitea],
     ] as const)('%s installs through port %s', async (_, port, install) => {
       installed.push(await install(await site(port)));
       await installed.at(-1)!.use('Installed');

@@ -39,7 +39,7 @@ export class ReadServer implements AsyncDisposable {
     };
     const made = {
       admin: { work },
-      startup: { sqlMode: [], partialRevokes: false },
+      startup: { partialRevokes: false },
       rootPassword: async () => '',
     } as unknown as MysqldServer;
     await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);

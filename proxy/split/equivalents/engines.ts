@@ -1,7 +1,4 @@
-/**
- * Turns a MyISAM or MEMORY table into InnoDB where MySQL does not: under a script's own sql_mode or default engine, with
- * options that InnoDB refuses, and in CREATE TABLE … SELECT. It does so only if the global sql_mode allows it.
- */
+/** Names InnoDB in a definition that MySQL has refused because of MyISAM or MEMORY, so the log names InnoDB too. */
 
 import { definitionHead, HAS_SUBSTITUTE, optionsIn } from '../../../mysql/sql/table-engines.ts';
 import { closingIndex, type Edit, edited } from '../../../mysql/sql/token-edits.ts';
@@ -11,8 +8,6 @@ import { keysOf, type Refused, unquoted, type Verdict } from './equivalent.ts';
 const DISABLED_ENGINE = 3161;
 /** InnoDB lacks an option (1031, 1478), or MySQL takes CREATE TABLE … SELECT for two transactions (1786). */
 export const ENGINE_ERRORS: readonly number[] = [DISABLED_ENGINE, 1031, 1478, 1786];
-
-const SETTINGS = select(['@@GLOBAL.sql_mode', '@@default_storage_engine', '@@default_tmp_storage_engine']);
 
 export async function withInnodb(refused: Refused): Promise<Verdict> {
   const { sql, tokens } = refused;
@@ -24,9 +19,8 @@ export async function withInnodb(refused: Refused): Promise<Verdict> {
   const takesDefault = engines.length === 0 && head[0] === 'CREATE';
   // An error about an option of InnoDB comes with warnings, which a query of ours would replace.
   if (disabled.length === 0 && !(takesDefault && [DISABLED_ENGINE, 1786].includes(refused.errno))) return null;
-  const [[mode, usual, temporary] = []] = await refused.ask(SETTINGS);
-  const engine = takesDefault ? (head[1] === 'TEMPORARY' ? temporary : usual) : unquoted(refused, disabled[0]);
-  if (mode == null || mode.includes('NO_ENGINE_SUBSTITUTION') || !HAS_SUBSTITUTE.test(engine ?? '')) return null;
+  const engine = takesDefault ? await defaultEngine(refused, head[1] === 'TEMPORARY') : unquoted(refused, disabled[0]);
+  if (!HAS_SUBSTITUTE.test(engine)) return null;
   const edits: Edit[] = disabled.map((value) => ({ ...value, text: ' InnoDB ' }));
   for (const { name, value } of options) {
     if (name === 'ROW_FORMAT' && value.key === 'FIXED') edits.push({ ...value, text: 'DEFAULT' });
@@ -41,4 +35,9 @@ export async function withInnodb(refused: Refused): Promise<Verdict> {
   }
   const message = `Storage engine ${engine} is disabled (Table creation is disallowed). Using storage engine InnoDB.`;
   return { sql: edited(sql, edits), warning: { errno: DISABLED_ENGINE, message } };
+}
+
+async function defaultEngine(refused: Refused, isTemporary: boolean): Promise<string> {
+  const [row] = await refused.ask(select([isTemporary ? '@@default_tmp_storage_engine' : '@@default_storage_engine']));
+  return row?.[0] ?? '';
 }

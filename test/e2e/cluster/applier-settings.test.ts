@@ -60,6 +60,8 @@ test('engines, leftover session settings and changed settings give the same tabl
   await run(
     'USE d',
     visit('visits'),
+    // MySQL now substitutes InnoDB, but logs the engine that was typed.
+    "SET sql_mode = ''",
     'ALTER TABLE other ENGINE = MEMORY',
     ...['MEMORY', 'MyISAM'].map(
       (name) => `CREATE TABLE in_${name} (id INT PRIMARY KEY) ENGINE = ${name}; INSERT INTO in_${name} VALUES (1)`,
@@ -131,7 +133,7 @@ test('a setting that changes values is refused while a replica is down', async (
   expect(await run('SELECT @@default_week_format AS format')).toEqual([{ format: 0 }]);
 });
 
-test('an engine that InnoDB cannot stand for is refused on the statement-aware port, and otherwise named', async () => {
+test('an engine that InnoDB cannot stand for is refused, and named if a session has asked for a substitute', async () => {
   await run('CREATE DATABASE e', 'CREATE TABLE e.part (id INT PRIMARY KEY)');
   const { split } = await cluster.master();
   const connection = await cluster.connect(split!, 'e');
@@ -144,7 +146,9 @@ test('an engine that InnoDB cannot stand for is refused on the statement-aware p
       });
   }
   await connection.query('CREATE TABLE kept (id INT PRIMARY KEY) ENGINE = MyISAM').finally(() => connection.destroy());
-  await run('CREATE TABLE e.whole (id INT PRIMARY KEY) ENGINE = MERGE UNION = (e.part)');
+  const merge = 'CREATE TABLE e.whole (id INT PRIMARY KEY) ENGINE = MERGE UNION = (e.part)';
+  await expect(run(merge)).rejects.toThrow(/is disabled/);
+  await run("SET sql_mode = ''", merge);
   expect(await cluster.output('doctor')).toMatch(/declared with another engine: e.whole \(MERGE\)\.\n/);
   await run('DROP TABLE e.whole');
   expect(await cluster.output('doctor')).not.toContain('another engine');

@@ -94,7 +94,6 @@ export const EXAMPLES: readonly Step[] = [
     phxsql config set max_connections=2000 long_query_time=0.5
     phxsql config list
     phxsql config unset max_connections
-    phxsql config set sql_mode=ONLY_FULL_GROUP_BY,STRICT_TRANS_TABLES,NO_ZERO_IN_DATE,NO_ZERO_DATE,ERROR_FOR_DIVISION_BY_ZERO
     phxsql config set mysqld.innodb_native_foreign_keys=ON
     phxsql account admin restore
     phxsql account wildcards enable

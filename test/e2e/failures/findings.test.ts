@@ -407,8 +407,8 @@ describe('the schedules of docs/SCHEDULES.md on real servers', () => {
     const { rw } = await cluster.master();
     for (const engine of ['MyISAM', 'MEMORY', 'CSV', 'ARCHIVE', 'BLACKHOLE']) {
       const create = `CREATE TABLE f.other (id INT NOT NULL) ENGINE = ${engine}`;
-      await expect(cluster.sql(rw, `SET sql_mode = 'TRADITIONAL'; ${create}`), engine).rejects.toThrow(/disabled/i);
-      await cluster.sql(rw, create);
+      await expect(cluster.sql(rw, create), engine).rejects.toThrow(/disabled/i);
+      await cluster.sql(rw, `SET sql_mode = ''; ${create}`);
       expect(JSON.stringify(await cluster.sql(rw, 'SHOW CREATE TABLE f.other')), engine).toContain('ENGINE=InnoDB');
       await cluster.sql(rw, 'DROP TABLE f.other');
     }

@@ -41,7 +41,7 @@ beforeAll(async () => {
   await run(['SET GLOBAL read_only = OFF, offline_mode = OFF', 'CREATE DATABASE d', 'CREATE TABLE d.t (id INT)']);
   made = {
     admin: { work: run },
-    startup: { sqlMode: [], partialRevokes: false },
+    startup: { partialRevokes: false },
     rootPassword: async () => 'pw',
   } as unknown as MysqldServer;
   await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);

@@ -23,7 +23,7 @@ beforeAll(async () => {
   };
   made = {
     admin: { work },
-    startup: { sqlMode: [], partialRevokes: false },
+    startup: { partialRevokes: false },
     rootPassword: async () => 'pw',
   } as unknown as MysqldServer;
   await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);

@@ -13,7 +13,7 @@ describe.runIf(FULL)('a script with its own sql_mode', () => {
   let proxy: TestWorker;
 
   beforeAll(async () => {
-    servers = await TwoServers.start(['sql_mode=STRICT_TRANS_TABLES']);
+    servers = await TwoServers.start();
     proxy = await servers.proxy();
   });
   afterAll(async () => {
@@ -63,12 +63,5 @@ describe.runIf(FULL)('a script with its own sql_mode', () => {
     const sql = "INSERT INTO t (v) VALUES ('once'); CREATE TABLE made (a INT) ENGINE=MyISAM";
     await expect(connection.query(sql)).rejects.toMatchObject({ errno: 3161 });
     expect(await who(connection, "/*phxsql:master*/ SELECT COUNT(*) AS name FROM t WHERE v = 'once'")).toBe('1');
-  });
-
-  it('gets error 3161 if the administrator has not asked for the substitution', async () => {
-    await servers.master.query("SET GLOBAL sql_mode = 'NO_ENGINE_SUBSTITUTION'");
-    const connection = await begin('split', TRADITIONAL);
-    await expect(connection.query('CREATE TABLE made (a INT) ENGINE=MyISAM')).rejects.toMatchObject({ errno: 3161 });
-    expect((await connection.query('SHOW ERRORS'))[0]).toMatchObject([{ Code: 3161 }]);
   });
 });

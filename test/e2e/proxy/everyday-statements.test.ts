@@ -38,7 +38,10 @@ describe('a refusal', () => {
     ['ro', 'SET GLOBAL max_connections = 9', 1227, /phxsql config set/],
     ['split', 'PURGE BINARY LOGS BEFORE NOW()', 1227, /phxsql disk free/],
     ['ro', 'CREATE TABLE x (a INT)', 1290, /read-write port/],
-    ['rw', "SET sql_mode = 'TRADITIONAL'; CREATE TABLE x (a INT) ENGINE=MyISAM", 3161, /statement-aware/],
+    ['rw', 'CREATE TABLE x (a INT) ENGINE=MyISAM', 3161, /statement-aware/],
+    ['rw', 'CREATE TABLE x (a INT) ENGINE=MERGE', 3161, /ENGINE=InnoDB/],
+    ['rw', 'CREATE TABLE x (a INT) ENGINE=FEDERATED', 1286, /FEDERATED/],
+    ['split', "PREPARE s FROM 'CREATE TABLE x (a INT) ENGINE=MERGE'; EXECUTE s", 3161, /ENGINE=InnoDB/],
     ['rw', 'CREATE TABLE x ENGINE=MyISAM SELECT 1 AS a', 1786, /ENGINE=InnoDB/],
     ['rw', "SET lc_messages = 'de_DE'; SELECT nothing", 1054, /^Unbekanntes/],
     ['split', 'SET sql_log_bin = 0', 1227, /Remove this statement/],
@@ -89,7 +92,8 @@ describe('a refusal', () => {
 describe('a MyISAM or MEMORY table', () => {
   const STRICT = "SET sql_mode = 'TRADITIONAL'";
   test.each([
-    ['rw', 'DO 0', 'CREATE TABLE t (a INT) ENGINE=MyISAM'],
+    ['rw', "SET sql_mode = ''", 'CREATE TABLE t (a INT) ENGINE=MyISAM'],
+    ['split', 'DO 0', 'CREATE TABLE t (a INT) ENGINE=MyISAM'],
     ['split', STRICT, "CREATE TABLE t (a INT, KEY (a) USING HASH) engine 'heap' MAX_ROWS=5;"],
     ['split', 'DO 0', 'CREATE TABLE d.t (a INT) ENGINE=MyISAM, ROW_FORMAT=FIXED, KEY_BLOCK_SIZE=1024'],
     ['split', 'DO 0', 'CREATE TABLE t ENGINE=MyISAM AS SELECT 1 AS a'],
@@ -195,13 +199,12 @@ test('a chosen sql_mode outlasts a switchover, and the default returns when it i
         JSON.stringify(await cluster.adminQuery(id, 'SELECT @@GLOBAL.sql_mode')).includes('NO_ENGINE'),
       ),
     );
-  expect(await forbids()).toEqual([false, false, false]);
-  await cluster.cli(['config', 'set', 'sql_mode=TRADITIONAL', 'innodb_strict_mode=OFF']);
-  await cluster.cli(['switchover']);
   expect(await forbids()).toEqual([true, true, true]);
+  await cluster.cli(['config', 'set', 'sql_mode=STRICT_TRANS_TABLES', 'innodb_strict_mode=OFF']);
+  await cluster.cli(['switchover']);
+  expect(await forbids()).toEqual([false, false, false]);
   const root = await open();
   expect(await value(root, 'SELECT @@innodb_strict_mode')).toBe(0);
-  await expect(root.query('CREATE TABLE x (a INT) ENGINE=MyISAM')).rejects.toMatchObject({ errno: 3161 });
   await cluster.cli(['config', 'unset', 'sql_mode']);
-  await expect.poll(forbids).toEqual([false, false, false]);
+  await expect.poll(forbids).toEqual([true, true, true]);
 });

@@ -84,7 +84,6 @@ export abstract class PlainServer {
   readonly startup: MysqldStartup = {
     partialRevokes: false,
     masterSettings: [],
-    sqlMode: [],
     loginFailed: () => {},
     finish: async () => {},
     warnings: async () => [],

@@ -19,7 +19,7 @@ const STARTS = [
 test("no text makes the search fail, or makes it run the client's functions", async () => {
   const random = new Prng(1);
   const asked: string[] = [];
-  const ask = async (sql: string) => (asked.push(sql) % 2 ? [['1', 'MyISAM']] : []);
+  const ask = async (sql: string) => (asked.push(sql) % 2 ? [[sql.includes('storage_engine') ? 'MyISAM' : '1']] : []);
   for (let i = 0; i < 20_000; i += 1) {
     const [start, errno] = random.pick(STARTS);
     const sql = Buffer.from([start, ...Array.from({ length: random.below(8) }, () => random.pick(WORDS))].join(' '));
