@@ -128,6 +128,8 @@ export const DEFAULTS: readonly Setting[] = [
   { name: 'replica_parallel_workers', value: '16' },
   // The I/O thread reconnects after this many seconds without data or heartbeats.
   { name: 'replica_net_timeout', value: '10' },
+  // With O_DIRECT, InnoDB does not sync its doublewrite file, so a power cut could tear both copies of a page.
+  { name: 'innodb_flush_method', value: 'fsync' },
   { name: 'innodb_buffer_pool_size', value: '128M' },
   // MySQL would reload only a quarter of the pool, and in a rolling restart the node may be master a moment later.
   { name: 'innodb_buffer_pool_dump_pct', value: '100' },
