@@ -96,3 +96,9 @@ export const NOTICE_MS_MAX = 50_000;
 
 /** After the limit of a drain, a switchover succeeds or is undone within this time, however many sessions it ends. */
 export const FINISH_MS_MAX = 45_000;
+
+/**
+ * A time that an earlier master has left is void if it is further ahead than this, so that a broken clock does not stop
+ * the scheduled events for years. It is part of log version 5 (binlogsvr/state/commit-time.ts), and must not change.
+ */
+export const CLOCK_SKEW_SECONDS_MAX = 86_400;

@@ -1,12 +1,11 @@
 // Decides which of the times at which no scheduler ran can be made up for. Times are whole seconds since 1970.
 
+import { CLOCK_SKEW_SECONDS_MAX } from '../../base/timing.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { SchedulerRecord } from './scheduler-record.ts';
 
 /** An event is not started later than this, because a job for the night may do harm by day. */
 export const LATE_SECONDS_MAX = 600;
-/** Events wait at most this long for our clock to reach the previous master's. */
-const SKEW_SECONDS_MAX = 60;
 /** A master renews its lease for a few seconds after its mysqld hangs, and an event takes time to finish. */
 const DOUBT_SECONDS = 10;
 const EPOCHS_MAX = 64;
@@ -23,7 +22,7 @@ export class EarlierMasters {
   /** When the master of each epoch last renewed its lease outside a drain. */
   readonly #aliveAt = new Map<number, number>();
   #renewal: number | null = null;
-  /** The time of the last commit that this node has replicated, by the clock of its master. */
+  /** The latest time of a commit, by the clock of its master. No event that is due later has changed anything. */
   lastCommit = 0;
 
   saw({ epoch, open, renewal, takeoverDue, drain }: View, now: number): void {
@@ -36,13 +35,13 @@ export class EarlierMasters {
 
   /** Returns the gap that the master of `epoch` has to deal with. */
   gapBefore(epoch: number, record: SchedulerRecord | null, now: number): Gap {
-    const limited = (time: number): number => Math.min(Math.max(time, now - LATE_SECONDS_MAX), now + SKEW_SECONDS_MAX);
-    if (record?.epoch === epoch && record.state === 'running')
-      return { doubtAfter: limited(record.since), runAfter: now };
+    const limited = (time: number): number =>
+      time > now + CLOCK_SKEW_SECONDS_MAX ? now : Math.max(time, now - LATE_SECONDS_MAX);
+    const runAfter = limited(Math.max(now, this.lastCommit));
+    if (record?.epoch === epoch && record.state === 'running') return { doubtAfter: limited(record.since), runAfter };
     // A master in between may have been an older build, which runs events and writes no record.
     if (record?.epoch === epoch || (record?.epoch === epoch - 1 && record.state === 'stopped'))
       return { doubtAfter: record.since, runAfter: limited(record.since) };
-    const runAfter = limited(Math.max(now, this.lastCommit));
     // A record of a later epoch has come from another cluster, with a backup or a dump.
     const earlier = record !== null && record.epoch < epoch ? record : null;
     if (earlier !== null && earlier.state !== 'running') return { doubtAfter: earlier.since, runAfter };

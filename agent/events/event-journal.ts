@@ -30,7 +30,7 @@ export function nameEvents(
 
 /**
  * Names the events that were due in a period and that this server has not started. A one-time event that is not
- * preserved is left out, because it runs as long as it exists.
+ * preserved is left out, because the master that disables it names it (`isAbandoned`).
  */
 export function nameDoubtful(log: Logger, rows: readonly Row[], after: number | null, until: number): void {
   const events = rows.filter((row) => isRecurring(row) || Number(row['preserved']) === 1);

@@ -11,18 +11,24 @@ const NEXT_RUN_SECONDS_MIN = 10;
 export type Step = Readonly<{ row: Row; change: EventState; due: number }>;
 
 /**
- * MySQL disables a preserved event after its last run, and does not log that. If an event without a further run is
+ * MySQL disables an event when it starts its last run, and does not log that. If an event without a further run is
  * enabled, MySQL runs it at once, even a recurring one.
  */
 function isPast(row: Row, runAfter: number): boolean {
   if (isRecurring(row)) return !Number.isFinite(dueAfter(row, timestampFor(row, runAfter)));
-  return Number(row['preserved']) === 1 && Number(row['starts']) <= runAfter;
+  return Number(row['starts']) <= runAfter;
 }
+
+const isOwnAndEnabled = (row: Row): boolean => row['status'] === 'ENABLED' && Number(row['own']) === 1;
+
+/** MySQL drops such a one-time event when it ends. So it has not ended, but another master may have begun it. */
+export const isAbandoned = (row: Row, runAfter: number): boolean =>
+  !isRecurring(row) && Number(row['preserved']) === 0 && !isOwnAndEnabled(row) && isPast(row, runAfter);
 
 /** A copy of another master's data may have such an event still enabled, and its scheduler would run it again. */
 export const overdueStates = (rows: readonly Row[], runAfter: number): readonly EventState[] =>
   rows
-    .filter((row) => row['status'] === 'ENABLED' && Number(row['own']) === 0 && isPast(row, runAfter))
+    .filter((row) => row['status'] === 'ENABLED' && !isOwnAndEnabled(row) && isPast(row, runAfter))
     .map((row) => ({ name: nameOf(row), was: /^ENABLE$/, state: 'DISABLE' }));
 
 /** A scheduler that starts passes over the runs that these events have missed. */

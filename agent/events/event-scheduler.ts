@@ -5,18 +5,21 @@
  */
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { keepsLatestCommit } from '../../binlogsvr/state/log-version.ts';
 import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { SCHEDULES_SQL } from '../../mysqld/objects/event-schedule.ts';
 import { isLockError, type RunStatements, runnableEvents } from '../../mysqld/objects/event-states.ts';
 import { type EventControl, openEpoch, type TaskContext } from '../shared/context.ts';
-import { EarlierMasters } from './event-gap.ts';
+import { EarlierMasters, type Gap } from './event-gap.ts';
 import { nameDoubtful, nameEvents } from './event-journal.ts';
+import { isAbandoned } from './event-plan.ts';
 import { EventSession } from './event-session.ts';
 import { type Start, secondOf, startEvents, switchOn } from './event-start.ts';
 import { readRecord, type SchedulerRecord, writeRecord } from './scheduler-record.ts';
 
 const AGAIN_MS = 1_000;
 const STOP_MS_MAX = 2_000;
+const STATUS_MS_MAX = 2_000;
 /** Events that are running get this long to finish, besides the time of the drain. */
 const FINISH_MS_MAX = 100;
 const POLL_MS = 5;
@@ -95,6 +98,14 @@ export class EventScheduler implements EventControl {
     return runnableEvents(rows, this.#context.views.lastView?.disabledEvents ?? []);
   }
 
+  /** Before log version 5, the last commit is known only if this mysqld has replicated it since its start. */
+  async #gapBefore(epoch: number, record: SchedulerRecord | null): Promise<Gap> {
+    const { clock, options, views } = this.#context;
+    if (keepsLatestCommit(views.lastView ?? {}))
+      this.#earlier.lastCommit = (await options.client.status(STATUS_MS_MAX)).lastCommitAt ?? 0;
+    return this.#earlier.gapBefore(epoch, record, secondOf(clock));
+  }
+
   async #start(epoch: number): Promise<void> {
     const context = this.#context;
     using session = await EventSession.open(context.admin);
@@ -129,7 +140,7 @@ export class EventScheduler implements EventControl {
       this.#record = last?.epoch === epoch ? last : { epoch, state: 'running', since: 0 };
       return await startEvents(start, secondOf(clock), true);
     }
-    const { doubtAfter, runAfter } = this.#earlier.gapBefore(epoch, last, secondOf(clock));
+    const { doubtAfter, runAfter } = await this.#gapBefore(epoch, last);
     const record = async (state: SchedulerRecord['state']): Promise<void> => {
       start.requireMaster();
       this.#record = { epoch, state, since: runAfter };
@@ -140,7 +151,10 @@ export class EventScheduler implements EventControl {
         log.warn('cannot record that the event scheduler runs', { reason: reasonOf(error) });
       });
     };
-    nameDoubtful(log, this.#runnable(rows), doubtAfter, runAfter);
+    const runnable = this.#runnable(rows);
+    const abandoned = runnable.filter((row) => isAbandoned(row, runAfter));
+    nameDoubtful(log, runnable, doubtAfter, runAfter);
+    nameEvents(log, 'doubtful', abandoned);
     await record('starting');
     await startEvents(start, runAfter, isOn);
     await record('running');
@@ -153,7 +167,7 @@ export class EventScheduler implements EventControl {
     const [rows = []] = await run([SCHEDULES_SQL]);
     if (rows.length === 0) return;
     const last = this.#record?.epoch === epoch ? this.#record : await readRecord(run);
-    const { doubtAfter, runAfter } = this.#earlier.gapBefore(epoch, last, now);
+    const { doubtAfter, runAfter } = await this.#gapBefore(epoch, last);
     this.#record = { epoch, state: 'stopped', since: Math.max(now, runAfter) };
     nameDoubtful(log, this.#runnable(rows), doubtAfter, this.#record.since);
     await writeRecord(run, this.#record);

@@ -2,6 +2,7 @@
 
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
+import { timeText } from '../../base/text/wording.ts';
 import type { Row } from '../../mysqld/mysqld-admin.ts';
 import { firstOwedAfter, SCHEDULES_SQL } from '../../mysqld/objects/event-schedule.ts';
 import { nameOf, setEventStates } from '../../mysqld/objects/event-states.ts';
@@ -14,6 +15,8 @@ import { type EventSession, STATEMENT_MS_MAX } from './event-session.ts';
 const ROUND_MS = 500;
 const PAUSE_MS = 100;
 const POLL_MS = 20;
+/** A shorter wait for the clock is not worth an entry in the journal. */
+const QUIET_WAIT_SECONDS = 5;
 const IS_WAITING_SQL = `SELECT 1 FROM performance_schema.threads
   WHERE NAME = 'thread/sql/event_scheduler' AND PROCESSLIST_STATE IN ('Waiting on empty queue', 'Waiting for next activation')`;
 
@@ -56,6 +59,10 @@ async function schedules({ session }: Start): Promise<readonly Row[]> {
 async function startScheduler(start: Start, runAfter: number): Promise<readonly Row[]> {
   const { clock, log } = start.context;
   const { run } = start.session;
+  if (runAfter > secondOf(clock) + QUIET_WAIT_SECONDS) {
+    const message = "the scheduled events wait, because an earlier master's clock was ahead of this node's";
+    log.event('scheduler', message, { outcome: 'waiting', until: timeText(runAfter * 1000) });
+  }
   // The last scheduler has dealt with all of that second. The wait is limited, because the clock may be set back.
   const waitUntil = clock.now() + (runAfter + 2) * 1000 - clock.wall();
   while (secondOf(clock) <= runAfter && clock.now() < waitUntil) {

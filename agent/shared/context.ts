@@ -34,6 +34,7 @@ export type AgentStore = Pick<
   | 'prefixHoles'
   | 'report'
   | 'signOfLife'
+  | 'status'
   | 'subscribe'
 > &
   Partial<Pick<NodeToolClient, 'keepSource' | 'keepSiteRecord'> & Pick<AdminClient, 'holdLog'>>;

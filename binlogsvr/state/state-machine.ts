@@ -10,9 +10,10 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { GtidSetBuilder } from '../../mysql/gtid/gtid-set-builder.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
 import { judgeCheck } from './check-rule.ts';
+import { latestCommitTime, timeOfFirstEvent } from './commit-time.ts';
 import { afterDefinition, afterDefinitionBeforeVersion3 } from './disabled-events.ts';
 import { historyAfter } from './history-rule.ts';
-import { guardsHandOvers, LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
+import { guardsHandOvers, keepsLatestCommit, LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
 import { NO_OPERATION } from './operation.ts';
@@ -212,6 +213,7 @@ class AppendDraft {
   readonly #isStandby: boolean;
   readonly #readsEventsExactly: boolean;
   readonly #keepsTime: boolean;
+  readonly #keepsLatestCommit: boolean;
   readonly #listsUpkeep: boolean;
   readonly #guardsHandOvers: boolean;
   readonly #transactions: Transaction[] = [];
@@ -219,7 +221,9 @@ class AppendDraft {
   #file: ReplicatedState['file'];
   #chunk: ReplicatedState['chunk'];
   #lastTransactionIndex: InstanceId;
-  #lastCommitAt: number;
+  readonly #lastCommitAt: number;
+  /** The first chunk of the last transaction that begins in this append. */
+  #lastEvents: Uint8Array | null = null;
   #xa: ReplicatedState['xa'];
   #disabledEvents: ReplicatedState['disabledEvents'];
   #sites: ReplicatedState['sites'];
@@ -231,6 +235,7 @@ class AppendDraft {
     this.#isStandby = state.source !== '';
     this.#readsEventsExactly = state.logVersion >= 3;
     this.#keepsTime = state.history.id !== '';
+    this.#keepsLatestCommit = keepsLatestCommit(state);
     this.#listsUpkeep = this.#isStandby && state.logVersion >= LOG_VERSION_OF.demote;
     this.#guardsHandOvers = guardsHandOvers(state);
     this.#lastCommitAt = state.lastCommitAt;
@@ -260,13 +265,19 @@ class AppendDraft {
         file: this.#file,
         chunk: this.#chunk,
         lastTransactionIndex: this.#lastTransactionIndex,
-        lastCommitAt: this.#lastCommitAt,
+        lastCommitAt: this.#commitTime(),
         xa: this.#xa,
         disabledEvents: this.#disabledEvents,
         sites: this.#sites,
       },
       transactions: this.#transactions,
     };
+  }
+
+  #commitTime(): number {
+    const events = this.#lastEvents;
+    if (events === null || !this.#keepsTime) return this.#lastCommitAt;
+    return this.#keepsLatestCommit ? latestCommitTime(this.#lastCommitAt, events) : timeOfFirstEvent(events);
   }
 
   #addPart(part: Extract<AppendItem, { kind: 'part' }>): Refusal | null {
@@ -282,7 +293,7 @@ class AppendDraft {
     }
     const before = part.first ? this.#begin(part) : this.#chunk;
     invariant(before !== null, 'apply: a later chunk continues nothing');
-    if (part.first && this.#keepsTime) this.#lastCommitAt = timeOfFirstEvent(part.events);
+    if (part.first) this.#lastEvents = part.events;
     const crc = crc32(part.events, before.crc);
     if (!part.last) {
       this.#chunk = { ...before, crc };
@@ -315,11 +326,6 @@ class AppendDraft {
     const disabledEvents = read(this.#disabledEvents, events);
     return disabledEvents === this.#disabledEvents ? begun : { ...begun, disabledEvents };
   }
-}
-
-/** A binlog event begins with its time, in four bytes. */
-function timeOfFirstEvent([a = 0, b = 0, c = 0, d = 0]: Uint8Array): number {
-  return a + 0x100 * (b + 0x100 * (c + 0x100 * d));
 }
 
 function judgeElect(state: ReplicatedState, value: Extract<LogValue, { kind: 'elect' }>): Verdict {

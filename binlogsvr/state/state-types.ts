@@ -73,7 +73,7 @@ export type ReplicatedState = Readonly<{
   /** These two are empty before log version 4 (history-rule.ts). `digest` covers every value since `history.since`. */
   history: History;
   digest: number;
-  /** The master's Unix time in seconds at the newest transaction. It is 0 before log version 4. */
+  /** The Unix time in seconds of the newest transaction (commit-time.ts). It is 0 before log version 4. */
   lastCommitAt: number;
   operation: OperationValue;
   sites: Sites;

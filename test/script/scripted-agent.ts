@@ -78,6 +78,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     },
     prefixHoles: async (executed) => (await prefixHoles(world.at(node), GtidSet.parse(executed))).toString(),
     report: async () => view(),
+    status: () => Promise.reject(new Error('no script has scheduled events')),
     signOfLife: (_, wantsReport) => wantsReport(),
     subscribe: async function* (signal) {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));

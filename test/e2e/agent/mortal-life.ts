@@ -57,6 +57,7 @@ export class MortalLife {
       compareTail: this.#step('compareTail', false, real.compareTail.bind(real)),
       prefixHoles: this.#step('prefixHoles', false, real.prefixHoles.bind(real)),
       report: this.#still(real.report.bind(real)),
+      status: this.#still(real.status.bind(real)),
       signOfLife: (executed, wantsReport) => this.#dead || real.signOfLife(executed, wantsReport),
       async *subscribe(signal) {
         for await (const view of real.subscribe(signal)) {

@@ -120,6 +120,9 @@ test.runIf(FULL)('a switchover may come while the last one is still enabling the
 test('after a crash, they run or are named', async () => {
   const dueTimes = await createEvents('crashed');
   const { master, epoch } = await cluster.healthy();
+  await sql(`CREATE EVENT crashed.begun ON SCHEDULE AT NOW()
+    DO BEGIN INSERT INTO runs (name) VALUES ('crashed.begun'); DO SLEEP(600); END`);
+  await eventually('its row', async () => (await sql("SELECT 1 FROM crashed.runs WHERE name = 'crashed.begun'"))[0]);
   await until(Math.min(...dueTimes.values()) + 1);
   await cluster.killNode(master as number);
   const since = await eventually('the next scheduler', async () => {
@@ -127,4 +130,5 @@ test('after a crash, they run or are named', async () => {
     return row?.since;
   });
   await expectOnceOrNamed('crashed', dueTimes, since);
+  expect(await named('doubtful')).toContain('crashed.begun');
 });

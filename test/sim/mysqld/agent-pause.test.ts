@@ -30,6 +30,7 @@ const store: AgentStore = {
   barrier: away,
   compareTail: away,
   prefixHoles: away,
+  status: away,
 };
 
 /*

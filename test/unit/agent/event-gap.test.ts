@@ -24,7 +24,7 @@ test.each([
   ['a switchover', record(4, 'stopped', 9_981), 9_981, 9_981],
   ['an undone switchover', record(5, 'stopped', 9_981), 9_981, 9_981],
   ['a restart of its agent', record(5, 'starting', 9_981), 9_981, 9_981],
-  ['a master whose clock was ahead', record(4, 'stopped', NOW + 5), NOW + 5, NOW + 5],
+  ['a master whose clock was ahead', record(4, 'stopped', NOW + 900), NOW + 900, NOW + 900],
   ['a long outage', record(4, 'stopped', 100), 100, NOW - LATE_SECONDS_MAX],
   ['a crash', record(4, 'running', 100), 9_970, NOW],
   ['a crash while events were being enabled', record(4, 'starting', 9_901), 9_901, NOW],
@@ -37,10 +37,13 @@ test.each([
   expect(earlierMasters().gapBefore(5, last, NOW)).toEqual({ doubtAfter, runAfter });
 });
 
-test("after a crash, events wait for the time of the old master's last commit, but at most a minute", () => {
+test("after a crash, events wait for the time of the old master's last commit, unless its clock was broken", () => {
   const earlier = earlierMasters();
   earlier.lastCommit = NOW + 5;
   expect(earlier.gapBefore(5, null, NOW).runAfter).toBe(NOW + 5);
   earlier.lastCommit = NOW + 86_400;
-  expect(earlier.gapBefore(5, null, NOW).runAfter).toBe(NOW + 60);
+  expect(earlier.gapBefore(5, null, NOW).runAfter).toBe(NOW + 86_400);
+  expect(earlier.gapBefore(5, record(5, 'running', 100), NOW).runAfter).toBe(NOW + 86_400);
+  earlier.lastCommit += 1;
+  expect(earlier.gapBefore(5, null, NOW).runAfter).toBe(NOW);
 });
