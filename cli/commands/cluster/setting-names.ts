@@ -11,6 +11,9 @@ import { nearest } from '../../../node/config/nearest.ts';
 /** Hooks name programs of one host, and `chaos.allow` is each node's own consent, so they stay in the files. */
 const CLUSTER_WIDE: readonly string[] = [...RELOADED].filter((name) => !/^(hooks\.on_|chaos\.)/.test(name));
 
+/** Such a value is no password, even if the option's name ends like one, as mysql_native_password does. */
+const SWITCH = /^(on|off|true|false|0|1|force|force_plus_permanent|)$/i;
+
 const refused = (message: string, hint: string): PhxError => new PhxError('CONFIG_INVALID', message, { hint });
 
 /** The name in the log. A name without one of PhxSQL's tables in front is an option of mysqld. */
@@ -57,6 +60,8 @@ function requireClusterWide({ name, value }: ClusterSetting): void {
   const refusal = refusalOf(option, value);
   if (refusal !== null)
     throw refused(`${name} may not be set (${refusal}).`, 'The cluster manages this option itself.');
+  if (/_(password|pwd|secret|secret_id)$/.test(variableName(option)) && !SWITCH.test(value))
+    throw refused(`${name} is a password, which the log and the events would show.`, inFile);
   if (FIXED_NAMES.some((fixed) => fixed === variableName(option))) {
     throw refused(
       `${name} cannot change, because MySQL fixes it when it creates the data directory.`,

@@ -6,6 +6,7 @@ test.each([
   ['mysqld.optimizer_switch="mrr=off"', 'mysqld.optimizer_switch', 'mrr=off'],
   ['sql_mode=', 'mysqld.sql_mode', ''],
   ['validate_password.length=12', 'mysqld.validate_password.length', '12'],
+  ['mysql_native_password=ON', 'mysqld.mysql_native_password', 'ON'],
   ['log.keep_hours=2d', 'log.keep_hours', '2d'],
 ])('config set %s', (argument, name, value) => {
   expect(parseAssignments([argument])).toEqual([{ name, value }]);
@@ -16,6 +17,8 @@ test.each([
   [['a; DROP DATABASE d=1'], /not the name of a setting/],
   [['gtid_mode=OFF'], /may not be set/],
   [['lower_case_table_names=1'], /fixes it when it creates/],
+  [['report_password=x'], /is a password/],
+  [['loose-authentication-ldap-simple-bind-root-pwd=x'], /is a password/],
   [['lease.lease_ms=4s'], /cannot be set for the whole cluster/],
   [['hooks.on_promote=/bin/true'], /cannot be set for the whole cluster/],
   [['log.keep_hour=1'], /no such setting/],
