@@ -1,8 +1,8 @@
 /** Ends or pauses the work that another cluster's data would go on with in a new one: XA transactions and events. */
 import { xidOfRow } from '../mysql/binlog/xa.ts';
 import type { Query } from '../mysqld/mysqld-admin.ts';
-import { EVENTS_SQL, setEventState, statesToPause, statesToRestore } from '../mysqld/objects/event-states.ts';
-import { eventName, rememberStatements } from '../mysqld/objects/paused-events.ts';
+import { EVENTS_SQL, setEventState, statesToRestore } from '../mysqld/objects/event-states.ts';
+import { pauseAmong } from '../mysqld/objects/paused-events.ts';
 
 /** The new cluster's log does not hold their rows, so its replicas could never commit them. Returns their XIDs. */
 export async function rollBackPreparedXa(query: Query): Promise<readonly string[]> {
@@ -23,9 +23,5 @@ export async function restoreDisabledEvents(query: Query, disabled: readonly str
 
 /** Disables the events that would run, and lists them for `phxsql scheduler resume`. Returns their names. */
 export async function pauseEvents(query: Query): Promise<readonly string[]> {
-  const running = statesToPause(await query(`${EVENTS_SQL} ORDER BY 1, 2`));
-  if (running.length === 0) return [];
-  for (const sql of rememberStatements(running.map(({ row }) => row))) await query(sql);
-  for (const event of running) await setEventState(event, query);
-  return running.map(({ row }) => eventName(row));
+  return await pauseAmong(await query(`${EVENTS_SQL} ORDER BY 1, 2`), query);
 }

@@ -39,7 +39,7 @@ export class EventKeeper {
         ? `The cluster remembers only ${DISABLED_EVENTS_MAX} disabled events, and the next master would enable older ones. Drop those that you do not need.`
         : '',
       paused.length > 0
-        ? `a restore or a copy has paused ${countOf(paused.length, 'scheduled event')} (${names}); run ${RESUME_COMMAND}`
+        ? `a restore, a copy or an adoption has paused ${countOf(paused.length, 'scheduled event')} (${names}); run ${RESUME_COMMAND}`
         : '',
     ].filter((warning) => warning !== '');
   }

@@ -25,6 +25,8 @@ import {
   serverFaults,
   versionFault,
 } from '../../datadir/adoption.ts';
+import { EVENTS_SQL } from '../../objects/event-states.ts';
+import { pauseAmong, RESUME_COMMAND } from '../../objects/paused-events.ts';
 import type { UserSettings } from '../../settings/my-cnf.ts';
 import { sqlText } from '../../sql-text.ts';
 import { type Adopted, type AdoptedFile, adoptedFileOf, type Index } from '../files/adopted-file.ts';
@@ -257,20 +259,12 @@ export async function changeAccounts(
 ): Promise<Adopted> {
   const { agentAccount, syncAccount, install, say } = options;
   options.beforeFirstChange?.();
+  await pauseReplicatedEvents(server, say);
   await server.query('FLUSH PRIVILEGES');
   const [found] = await server.query(`SELECT ${HAS_PARTIAL_REVOKES} AS restricted`);
   if (options.partialRevokes === true || Number(found?.['restricted']) === 1) {
     say('keeping partial_revokes ON, so _ and % in grants are no wildcards; phxsql doctor lists grants without effect');
   } else await server.query('SET GLOBAL partial_revokes = OFF');
-  const [events] = await server.query(
-    "SELECT COUNT(*) AS n FROM information_schema.EVENTS WHERE STATUS LIKE '%SIDE_DISABLED'",
-  );
-  if (Number(events?.['n']) > 0) {
-    say(
-      `warning: this server is or was a replica, so it does not know which of ${events?.['n']} scheduled events are ` +
-        'disabled. The cluster will enable all of them',
-    );
-  }
   for (const statement of internalAccountStatements(options)) await server.query(statement);
   for (const account of [agentAccount, syncAccount])
     await server.query(`ALTER USER ${sqlText(account.user)}@'localhost' ${identifiedAs(account)}`);
@@ -286,6 +280,17 @@ export async function changeAccounts(
   const [end] = await server.query('SELECT @@GLOBAL.gtid_executed AS gtids, @@GLOBAL.server_uuid AS uuid');
   const gtidSet = GtidSet.parse(String(end?.['gtids'] ?? '')).toString();
   return { gtidSet, serverUuid: String(end?.['uuid']), version: install.version };
+}
+
+/** The first master would enable them all, although the data does not say which of them their source had disabled. */
+async function pauseReplicatedEvents(server: OfflineServer, say: AdoptOptions['say']): Promise<void> {
+  const rows = await server.query(`${EVENTS_SQL} WHERE STATUS LIKE '%SIDE_DISABLED' HAVING NOT past ORDER BY 1, 2`);
+  const paused = await pauseAmong(rows, (sql) => server.query(sql));
+  if (paused.length === 0) return;
+  say(
+    `warning: this server is or was a replica, and does not know which of these scheduled events should run: ${paused.join(', ')}. ` +
+      `They are paused. When the cluster takes writes, enable them with ${RESUME_COMMAND}, and leave some out with --except`,
+  );
 }
 
 export async function removeOwnBinlog(datadir: string): Promise<void> {

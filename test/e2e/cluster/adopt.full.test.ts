@@ -97,6 +97,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
       `INSERT INTO shop.t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${ROWS})
          SELECT i, SHA2(i, 224) FROM n`,
       'CREATE EVENT shop.off ON SCHEDULE EVERY 1 SECOND DISABLE DO DELETE FROM shop.t',
+      'CREATE EVENT shop.replicated ON SCHEDULE EVERY 1 SECOND DISABLE ON SLAVE DO DELETE FROM shop.t',
       "CREATE USER root@'%' IDENTIFIED BY 'test root password'",
       "GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
       'CREATE USER app',
@@ -110,12 +111,17 @@ describe('an existing server becomes node 1 of a cluster', () => {
     const said = await adopt();
     expect(existsSync(join(home, 'cluster', 'node-1', 'mysql', 'phxsql_history'))).toBe(false);
     expect(said).toMatch(/revoking from 'root'@'%' the privileges that could bypass the log: .*SUPER/);
+    expect(said).toContain('should run: shop.replicated. They are paused.');
     expect(existsSync(server.datadir)).toBe(false);
     expect(readdirSync(join(home, 'cluster', 'node-1', 'adopted-binlogs'))).toContain('binlog.index');
 
     await cluster!.resume();
     const { nodes, master, gtid } = await cluster!.converged();
     expect({ master, nodes: nodes.length }).toEqual({ master: 1, nodes: 1 });
+    await eventually('the warning', async () =>
+      (await cluster!.status()).warnings.join().includes('paused 1 scheduled event (shop.replicated)'),
+    );
+    await cluster!.cli(['scheduler', 'resume', '--except', 'shop.replicated']);
     // The cluster begins with the server's own GTIDs and a marker, which no other server has.
     const start = own!.gtids.replaceAll('\n', '');
     expect(gtid).not.toBe(start);
