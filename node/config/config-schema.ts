@@ -498,7 +498,7 @@ export const tlsSchema = z.strictObject({
   mysql: path
     .optional()
     .describe(
-      'The key and certificate, in one file, that mysqld and the dump port show to clients. Without it mysqld makes a self-signed one that clients cannot verify.',
+      'The key and certificate, in one file, that mysqld and the dump port show to clients. It is required if a host in [[nodes]] is not a loopback address, except on a witness.',
     ),
   mysql_ca: path
     .optional()

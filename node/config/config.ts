@@ -375,8 +375,12 @@ function flowFaults({ flow }: ConfigFile, { leaseMs }: LeaseTimes): string[] {
 }
 
 function tlsFaults(raw: ConfigFile): string[] {
-  if (raw.tls !== undefined) return [];
   const remote = raw.nodes.filter((node) => !isLoopback(node.host)).map((node) => node.host);
+  if (raw.tls !== undefined) {
+    // The nodes could not check each other's mysqld, to which they send passwords.
+    const lacksMysql = raw.tls.mysql === undefined && remote.length > 0 && raw.join?.kind !== 'witness';
+    return lacksMysql ? ['tls.mysql: needed beyond loopback. Name the mysql.pem that `phxsql ca issue` writes'] : [];
+  }
   if (remote.length === 0) {
     return isLoopback(raw.listen ?? 'localhost')
       ? []

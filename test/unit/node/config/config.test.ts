@@ -67,15 +67,15 @@ gtid_mode = "OFF"
   it('needs tls beyond loopback, and reads its files', () => {
     const remote = GOOD.replace('127.0.0.2', '10.0.0.2');
     expect(() => parse(remote)).toThrow(/tls: needed because 10\.0\.0\.2 is not a loopback address/);
-    const { security, adminSecurity, listen, local } = parse(
-      `${remote}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\nadmin = "/a.pem"\n`,
-    );
+    const keyed = `${remote}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\nadmin = "/a.pem"\n`;
+    expect(() => parse(keyed)).toThrow('tls.mysql: needed beyond loopback');
+    const { security, adminSecurity, listen, local } = parse(`${keyed}mysql = "n.pem"\n`);
     const tls = {
       cluster: 'c',
       ca: '/etc/phxsql/ca.pem',
       cert: '/etc/phxsql/n.pem',
       key: '/etc/phxsql/n.pem',
-      mysql: null,
+      mysql: '/etc/phxsql/n.pem',
       mysqlCa: '/etc/phxsql/ca.pem',
     };
     expect(security.tls).toEqual(tls);
@@ -94,7 +94,7 @@ gtid_mode = "OFF"
   );
 
   it('listens on all addresses if its host is not loopback, and connects to itself over loopback', () => {
-    const text = `${GOOD.replace('127.0.0.1', '10.0.0.1')}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\n`;
+    const text = `${GOOD.replace('127.0.0.1', '10.0.0.1')}[tls]\nca = "ca.pem"\ncert = "n.pem"\nkey = "n.pem"\nmysql = "n.pem"\n`;
     expect(parse(text)).toMatchObject({ listen: '0.0.0.0', local: '127.0.0.1' });
     expect(parse(`listen = "10.0.0.1"\n${text}`)).toMatchObject({ listen: '10.0.0.1', local: '10.0.0.1' });
     expect(parse(`listen = "::"\n${text}`)).toMatchObject({ listen: '::', local: '::1' });
