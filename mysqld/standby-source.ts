@@ -32,8 +32,10 @@ const SourceJson = z.object({
   /** It is present once the password has been sealed again (see `idOfSource`). */
   id: z.string().optional(),
   sslMode: z.enum(SSL_MODES),
-  /** A file that exists on every node, or ''. */
+  /** The file with the authority that checks the source, or ''. Without `authority`, it exists on every node. */
   sslCa: z.string(),
+  /** The certificates of that file, unless they are too long for the log. Release 0.5.0 and older did not keep them. */
+  authority: z.string().optional(),
   promoting: z.boolean(),
   /** A hosted service's own tables in schema mysql, whose changes are not applied. Only a logical copy has them. */
   ignoredTables: z.array(z.string()).readonly().optional(),

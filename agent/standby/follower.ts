@@ -314,11 +314,16 @@ export class SourceFollower {
     if (this.#channel === null) await this.#logDisabledEvents(signal);
     if ((await host.fromLog()) === null) await host.noteFromLog(probe.gtidExecuted);
     if (source.passedOver && !(await this.#passOver(source, probe.gtidExecuted, signal))) return;
+    const sslCa = source.authority === undefined ? source.sslCa : await host.writeAuthority(source.authority);
     this.#address = (this.#address + skip) % source.addresses.length;
     const address = source.addresses[this.#address] as Source['addresses'][number];
     this.#workedAt = clock.now();
     this.#relayLog = null;
-    await this.#run(connectStatements(source, address, password, this.#channel !== null), STOP_MS_MAX, signal);
+    await this.#run(
+      connectStatements({ ...source, sslCa }, address, password, this.#channel !== null),
+      STOP_MS_MAX,
+      signal,
+    );
     this.#connectedTo = withoutResults(source);
     if (this.#error !== SILENT) this.#lag.connected();
     log.info('connecting to the source', { address: addressText(address) });

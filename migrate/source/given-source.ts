@@ -1,22 +1,27 @@
 /** Logs in to the source that an operator has named, and reads what `init --follow` and `follow` need to know. */
+
 import type { ConnectionOptions } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { PhxError } from '../../base/errors.ts';
+import { readText } from '../../base/system/text-file.ts';
 import { parsePassword } from '../../base/text/secret-text.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { logsCascades } from '../../mysql/restrictions/mysql-settings.ts';
 import { type Fault, FOREIGN_TABLES_SQL } from '../../mysqld/datadir/adoption.ts';
 import { sealPassword } from '../../mysqld/host/connections/sealed-password.ts';
 import { askCluster } from '../../mysqld/host/connections/site-session.ts';
-import { type Login, SourceSession } from '../../mysqld/host/connections/source-session.ts';
+import { type Login, SourceSession, tlsFaultOf } from '../../mysqld/host/connections/source-session.ts';
 import type { Donor } from '../../mysqld/host/offline/copy-source.ts';
 import { encodeSource, type Source, type SourcePast, sourceName } from '../../mysqld/standby-source.ts';
 import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
 import { siteReader } from './site-reader.ts';
 import { binlogFaults, grantee, hasPrivilege, type SourceFacts } from './source-faults.ts';
-import { parseSourceUrl, type SourceUrl } from './source-url.ts';
+import { AUTHORITY_OF, parseSourceUrl, type SourceUrl } from './source-url.ts';
 
 const EQUAL_FOR_CLONE = ['character_set_server', 'collation_server', 'character_set_filesystem'];
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+/** This leaves half of the log's limit for a source to its addresses and GTID sets. */
+const AUTHORITY_CHARS_MAX = 4 * 1024;
 
 export class GivenSource {
   readonly name: string;
@@ -99,7 +104,7 @@ export class GivenSource {
   /** Returns the source as the log of the cluster with this secret holds it. */
   encode(clusterSecret: string, ignoredTables?: Source['ignoredTables'], history?: SourcePast): string {
     const { kind, addresses } = this.#url;
-    const { user, password, sslMode, sslCa } = this.#login;
+    const { user, password, sslMode, sslCa, authority } = this.#login;
     const sealedPassword = sealPassword(password, clusterSecret);
     return encodeSource({
       kind,
@@ -108,6 +113,7 @@ export class GivenSource {
       sealedPassword,
       sslMode,
       sslCa,
+      authority,
       promoting: false,
       ignoredTables,
       reader: this.#reader,
@@ -122,9 +128,10 @@ type Logins = Readonly<Record<'copies' | 'reads', readonly Login[]> & { secrets:
 /** The secret of a PhxSQL source is used for deriving passwords, and is not kept. */
 function loginsOf(url: SourceUrl, passwordFile: string): Logins {
   const { user, sslMode, sslCa } = url;
+  const tls = { sslMode, sslCa, authority: sslCa === '' ? undefined : authorityIn(sslCa) };
   const text = readSecret(passwordFile);
   if (url.kind === 'mysql') {
-    const login = { user, password: parsePassword(text, passwordFile), sslMode, sslCa };
+    const login = { user, password: parsePassword(text, passwordFile), ...tls };
     return { copies: [login], reads: [login], secrets: [] };
   }
   const { clusterSecret, otherSecrets = [] } = parseSecret(text, passwordFile, true);
@@ -133,10 +140,16 @@ function loginsOf(url: SourceUrl, passwordFile: string): Logins {
     secrets.map((secret) => ({
       user: INTERNAL_ACCOUNTS[account],
       password: internalPassword(secret, account),
-      sslMode,
-      sslCa,
+      ...tls,
     }));
   return { copies: as('clone'), reads: as('replica'), secrets };
+}
+
+/** Only certificates are kept, because a PEM file may hold a key too. @throws PhxError CONFIG_INVALID */
+function authorityIn(file: string): string | undefined {
+  const certificates = readText(file).match(CERTIFICATE)?.join('\n');
+  if (certificates === undefined) throw new PhxError('CONFIG_INVALID', `${file} holds no certificate in PEM format.`);
+  return certificates.length <= AUTHORITY_CHARS_MAX ? `${certificates}\n` : undefined;
 }
 
 /** While the source's secret is being replaced, an account may have the password from either secret. */
@@ -157,10 +170,15 @@ function withHint({ kind }: SourceUrl): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof PhxError) || error.hint !== undefined) throw error;
     const password = kind === 'mysql' ? "the account's password" : 'the secret of the source cluster';
-    const hint =
-      error.code === 'MYSQL_AUTH'
-        ? `--password-file must hold ${password}.`
-        : 'Check the host and the port, and that the source accepts connections from this machine.';
+    const hint = {
+      'not offered':
+        'Turn TLS on there. On a network that you trust, ?ssl-mode=DISABLED without ssl-ca does without it.',
+      refused: `The file of ssl-ca may belong to another server. ${AUTHORITY_OF[kind]}`,
+      other:
+        error.code === 'MYSQL_AUTH'
+          ? `--password-file must hold ${password}.`
+          : 'Check the host and the port, and that the source accepts connections from this machine.',
+    }[tlsFaultOf(error.cause) ?? 'other'];
     throw new PhxError(error.code, error.message, { hint });
   };
 }

@@ -22,6 +22,12 @@ export function siteReader(addresses: Readonly<Reader['addresses']>, secret: str
 export function readerLogin(site: Source, reader: Reader, security: Security, account: ReadingAccount): Login {
   const replicaPassword = unsealPassword(site.sealedPassword, security).password;
   const passwords = unsealPassword(reader.sealedPasswords, { clusterSecret: replicaPassword }).password.split(' ');
-  const { sslMode, sslCa } = site;
-  return { user: INTERNAL_ACCOUNTS[account], password: passwords[ACCOUNTS.indexOf(account)] ?? '', sslMode, sslCa };
+  const { sslMode, sslCa, authority } = site;
+  return {
+    user: INTERNAL_ACCOUNTS[account],
+    password: passwords[ACCOUNTS.indexOf(account)] ?? '',
+    sslMode,
+    sslCa,
+    authority,
+  };
 }

@@ -22,6 +22,14 @@ const URL_FORM = /^(?<kind>mysql|phxsql):\/\/(?:(?<user>.*)@)?(?<hosts>[^/?@]+)\
 const ADDRESS_FORM = /^(?:\[(?<v6>[0-9a-f:.]+)\]|(?<name>[\w.-]+))(?::(?<port>\d+))?$/i;
 const FORMS = 'Write mysql://USER@HOST[:PORT] for a MySQL server, or phxsql://HOST1,HOST2,HOST3 for a PhxSQL cluster.';
 
+/** Says where to find the file for ssl-ca. */
+export const AUTHORITY_OF: Readonly<Record<Source['kind'], string>> = {
+  mysql:
+    "Copy the source's authority to this machine. A stock MySQL keeps it as ca.pem in its data directory, SELECT @@datadir, @@ssl_ca shows where, and a hosted service publishes its own.",
+  phxsql:
+    "Copy the other cluster's ca.pem to this machine. It is beside node.toml on each of its nodes, unless mysql_ca in [tls] names another file.",
+};
+
 /** No message repeats the URL, because it may hold a password by mistake. */
 const invalid = (what: string, hint = FORMS): PhxError =>
   new PhxError('CONFIG_INVALID', `The source's URL ${what}.`, { hint });
@@ -44,7 +52,7 @@ export function parseSourceUrl(text: string): SourceUrl {
     .map((each) => addressOf(each, kind === 'mysql' ? MYSQL_PORT : DEFAULT_PORTS.rw));
   if (sqlAddresses.length > ADDRESSES_MAX) throw invalid(`names more than ${ADDRESSES_MAX} hosts`);
   const addresses = kind === 'mysql' ? sqlAddresses : sqlAddresses.map((rw) => dumpAddress(rw, options));
-  return { kind, user: decoded(user), addresses, sqlAddresses, ...tlsOf(options) };
+  return { kind, user: decoded(user), addresses, sqlAddresses, ...tlsOf(kind, options) };
 }
 
 function addressOf(text: string, defaultPort: number): Address {
@@ -65,10 +73,16 @@ function checkedPort(port: number, hint?: string): number {
   throw invalid('leads to a port that is not between 1 and 65535', hint);
 }
 
-function tlsOf(options: URLSearchParams): Pick<SourceUrl, 'sslMode' | 'sslCa'> {
+function tlsOf(kind: Source['kind'], options: URLSearchParams): Pick<SourceUrl, 'sslMode' | 'sslCa'> {
   const ca = options.get('ssl-ca') ?? '';
+  if (ca === '' && !options.has('ssl-mode')) {
+    throw invalid(
+      "names no authority with which to check the source's certificate",
+      `${AUTHORITY_OF[kind]} Then add ?ssl-ca=FILE to the URL. On a network that you trust, ?ssl-mode=PREFERRED does without the check.`,
+    );
+  }
   const modes = ['PREFERRED', ...SSL_MODES] as const;
-  const given = options.get('ssl-mode')?.toUpperCase() ?? (ca === '' ? 'PREFERRED' : 'VERIFY_CA');
+  const given = options.get('ssl-mode')?.toUpperCase() ?? 'VERIFY_CA';
   const sslMode = modes.find((mode) => mode === given);
   if (sslMode === undefined) throw invalid('has an unknown ssl-mode', `It may be ${modes.join(', ')}.`);
   if (sslMode.startsWith('VERIFY') === (ca === '')) {

@@ -11,6 +11,7 @@ import { LocalShards, phxsql } from '../../examples/shards/local-shards.ts';
 import { ACCOUNTS, type Placement, SHARDED } from '../../examples/shards/shop.ts';
 import { connect, sql } from '../../examples/shards/sql.ts';
 import { Transfers } from '../../examples/shards/transfers.ts';
+import { authorityOf } from '../e2e/standby/site.ts';
 import { runToEnd, TestCluster } from '../support/cluster.ts';
 import { eventually } from '../support/wait.ts';
 
@@ -96,7 +97,7 @@ describe.skipIf(SHORT)('two shards behind the engine', { timeout: TEST_MS_MAX },
     const c = { name: 'c', dir: join(local.home, 'c'), modulus: 4, remainder: 3 };
 
     // No transfers run yet, because a copy that holds a prepared XA transaction is refused.
-    const source = `phxsql://${(await local.status(b)).nodes.map(({ rw }) => addressText(rw)).join(',')}`;
+    const source = `phxsql://${(await local.status(b)).nodes.map(({ rw }) => addressText(rw)).join(',')}${authorityOf(b)}`;
     const secret = join(b.dir, 'cluster.secret');
     await phxsql('init', '--follow', source, '--password-file', secret, '--dir', c.dir, ...local.portFlag(2));
     // The copy has the accounts of its source, root included.

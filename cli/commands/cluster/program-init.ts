@@ -83,8 +83,8 @@ encrypted binlogs or prepared XA transactions. It revokes privileges that would 
 writes to the schema mysql. Further nodes join with phxsql member add.
 
 --follow takes mysql://USER@HOST[:PORT], or phxsql://HOST1,HOST2,HOST3 with the read-write ports if they are not the usual
-ones. Both may end in ?ssl-mode=MODE&ssl-ca=FILE. The source keeps serving. The standby serves reads only, until
-phxsql promote. Further nodes join with phxsql member add.
+ones. Both end in ?ssl-ca=FILE, with a copy of the source's ca.pem, against which its certificate is checked. The source
+keeps serving. The standby serves reads only, until phxsql promote. Further nodes join with phxsql member add.
 
 A logical copy is compared with the snapshot that it was made from, so the source is read twice. If a table differs or cannot
 be compared, the command fails and keeps the copy. The same command with --accept-differences then uses that copy, as long
@@ -99,8 +99,8 @@ Examples:
   phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com
   phxsql init --adopt --datadir /var/lib/mysql --dir /var/lib/phxsql
   phxsql init --adopt --datadir /var/lib/mysql --config /etc/phxsql/node.toml
-  phxsql init --follow mysql://mover@old --password-file mover.password
-  phxsql init --follow mysql://mover@old --password-file mover.password --logical
+  phxsql init --follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password
+  phxsql init --follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password --logical
   phxsql init --from-copy ./snapshot --dir ./staging --port-offset 300
 `,
     )

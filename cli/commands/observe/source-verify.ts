@@ -102,7 +102,7 @@ async function otherSide(standby: StandbyClient, state: StandbyState, flags: Sou
   }
   if (source !== null && other.kind === 'phxsql') {
     throw new PhxError('CONFIG_INVALID', 'The accounts of a standby cannot lock the tables of a PhxSQL cluster.', {
-      hint: "Run the command at the source, with this cluster's URL and secret. Or create an account with SELECT and LOCK TABLES on the source, and give --source mysql://USER@HOST:PORT, with a read-write port, and --password-file.",
+      hint: "Run the command at the source, with this cluster's URL and secret. Or create an account with SELECT and LOCK TABLES on the source, and give --source mysql://USER@HOST:PORT?ssl-ca=FILE, with a read-write port, and --password-file.",
     });
   }
   if (other.kind === 'mysql') return other;

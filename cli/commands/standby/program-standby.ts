@@ -66,7 +66,7 @@ Examples:
 Nothing is copied, so the server must have the history of the former source. phxsql init --follow makes a standby.
 
 Example:
-  phxsql follow mysql://mover@old --password-file mover.password
+  phxsql follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password
 `,
     )
     .action(onCluster(async () => (await import('./follow.ts')).follow));
@@ -100,7 +100,7 @@ Pause DDL, changes of accounts and XA transactions meanwhile. Otherwise the clus
 The exit code is 3 if this cluster has become a standby, but does not follow the other site yet.
 
 Examples:
-  phxsql swap phxsql://far1,far2,far3 --password-file far.secret
+  phxsql swap "phxsql://far1,far2,far3?ssl-ca=far-ca.pem" --password-file far.secret
   phxsql swap
 `,
   ).action(onCluster(load, true));
@@ -112,7 +112,7 @@ This is the first half of phxsql swap, with the same checks. No site takes write
 other one. For the old server, it prints the statements that open it for writes.
 
 Example:
-  phxsql demote phxsql://far1,far2,far3 --password-file far.secret
+  phxsql demote "phxsql://far1,far2,far3?ssl-ca=far-ca.pem" --password-file far.secret
 `,
   ).action(onCluster(load, false));
 }

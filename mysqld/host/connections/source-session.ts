@@ -8,6 +8,7 @@ import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Row, sqlErrno } from '../../mysqld-admin.ts';
 import type { Source } from '../../standby-source.ts';
+import { checkedTls } from './mysql-tls.ts';
 
 const CONNECT_MS_MAX = 3_000;
 const QUERY_MS_MAX = 10_000;
@@ -15,8 +16,15 @@ const QUERY_MS_MAX = 10_000;
 type Address = Source['addresses'][number];
 
 /** PREFERRED uses TLS if the source offers it. */
-export type Login = Pick<Source, 'user' | 'sslCa'> &
+export type Login = Pick<Source, 'user' | 'sslCa' | 'authority'> &
   Readonly<{ password: string; sslMode: Source['sslMode'] | 'PREFERRED' }>;
+
+/** Returns null unless mysql2 has failed to set up TLS. */
+export function tlsFaultOf(error: unknown): 'not offered' | 'refused' | null {
+  const { code } = (error ?? {}) as { code?: unknown };
+  if (code === 'HANDSHAKE_NO_SSL_SUPPORT') return 'not offered';
+  return code === 'HANDSHAKE_SSL_ERROR' ? 'refused' : null;
+}
 
 export class SourceSession implements Disposable {
   readonly address: Address;
@@ -40,14 +48,14 @@ export class SourceSession implements Disposable {
 
   /** Returns a session to each address that takes the login, in their order. @throws PhxError if none does */
   static async openAll(addresses: readonly Address[], login: Login): Promise<[SourceSession, ...SourceSession[]]> {
-    const ca = login.sslCa === '' ? null : readText(login.sslCa);
+    const ca = login.authority ?? (login.sslCa === '' ? null : readText(login.sslCa));
     const tries = await Promise.allSettled(addresses.map((address) => SourceSession.#open(address, login, ca)));
     const [first, ...others] = tries.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
     if (first !== undefined) return [first, ...others];
     const errors = tries.map((each): unknown => (each as PromiseRejectedResult).reason);
     const reasons = errors.map((error, i) => `${addressText(addresses[i] as Address)}: ${reasonOf(error)}`);
     const code = errors.some((error) => sqlErrno(error) === 1045) ? 'MYSQL_AUTH' : 'MYSQL_DOWN';
-    throw new PhxError(code, `Cannot log in to the source at ${reasons.join('; ')}`);
+    throw new PhxError(code, `Cannot log in to the source at ${reasons.join('; ')}`, { cause: errors[0] });
   }
 
   /** Returns a session to the first address that takes the login. */
@@ -60,18 +68,21 @@ export class SourceSession implements Disposable {
   static async #open(address: Address, login: Login, ca: string | null): Promise<SourceSession> {
     const { user, password } = login;
     const sslMode = login.sslMode === 'PREFERRED' ? 'REQUIRED' : login.sslMode;
-    const ssl = ca === null ? { rejectUnauthorized: false } : { ca, verifyIdentity: sslMode === 'VERIFY_IDENTITY' };
+    const tls =
+      ca === null
+        ? { ssl: { rejectUnauthorized: false } }
+        : checkedTls(ca, sslMode === 'VERIFY_IDENTITY', address.host, address.port);
     try {
       const options = {
         ...address,
         user,
         password,
         connectTimeout: CONNECT_MS_MAX,
-        ...(sslMode === 'DISABLED' ? { neverTls: true as const } : { ssl }),
+        ...(sslMode === 'DISABLED' ? { neverTls: true as const } : tls),
       };
       return new SourceSession(address, sslMode, options, await connectToMysql(options));
     } catch (error) {
-      const offersNoTls = (error as { code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT';
+      const offersNoTls = tlsFaultOf(error) === 'not offered';
       if (!offersNoTls || login.sslMode !== 'PREFERRED') throw error;
       return await SourceSession.#open(address, { ...login, sslMode: 'DISABLED' }, null);
     }

@@ -11,7 +11,7 @@ import { program, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
-import { initStandby, phxsql, statusOf, untilItHas } from '../standby/site.ts';
+import { authorityOf, initStandby, phxsql, statusOf, untilItHas } from '../standby/site.ts';
 import { EVENT_STATES, initFromCopy, SHOP, snapshotOf, stateOf } from './copies.ts';
 
 const SETTINGS = '[server]\npartial_revokes = true\n[mysqld]\nlower_case_table_names = 1';
@@ -63,7 +63,7 @@ describe.runIf(FULL)('init --from-copy', () => {
 
   test("a standby's data forgets its source, and takes writes", async () => {
     const { rw } = await original.healthyMaster();
-    const url = `phxsql://${rw.host}:${rw.port}`;
+    const url = `phxsql://${rw.host}:${rw.port}${authorityOf(original)}`;
     await using standby = await initStandby(join(home, 'standby'), url, join(original.dir, 'cluster.secret'));
     await standby.resume();
     await original.sql(rw, 'INSERT INTO shop.orders VALUES (4)');

@@ -29,7 +29,7 @@ import {
 } from '../../support/differential/copies.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
-import { initStandby, untilItHas } from '../standby/site.ts';
+import { authorityOf, initStandby, untilItHas } from '../standby/site.ts';
 
 const canLogCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
 const CASES = [
@@ -67,7 +67,7 @@ describe.each([
         : '';
       await using cluster = await TestCluster.start({ config, longLease: true });
       const master = await cluster.master();
-      const source = `phxsql://127.0.0.1:${master.rw.port}`;
+      const source = `phxsql://127.0.0.1:${master.rw.port}${authorityOf(cluster)}`;
       await using standby = await initStandby(join(home.path, 'standby'), source, join(cluster.dir, 'cluster.secret'));
       await standby.resume();
       using restore = await beginRestore(cluster);

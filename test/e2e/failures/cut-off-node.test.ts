@@ -137,7 +137,7 @@ describe.runIf(obstacle === null)(`a node that is cut off ${obstacle ?? ''}`, ()
   test('a standby leaves a node of its source that is cut off, and promote does not believe that node', async () => {
     const [master, replica] = await healed();
     const url = (...ids: number[]): string =>
-      `phxsql://${ids.map((id) => `db${id}`).join()} --password-file prod/node-1/secret ${STANDBY}`;
+      `phxsql://${ids.map((id) => `db${id}`).join()}?ssl-ca=prod/node-1/ca.pem --password-file prod/node-1/secret ${STANDBY}`;
     const standby = async () => (await statusOf(null, STANDBY)).standby;
     await cluster.succeed(null, `init --follow ${url(replica, master)}`);
     await cluster.succeed(null, `cluster start --detach ${STANDBY}`);

@@ -36,7 +36,10 @@ test.runIf(namespaceObstacle() === null)('the old server moves on, and the statu
   const rows = () => source.server.query('SELECT n FROM shop.orders ORDER BY n');
 
   await cluster.succeed(null, 'init --hosts db1 --out prod');
-  await cluster.succeed(1, `init --follow mysql://mover@client:${source.port} --password-file ${source.passwordFile}`);
+  await cluster.succeed(
+    1,
+    `init --follow mysql://mover@client:${source.port}?ssl-ca=${source.server.datadir}/ca.pem --password-file ${source.passwordFile}`,
+  );
   await cluster.startNode(1);
   await eventually('the standby', async () => (await status(1)).standby?.state === 'following', { everyMs: 500 });
   for (const id of [2, 3]) {

@@ -1,12 +1,13 @@
 // Makes a standby of a stock MySQL server under load, and promotes it. move.full.test.ts is the long form.
 
-import { globSync, mkdtempDisposableSync, rmSync } from 'node:fs';
+import { copyFileSync, globSync, mkdtempDisposableSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { createAuthority } from '../../../node/pki/authority.ts';
 import { eventually } from '../../support/wait.ts';
 import { Application } from './application.ts';
-import { initStandby, StockSource, stopWith, untilItHas } from './site.ts';
+import { initStandby, StockSource, secretFile, statusOf, stopWith, untilItHas } from './site.ts';
 
 const EVENTS = 'SELECT EVENT_NAME AS name, STATUS AS status FROM information_schema.EVENTS ORDER BY 1';
 
@@ -28,7 +29,12 @@ test('a promoted standby has every row of its source, and runs only the events t
   const application = new Application(source.port, 4);
   cleanup.defer(() => application.stop());
 
-  await using standby = await initStandby(join(home.path, 'standby'), source.url, source.passwordFile);
+  // The nodes do not need the file that the command was given.
+  const authority = join(home.path, 'old-ca.pem');
+  copyFileSync(join(source.server.datadir, 'ca.pem'), authority);
+  const url = `mysql://mover@127.0.0.1:${source.port}?ssl-ca=${authority}`;
+  await using standby = await initStandby(join(home.path, 'standby'), url, source.passwordFile);
+  rmSync(authority);
   await source.server.query(
     'SET GLOBAL event_scheduler = ON',
     'ALTER EVENT shop.off RENAME TO shop.renamed',
@@ -46,6 +52,22 @@ test('a promoted standby has every row of its source, and runs only the events t
   await eventually('the deletion is noticed', sawDeletion);
   const first = `${standby.nodeDir(master)}/mysql/relay-*.000001`;
   await eventually('a new relay log', () => globSync(first).length === 1);
+  await untilItHas(standby, await source.executed());
+
+  // The source shows a certificate of another authority, as a server that only poses as it would.
+  const show = (certificate: string, key: string) =>
+    source.server.query(`SET GLOBAL ssl_cert = '${certificate}', ssl_key = '${key}'`, 'ALTER INSTANCE RELOAD TLS');
+  const stranger = await createAuthority('stranger', Date.now());
+  const strangerFile = secretFile(home.path, 'stranger.pem', `${stranger.certificate}\n${stranger.key}`);
+  await source.server.query(`SET GLOBAL ssl_ca = '${strangerFile}'`);
+  await show(strangerFile, strangerFile);
+  const dumps = "SELECT ID AS id FROM performance_schema.processlist WHERE COMMAND LIKE 'Binlog Dump%'";
+  for (const { id } of await source.server.query(dumps)) await source.server.query(`KILL ${id}`);
+  await expect.poll(async () => (await statusOf(standby)).standby?.error).toContain('certificate verify failed');
+  expect(await standby.refused('verify', '--source')).toMatch(/Cannot log in .* certificate/);
+  expect(await standby.refused('follow', source.url, '--password-file', source.passwordFile)).toContain('@@ssl_ca');
+  await source.server.query("SET GLOBAL ssl_ca = 'ca.pem'");
+  await show('server-cert.pem', 'server-key.pem');
   await untilItHas(standby, await source.executed());
 
   await source.server.query('REVOKE SELECT, SHOW VIEW, TRIGGER, EVENT, LOCK TABLES ON *.* FROM mover');

@@ -8,7 +8,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
-import { initStandby, secretFile, statusOf, untilItHas } from './site.ts';
+import { authorityOf, initStandby, secretFile, statusOf, untilItHas } from './site.ts';
 
 describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
   let home = '';
@@ -21,7 +21,7 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-second-site-'));
     source = await TestCluster.start();
     const ports = (await source.healthy()).nodes.map(({ rw }) => rw);
-    url = `phxsql://${ports.map(({ host, port }) => `${host}:${port}`).join(',')}`;
+    url = `phxsql://${ports.map(({ host, port }) => `${host}:${port}`).join(',')}${authorityOf(source)}`;
     writers = await Writers.start(source, 2, ports, 'shop.orders', 50);
   });
   afterAll(async () => {
@@ -56,7 +56,7 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     await source.sql(rw, "CREATE USER compares IDENTIFIED BY 'its password'");
     await source.sql(rw, 'GRANT SELECT, LOCK TABLES ON *.* TO compares');
     const given = ['verify', '--password-file', secretFile(home, 'compares.password', 'its password'), '--source'];
-    const at = (port: number): string[] => [...given, `mysql://compares@127.0.0.1:${port}`];
+    const at = (port: number): string[] => [...given, `mysql://compares@127.0.0.1:${port}?ssl-mode=REQUIRED`];
     expect(await standby.refused('verify', '--source')).toContain('give --source mysql://USER@HOST:PORT');
     expect(await standby.cli(at(rw.port))).toContain('and found no difference');
     expect(await standby.refused(...at((await standby.master()).rw.port))).toContain(

@@ -35,11 +35,12 @@ export function secretFile(home: string, name: string, text: string): string {
 export class StockSource {
   readonly server: PlainServer;
   readonly port = 3306 + TestCluster.nextOffset();
-  readonly url = `mysql://mover@127.0.0.1:${this.port}`;
+  readonly url: string;
   readonly passwordFile: string;
 
   private constructor(server: PlainServer, passwordFile: string) {
     this.server = server;
+    this.url = `mysql://mover@127.0.0.1:${this.port}?ssl-ca=${server.datadir}/ca.pem`;
     this.passwordFile = passwordFile;
   }
 
@@ -76,6 +77,9 @@ export class StockSource {
     return row?.gtids ?? '';
   }
 }
+
+/** Returns the end of a URL that names this cluster. */
+export const authorityOf = ({ dir }: Pick<TestCluster, 'dir'>): string => `?ssl-ca=${dir}/ca/ca.pem`;
 
 /** Runs `init --follow`, and returns a cluster of one node that has not been started. */
 export async function initStandby(

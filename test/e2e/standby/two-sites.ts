@@ -3,12 +3,12 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
-import { statusOf, untilItHas } from './site.ts';
+import { authorityOf, statusOf, untilItHas } from './site.ts';
 
 export const secretOf = (cluster: TestCluster): string => join(cluster.dir, 'cluster.secret');
 
 export async function urlOf(cluster: TestCluster, host = '127.0.0.1'): Promise<string> {
-  return `phxsql://${(await cluster.status()).nodes.map(({ rw }) => `${host}:${rw.port}`).join(',')}`;
+  return `phxsql://${(await cluster.status()).nodes.map(({ rw }) => `${host}:${rw.port}`).join(',')}${authorityOf(cluster)}`;
 }
 
 /** Returns the arguments of `swap`, `demote` and `follow` that name this cluster. */

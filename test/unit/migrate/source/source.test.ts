@@ -18,12 +18,14 @@ describe("the source's URL", () => {
       addresses: [{ host: '::1', port: 3306 }],
       sslMode: 'VERIFY_CA',
     });
-    const { addresses, sqlAddresses } = parseSourceUrl('phxsql://db1,db2:54331');
+    const { addresses, sqlAddresses } = parseSourceUrl('phxsql://db1,db2:54331?ssl-ca=/ca.pem');
     expect([sqlAddresses, addresses].map((list) => list.map(({ port }) => port))).toEqual([
       [54321, 54331],
       [6000, 6010],
     ]);
-    expect(parseSourceUrl('phxsql://db1:3306?dump-port=3307').addresses).toEqual([{ host: 'db1', port: 3307 }]);
+    expect(parseSourceUrl('phxsql://db1:3306?dump-port=3307&ssl-mode=REQUIRED').addresses).toEqual([
+      { host: 'db1', port: 3307 },
+    ]);
   });
 
   const refusal = (url: string): string => {
@@ -45,6 +47,8 @@ describe("the source's URL", () => {
     ['phxsql://h:3306', 'dump-port'],
     ['mysql://u@h,', 'host that is not valid'],
     ['mysql://u@h?ssl-mode=verify_ca', 'go with ssl-ca'],
+    ['mysql://u@h', 'ca.pem in its data directory'],
+    ['phxsql://h', 'add ?ssl-ca=FILE'],
     ['mysql://u@h?tls=1', 'unknown option'],
   ])('%s is refused without being repeated', (url, why) => {
     expect(refusal(url)).toContain(why);
