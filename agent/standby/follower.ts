@@ -90,6 +90,8 @@ export class SourceFollower {
   #openedIn: number | null = null;
   /** The newest file of the relay log at the last poll. */
   #relayLog: string | null = null;
+  /** A relay log was deleted, and the log does not yet know that earlier comparisons no longer count. */
+  #mayBeOutOfOrder = false;
 
   constructor(context: AgentContext) {
     this.#context = context;
@@ -186,6 +188,7 @@ export class SourceFollower {
   async #follow(source: Source, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context;
     this.#standsStill = false;
+    if (this.#mayBeOutOfOrder) return await this.#forgetComparisons(source);
     const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, POLL_MS_MAX, signal));
     const before = this.#channel;
     this.#channel = channel;
@@ -209,7 +212,7 @@ export class SourceFollower {
     if (await this.#relayLogWasDeleted()) {
       await this.#run([STOP_FOLLOWING, REMOVE_SOURCE_CHANNEL], STOP_MS_MAX, signal);
       this.#channel = null;
-      return await this.#connect(source, 0, signal);
+      return await this.#forgetComparisons(source);
     }
     this.#received = this.#received.union(channel.received);
     this.#heardAt = Math.max(this.#heardAt, channel.heardAt);
@@ -251,10 +254,16 @@ export class SourceFollower {
     const before = this.#relayLog;
     this.#relayLog = await this.#host.inspectRelayLog();
     if (!showsDeletion(before, this.#relayLog)) return false;
-    const what =
-      "the source's relay log was deleted and is fetched again; run phxsql verify --source before you promote";
-    this.#context.log.event('applier', what, {});
+    this.#context.log.event('applier', "the source's relay log was deleted and is fetched again", {});
+    this.#mayBeOutOfOrder = true;
     return true;
+  }
+
+  /** Makes the proof before a promotion or a swap read all rows. The next step connects to the source again. */
+  async #forgetComparisons(source: Source): Promise<void> {
+    const to = encodeSource({ ...source, comparedAt: undefined, verifiedAt: undefined });
+    accepted(await this.#context.options.client.keepSource?.(this.#seen, to, STATEMENT_MS_MAX));
+    this.#mayBeOutOfOrder = false;
   }
 
   /** Commits an empty transaction under `gtid`. That goes through the log, so no later master asks the source for it. */

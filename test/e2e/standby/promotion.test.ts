@@ -4,6 +4,7 @@ import { copyFileSync, globSync, mkdtempDisposableSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { lastComparedAt, sourceIn } from '../../../mysqld/standby-source.ts';
 import { createAuthority } from '../../../node/pki/authority.ts';
 import { eventually } from '../../support/wait.ts';
 import { Application } from './application.ts';
@@ -43,13 +44,14 @@ test('a promoted standby has every row of its source, and runs only the events t
   await standby.resume();
   await eventually('the event has run', async () => (await source.server.query('TABLE shop.runs')).length > 0);
   await untilItHas(standby, await source.executed());
-  const { id: master, rw } = await standby.master();
+  const { id: master, rw, rpc } = await standby.master();
   await expect(standby.sql(rw, 'INSERT INTO shop.orders VALUES (-1, 0)')).rejects.toMatchObject({ errno: 1290 });
 
   const sawDeletion = async () => (await standby.cli(['events'])).includes('relay log was deleted');
   expect(await sawDeletion()).toBe(false);
   for (const file of globSync(`${standby.nodeDir(master)}/mysql/relay-*.0*`)) rmSync(file);
   await eventually('the deletion is noticed', sawDeletion);
+  await expect.poll(async () => lastComparedAt(sourceIn(await standby.viewAt(rpc)))).toBe(0);
   const first = `${standby.nodeDir(master)}/mysql/relay-*.000001`;
   await eventually('a new relay log', () => globSync(first).length === 1);
   await untilItHas(standby, await source.executed());
