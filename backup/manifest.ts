@@ -7,10 +7,12 @@
  *
  * The first two are packed files (target/packed.ts). A folder without a manifest is not a backup.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { PhxError } from '../base/errors.ts';
 import { replaySettingsShape } from './replay-settings.ts';
+import { systemZoneSchema } from './system-zone.ts';
 
 export const BACKUP_FORMAT = 1;
 export const BACKUPS = 'backups/';
@@ -50,6 +52,8 @@ const manifestSchema = z.object({
     innodb_data_file_path: z.string(),
   }),
   ...replaySettingsShape,
+  /** The zone of the host that took the backup. Releases up to 0.5.0 do not say. */
+  systemZone: systemZoneSchema.optional(),
   /** Whether InnoDB had encrypted a tablespace, so that a restore needs MySQL's keyring. Older releases do not say. */
   needsKeyring: z.boolean().optional(),
   /** Null if the backup is not encrypted. */

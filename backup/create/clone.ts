@@ -22,6 +22,7 @@ import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import { type ReplaySettings, replaySettingsOf } from '../replay-settings.ts';
+import { systemZoneOf } from '../system-zone.ts';
 import { endCopies } from './end-copies.ts';
 import { connectBoth } from './room.ts';
 
@@ -59,7 +60,7 @@ export type CloneOptions = Watched &
  */
 export async function cloneData(
   options: CloneOptions,
-): Promise<Pick<Manifest, 'settings' | 'needsKeyring'> & ReplaySettings> {
+): Promise<Pick<Manifest, 'settings' | 'needsKeyring' | 'systemZone'> & ReplaySettings> {
   const { source, datadir, maxMiBPerS = 0, signal, say } = options;
   const login = { socket: nodePaths(source.dataDir).socket, ...agentLogin(source.security) };
   const work = new AdminConnection(login, systemClock);
@@ -80,6 +81,7 @@ export async function cloneData(
     if (encrypted.length > 0) say?.(`warning: the cluster has ${encryptedText(encrypted)}. ${KEYRING_ADVICE}`);
     [before] = await ask(SETTINGS_SQL);
     const unlogged = unloggedSettingsIn(await ask(UNLOGGED_SETTINGS_SQL));
+    const systemZone = await systemZoneOf(ask);
     await ask(`SET GLOBAL clone_max_data_bandwidth = ${Math.ceil(maxMiBPerS)}`);
     signal?.throwIfAborted();
     isCloning = true;
@@ -90,7 +92,7 @@ export async function cloneData(
       innodb_page_size: String(before?.['page']),
       innodb_data_file_path: String(before?.['files']),
     };
-    return { settings, needsKeyring: encrypted.length > 0, ...replaySettingsOf(unlogged) };
+    return { settings, needsKeyring: encrypted.length > 0, systemZone, ...replaySettingsOf(unlogged) };
   } catch (error) {
     ended.abort();
     await endCopies(ask, () => isCloning).catch(() => {});

@@ -75,7 +75,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
     if (donor.node === before.node && before.staleness)
       say?.(`warning: node ${donor.node} is cut off or still catching up, so this backup may lack the newest commits.`);
-    const { settings, needsKeyring, ...replaySettings } = await cloneData({ ...options, datadir });
+    const { settings, needsKeyring, systemZone, ...replaySettings } = await cloneData({ ...options, datadir });
     const { disabledEvents = [], gtidSet: disabledEventsAt } = await readView();
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
@@ -107,6 +107,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       disabledEventsAt,
       settings,
       needsKeyring,
+      systemZone,
       ...replaySettings,
     };
     const throttle = maxMiBPerS > 0 ? new Throttle(systemClock, maxMiBPerS) : undefined;

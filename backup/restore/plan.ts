@@ -11,6 +11,7 @@ import { type OpenBackup, openBackup } from '../download.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import { type ReplaySettings, replaySettingsOf, valuesIn } from '../replay-settings.ts';
+import { requireSystemZone } from '../system-zone.ts';
 import { type BackupKey, requireKey, requireNoKey } from '../target/encryption.ts';
 import type { Target } from '../target/target.ts';
 
@@ -39,7 +40,8 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   // A newer backup with an unreadable manifest may hold transactions that the archive lacks, so it is not skipped.
   const passedOver = entries.find(({ id, manifest }) => manifest === null && id > replay.backup.id);
   if (passedOver !== undefined) throw unreadable(passedOver);
-  const { id, needsKeyring } = replay.backup;
+  const { id, needsKeyring, systemZone } = replay.backup;
+  if (systemZone !== undefined && replay.transactions > 0) requireSystemZone(systemZone);
   if (needsKeyring)
     say?.(`warning: backup ${id} has encrypted tables, so mysqld needs the keyring of the node that took it.`);
   try {
