@@ -9,7 +9,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { readText } from '../../../base/system/text-file.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
 import { shellWord } from '../../../base/text/wording.ts';
-import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
+import { requireChosenSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings.ts';
 import type { UserSettings } from '../../../mysqld/settings/my-cnf.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
@@ -67,12 +67,6 @@ export function destinationOf(flags: DestinationFlags, action: Action): Promise<
   return flags.config === undefined ? inDirectory(flags, action) : asConfigured(flags.config, action);
 }
 
-function warnOfDiffering({ inheritedSettings = {} }: GivenData<unknown>, settings: UserSettings): void {
-  const differing = differingSettings(inheritedSettings, settings).join(', ');
-  if (differing === '') return;
-  say(`warning: generated columns, FULLTEXT searches or DDL may work differently, unless [mysqld] has ${differing}.`);
-}
-
 /** A cluster on this machine. */
 async function inDirectory(flags: DestinationFlags, action: Action): Promise<Destination> {
   const wanted = absoluteDir(flags.dir ?? '');
@@ -96,7 +90,7 @@ async function inDirectory(flags: DestinationFlags, action: Action): Promise<Des
     const chosen = Object.keys(given?.mysqld ?? {}).map(normaliseSettingName);
     const inherited = unusualSettings(data.inheritedSettings ?? {}).filter(([name]) => !chosen.includes(name));
     const needed = { ...Object.fromEntries(inherited), ...settingsNeeded(data.fixedSettings, given?.mysqld ?? {}) };
-    warnOfDiffering(data, { ...given?.mysqld, ...needed });
+    requireChosenSettings(data.name, data.inheritedSettings ?? {}, { ...given?.mysqld, ...needed }, say);
     if (given !== null) requireNoFaults(await validateWithMysqld(install, given.mysqld, given.server.components), say);
     return removingAfterFailure(wanted, async () => {
       const dir = absoluteDir(wanted);
@@ -145,7 +139,7 @@ async function asConfigured(file: string, action: Action): Promise<Destination> 
         hint: `Set ${needed.map(([name, value]) => `${name} = "${value}"`).join(' and ')} for every node.`,
       });
     }
-    warnOfDiffering(data, config.mysqld);
+    requireChosenSettings(data.name, data.inheritedSettings ?? {}, config.mysqld, say);
     const install =
       config.mysqlInstallFile === null
         ? await findMysqld({ env: process.env, progress: say })

@@ -3,7 +3,7 @@
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { copyLogically } from '../../../migrate/copy/logical-copy.ts';
-import { differingSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
+import { requireChosenSettings, unusualSettings } from '../../../migrate/copy/source-settings.ts';
 import { KeptCopy } from '../../../migrate/proof/kept-copy.ts';
 import { failedProof, hasPassed, type Proof, proofLines, THE_SOURCE } from '../../../migrate/proof/proof.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
@@ -80,11 +80,7 @@ async function copy(
   const ofCopy = (isLogical ? logicalCopyFaults : copyFaults)(source.facts, node.install.version);
   const faults = [...ofCopy, ...source.binlogFaults, ...ofSettings];
   if (faults.length > 0) throw cannotFollow(source.name, faults);
-  const differing = differingSettings(source.facts.variables, node.settings).join(', ');
-  if (differing !== '')
-    say(
-      `warning: generated columns, FULLTEXT searches or DDL may work differently here, unless [mysqld] has the source's ${differing}.`,
-    );
+  requireChosenSettings(source.name, source.facts.variables, node.settings, say);
   // A server that has executed nothing is refused before it is copied.
   const before = await source.position();
   const ofPosition = positionFaults(before.executed, before.executed, before.purged);

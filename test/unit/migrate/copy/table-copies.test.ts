@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { differingSettings, unusualSettings } from '../../../../migrate/copy/source-settings.ts';
+import { requireChosenSettings, unusualSettings } from '../../../../migrate/copy/source-settings.ts';
 import { ConstraintNames, renamedTable } from '../../../../migrate/shared/renamed-table.ts';
 import { parseTableChoice } from '../../../../migrate/shared/table-choice.ts';
 
@@ -57,11 +57,14 @@ it('keeps the foreign keys between copied tables, and the names of constraints t
 it('names the settings in which a standby would differ from its source', () => {
   const source = { innodb_ft_enable_stopword: 'OFF', ngram_token_size: '2', port: '1' };
   expect(unusualSettings(source)).toEqual([['innodb_ft_enable_stopword', 'OFF']]);
-  expect(unusualSettings({ time_zone: '+09:00', default_time_zone: '+09:00', max_allowed_packet: '1' })).toEqual([]);
+  expect(unusualSettings({ time_zone: 'UTC', max_allowed_packet: '1' })).toEqual([['default_time_zone', '+00:00']]);
+  expect(unusualSettings({ time_zone: 'Asia/Tokyo' })).toEqual([]);
   expect(unusualSettings({ automatic_sp_privileges: 'OFF' })).toEqual([['automatic_sp_privileges', 'OFF']]);
-  expect(differingSettings({ time_zone: '+09:00' }, {})).toEqual(['default_time_zone = "+09:00"']);
-  expect(differingSettings(source, {})).toEqual(['innodb_ft_enable_stopword = "OFF"']);
-  expect(differingSettings(source, { 'innodb-ft-enable-stopword': false, ngram_token_size: 3 })).toEqual([
-    'ngram_token_size = "2"',
-  ]);
+  const warnings: string[] = [];
+  const check = (variables: Record<string, string>, settings = {}) =>
+    requireChosenSettings('The source', variables, settings, (line) => warnings.push(line));
+  expect(() => check({ time_zone: 'Asia/Tokyo' })).toThrow('The source has default_time_zone = "Asia/Tokyo", so');
+  expect(() => check(source)).toThrow('has innodb_ft_enable_stopword = "OFF", so');
+  check(source, { 'innodb-ft-enable-stopword': false, ngram_token_size: 3 });
+  expect(warnings).toEqual([expect.stringContaining('unless [mysqld] has ngram_token_size = "2".')]);
 });
