@@ -94,6 +94,12 @@ export class GivenSource {
     return { purged: await session.gtids('purged'), executed: await session.gtids('executed') };
   }
 
+  async hasPartitions(): Promise<boolean> {
+    using session = await SourceSession.open(this.#url.addresses, this.#login);
+    const sql = "SELECT 1 FROM information_schema.TABLES WHERE CREATE_OPTIONS LIKE '%partitioned%' LIMIT 1";
+    return (await session.query(sql)).length > 0;
+  }
+
   /** Returns the GTIDs that a cluster counts as executed without having their changes. */
   async skipped(): Promise<string> {
     if (this.kind === 'mysql') return '';

@@ -88,11 +88,13 @@ async function copy(
   const ignoredTables = isLogical ? providerTables(source.facts) : undefined;
   // The copy lacks what the source has skipped by now.
   const sharedSkips = (await source.skipped()) || undefined;
+  // A logical copy cannot notice an EXCHANGE PARTITION, so the proof before a promotion must not rely on it.
+  const comparedAt = isLogical && (await source.hasPartitions()) ? undefined : systemClock.wall();
   return await copySource({
     ...node,
     donor: source.donor,
     beforeFirstChange: goOnToTheEnd,
-    source: source.encode(node.clusterSecret, ignoredTables, { sharedSkips, comparedAt: systemClock.wall() }),
+    source: source.encode(node.clusterSecret, ignoredTables, { sharedSkips, comparedAt }),
     ...(isLogical ? { copyInto: (datadir) => provenCopy(source, node, datadir, acceptDifferences === true) } : {}),
     check: async (copied) => {
       const { executed, purged } = await source.position();
