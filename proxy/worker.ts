@@ -11,6 +11,7 @@ import type { ProxyLimits } from './net/limits.ts';
 import { Logins } from './net/logins.ts';
 import { lookUpAhead } from './net/lookup.ts';
 import { Networks } from './net/networks.ts';
+import { ReaderPort, type ReaderSettings } from './reader/reader-port.ts';
 import { type PortStats, ProxyPort } from './relay/port.ts';
 import { CommitSearch } from './routing/commit-search.ts';
 import { DrainReporter } from './routing/drain-reporter.ts';
@@ -55,8 +56,7 @@ export type ProxyWorkerOptions = Readonly<{
   ownLogin?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
   /** The statement-aware port, if the node has one. */
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
-  /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
-  readOnlyFallback?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
+  readers: ReaderSettings;
   clock: Clock;
   log: Logger;
 }>;
@@ -72,9 +72,8 @@ export class ProxyWorker implements AsyncDisposable {
   readonly #confirmer: ReadConfirmer | null;
   readonly #ids: ConnectionIds;
   readonly #rw: ProxyPort;
-  readonly #ro: ProxyPort;
+  readonly #ro: ReaderPort;
   readonly #split: SplitPort | null;
-  readonly #fallback: SplitPort | null;
   readonly #limits: ProxyLimits;
   readonly #clock: Clock;
   #view: ProxyView = NO_VIEW;
@@ -111,11 +110,8 @@ export class ProxyWorker implements AsyncDisposable {
       new AccountLookup(backendHostOf({ ...shared, ...ownLogin }, ownLogin.settings), ownLogin.settings.ownPasswords);
     this.sessionStates = new SessionStates(clock, send, own && ((target, sql) => own.query(target, sql)));
     const common = { ...shared, sessionStates: this.sessionStates };
-    const { readOnlyFallback } = options;
-    this.#fallback =
-      readOnlyFallback === undefined ? null : new SplitPort({ ...common, ...readOnlyFallback, readOnly: true });
     this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
-    this.#ro = new ProxyPort({ kind: 'ro', ...common, fallback: this.#fallback });
+    this.#ro = new ReaderPort({ ...common, own: options.readers });
     const { commitSearch } = this;
     this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split, commitSearch });
     // The clients of the relayed ports notice that their idle sessions are closed, so those are swept last.
@@ -141,8 +137,8 @@ export class ProxyWorker implements AsyncDisposable {
     return { rw: this.#rwPort, ro: this.#roPort, split: this.#splitPort };
   }
 
-  get #allPorts(): readonly (ProxyPort | SplitPort)[] {
-    return [this.#rw, this.#ro, this.#split, this.#fallback].filter((port) => port !== null);
+  get #allPorts(): readonly (ProxyPort | ReaderPort | SplitPort)[] {
+    return [this.#rw, this.#ro, this.#split].filter((port) => port !== null);
   }
 
   listSessions(): ProxySession[] {
@@ -160,7 +156,6 @@ export class ProxyWorker implements AsyncDisposable {
     this.#guard.setView(view);
     this.#ids.step = this.#limits.distinctIds === true ? (view.idStep ?? 1) : 1;
     this.#rw.setView(view);
-    this.#fallback?.setView(view);
     this.#ro.setView(view);
     this.#split?.setView(view);
     this.#reporter.setView(view);
@@ -189,8 +184,9 @@ export class ProxyWorker implements AsyncDisposable {
       if (this.#guard.pastMs() > this.#limits.leaseLostMs) {
         const reason = 'the lease of the master was not confirmed for too long';
         for (const port of [this.#rw, this.#ro]) port.cutGuarded(reason);
-        for (const port of [this.#split, this.#fallback]) port?.leaseLost(reason);
+        this.#split?.leaseLost(reason);
       }
+      this.#ro.cutTooOld();
       this.#watchLease();
     });
   }
@@ -228,7 +224,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#confirmer?.close();
     this.sessionStates.close();
     this.commitSearch.close();
-    await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close(), this.#fallback?.close()]);
+    await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close()]);
   }
 }
 

@@ -23,3 +23,5 @@ export const clientText = ({ address, port }: Readonly<{ address: string; port: 
 
 /** Each connection of a statement-aware session to a mysqld has this attribute. Its value is the session's id. */
 export const SESSION_ATTRIBUTE = 'phxsql_session';
+/** A session of the read-only port has this one instead, so that no promotion spares it. */
+export const READER_ATTRIBUTE = 'phxsql_reader';

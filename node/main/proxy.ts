@@ -6,7 +6,6 @@ import type { FromProxy, ProxyView, ToProxy } from '../../proxy/routing/view.ts'
 import { LogPosition } from '../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
-import type { SplitSettings } from '../../proxy/split/split-port.ts';
 import { type ProxyStats, type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../proxy/worker.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
@@ -30,7 +29,6 @@ export async function runProxy(): Promise<void> {
   const position = new LogPosition(systemClock, (ticket) => request({ kind: 'position', ticket }));
   const { consistency } = config.split;
   const floor = readFloorFor(consistency, position, inheritedSlot(config.proxy.workers));
-  const fallsBack = config.proxy.readOnlyFallback !== 'refuse';
   const relay = splitOptions(config, live);
   const worker = await startProxyWorker({
     self: config.self,
@@ -50,7 +48,13 @@ export async function runProxy(): Promise<void> {
       ? { confirm: (ticket: number) => request({ kind: 'confirm', ticket }) }
       : {}),
     ...(split === undefined ? {} : { split: { ...relay, floor } }),
-    ...(fallsBack ? { readOnlyFallback: fallbackOptions(relay.settings, live, position) } : {}),
+    readers: {
+      limits: live.part(({ split, proxy }) => ({ ...DEFAULT_SPLIT_LIMITS, ...split.limits, ...proxy.limits })),
+      settings: relay.settings,
+      masterStandsIn: config.proxy.readOnlyFallback !== 'refuse',
+      // A supervisor of an older release, which may start this worker during an upgrade, does not know the setting.
+      passThroughFrom: config.proxy.passThroughFrom ?? [],
+    },
     ownLogin: relay,
     send: request,
     clock: systemClock,
@@ -96,22 +100,6 @@ function untilAlone(view: ProxyView, self: number): Promise<void> {
 /** A send error needs no handling. If the supervisor is gone, the 'disconnect' event ends this process. */
 function request(message: FromProxy | SessionsAnswer): void {
   process.send?.(message, undefined, undefined, () => {});
-}
-
-/**
- * The read-only port borrows the statement-aware port's certificates, but not its access rules or rate limits. A session
- * that loses its replica needs the end of the log, or the next replica could show it older data.
- */
-export function fallbackOptions(
-  settings: SplitSettings,
-  live: LiveConfig,
-  position: LogPosition,
-): NonNullable<ProxyWorkerOptions['readOnlyFallback']> {
-  return {
-    limits: live.part(({ split, proxy }) => ({ ...DEFAULT_SPLIT_LIMITS, ...split.limits, ...proxy.limits })),
-    settings: { ...settings, requireTls: false, access: [], rates: [] },
-    floor: readFloorFor('session', position, null),
-  };
 }
 
 /** Returns the options of the statement-aware port. Its certificates are reloaded while it runs. */

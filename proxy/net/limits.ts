@@ -25,6 +25,8 @@ export type ProxyLimits = AdmissionLimits &
     writeWaitMs: number;
     /** How long a read-only connection waits for a healthy replica. */
     readWaitMs: number;
+    /** A reader leaves the master once a replica has been healthy for this long, because a pool never does by itself. */
+    replicaSettleMs: number;
     /** The timeout of one attempt to connect to a mysqld. */
     backendConnectMs: number;
     /** How long after accept a client still waits for a mysqld that has accepted the connection but not greeted. */
@@ -49,6 +51,7 @@ export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
   waitingMax: 10_000,
   writeWaitMs: 8_000,
   readWaitMs: 2_000,
+  replicaSettleMs: 10_000,
   backendConnectMs: 1_000,
   greetingMs: 9_000,
   lagMsMax: 10_000,

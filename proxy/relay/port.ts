@@ -1,4 +1,4 @@
-// This file implements the read-write port and the read-only port.
+// This file implements the read-write port, and the listener of the read-only port with the clients that it passes through.
 
 import type { MonoMs } from '../../base/brands.ts';
 import { Histogram, type HistogramCounts, SECONDS } from '../../base/histogram.ts';
@@ -42,11 +42,12 @@ export type PortStats = Readonly<{
   opened: HistogramCounts;
 }>;
 
-/** Serves clients of the read-only port from the master, in connections that cannot write. */
-export interface ReadOnlyFallback {
+/** Serves the clients whose bytes cannot just be relayed. */
+export interface Fallback {
   /** Takes a client over. Returns a function that closes its connection. */
   serve(client: Admitted): () => void;
-  readonly stats: Pick<PortStats, 'cut' | 'bytes'> &
+  /** What the port has to add to its own numbers. */
+  readonly stats?: Pick<PortStats, 'cut' | 'bytes'> &
     Readonly<Record<'masterSessions' | 'replicaSessions', PortStats['sessions']>>;
 }
 
@@ -65,7 +66,9 @@ export type PortOptions = Readonly<{
   sendsHeader: boolean;
   /** `ro_from_master`: without a healthy replica, a read-only connection is spliced to the master, and can write. */
   masterServesReads: boolean;
-  fallback: ReadOnlyFallback | null;
+  fallback: Fallback | null;
+  /** Set on the read-only port, whose fallback serves all clients but those that are passed through. */
+  readers?: Readonly<{ passThroughFrom: Networks; masterStandsIn: boolean }>;
   clock: Clock;
   log: Logger;
 }>;
@@ -82,7 +85,8 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   readonly confirmer: ReadConfirmer | null;
   readonly readBuffer: Buffer;
   readonly sendsHeader: boolean;
-  readonly fallback: ReadOnlyFallback | null;
+  readonly fallback: Fallback | null;
+  readonly #readers: PortOptions['readers'];
   readonly #masterServesReads: boolean;
   readonly #log: Logger;
   readonly #admission: Admission;
@@ -116,6 +120,7 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     this.sendsHeader = options.sendsHeader;
     this.#masterServesReads = options.masterServesReads;
     this.fallback = options.fallback;
+    this.#readers = options.readers;
     this.#log = options.log;
     const { kind: port, limits, headersFrom, clock, log } = options;
     this.#drain = new PortDrain(this.#connections, options.sessionStates, clock);
@@ -138,12 +143,12 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   setView(view: ProxyView): void {
     const before = this.#view;
     this.#view = view;
-    if (view.epoch !== before.epoch || view.closedEpoch !== before.closedEpoch) this.#cutFormerMasters();
+    if (view.epoch !== before.epoch || view.closedEpoch !== before.closedEpoch) this.#cutForbidden(true);
     if (this.kind === 'ro') {
       if (hasHealthyReplica(view, this.limits.lagMsMax)) this.#noReplicaSince = null;
       else this.#noReplicaSince ??= this.clock.now();
-      this.#cutLostReplicas();
-      this.#cutLateReplicas();
+      this.#cutForbidden(false);
+      this.cutTooOld();
     }
     // This comes after the cuts, so that the end of a drain releases nothing to a former master.
     this.#drain.setView(view);
@@ -166,30 +171,29 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     return closed;
   }
 
-  #cutFormerMasters(): void {
-    const { epoch, closedEpoch, reason } = this.#view;
-    for (const sessions of this.#sessions.values()) {
-      const over = [...sessions].filter(
-        (session) => session.guarded && (session.epoch !== epoch || session.epoch <= closedEpoch),
-      );
-      const why = closedEpoch >= epoch ? reason : `epoch ${epoch} began`;
-      this.#cutAll(over, over.length === 0 ? '' : `node ${over[0]?.node} is no longer master: ${why}`);
+  /** Returns why a session on this node has to end at once, or null. `ofEpoch` is 0 if it chose the node as a replica. */
+  whyForbidden(node: number, ofEpoch: number): string | null {
+    const { epoch, closedEpoch, reason, elected, lostReplicas } = this.#view;
+    if (ofEpoch > 0) {
+      if (ofEpoch === epoch && ofEpoch > closedEpoch) return null;
+      return `node ${node} is no longer master: ${closedEpoch >= epoch ? reason : `epoch ${epoch} began`}`;
     }
+    // The elected node's mysqld takes writes now or soon, but these clients were promised a read-only server.
+    if (node === elected) return `node ${node} becomes master (epoch ${epoch})`;
+    const lost = lostReplicas.find((each) => each.node === node);
+    return lost === undefined ? null : `node ${node} is no longer a healthy replica: ${lost.reason}`;
   }
 
-  #cutLostReplicas(): void {
-    const { elected, epoch, lostReplicas } = this.#view;
-    // The elected node's mysqld takes writes now or soon, but these clients were promised a read-only server.
-    const promised = [...(this.#sessions.get(elected) ?? [])].filter((session) => !session.guarded);
-    this.#cutAll(promised, `node ${elected} becomes master (epoch ${epoch})`);
-    for (const { node, reason } of lostReplicas) {
-      const attached = [...(this.#sessions.get(node) ?? [])].filter((session) => !session.guarded);
-      this.#cutAll(attached, `node ${node} is no longer a healthy replica: ${reason}`);
+  #cutForbidden(onMasters: boolean): void {
+    for (const [node, sessions] of this.#sessions) {
+      const whyOf = ({ epoch }: ProxyConnection): string | null => this.whyForbidden(node, onMasters ? epoch : 0);
+      const affected = [...sessions].filter(({ guarded }) => guarded === onMasters);
+      for (const [why, group] of Map.groupBy(affected, whyOf)) if (why !== null) this.#cutAll(group, why);
     }
   }
 
   /** Closes the sessions on replicas that lag too much, because a pool never reconnects by itself. */
-  #cutLateReplicas(): void {
+  cutTooOld(): void {
     const { lagMsMax } = this.limits;
     const now = this.clock.now();
     for (const [node, sessions] of this.#sessions) {
@@ -238,18 +242,24 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     return this.#drain.isStopping ? NODE_STOPS : this.#view.closed;
   }
 
-  route(avoid: ReadonlySet<number>, address: string): Route {
-    if (this.kind === 'rw') return this.#routeWrite();
-    const sessionsOf = (node: number): number => this.#sessions.get(node)?.size ?? 0;
+  /** Returns why the sessions on a node must close between transactions, or ''. */
+  whyClosing(node: number): string {
+    return this.#drain.whyClosing(node);
+  }
+
+  /** `othersOn` counts the sessions that the fallback has on a node. */
+  route(avoid: ReadonlySet<number>, address: string, othersOn: (node: number) => number = () => 0): Route {
+    if (this.kind === 'rw') return this.routeWrite();
+    const sessionsOf = (node: number): number => (this.#sessions.get(node)?.size ?? 0) + othersOn(node);
     const rank = this.limits.replicaByAddress === true ? rankByAddress(address) : sessionsOf;
     const replicas = this.#view.replicas.filter(({ node }) => this.#drain.whyClosing(node) === '');
     const read = routeRead({ ...this.#view, replicas }, this.limits.lagMsMax, rank, avoid, this.clock.now());
     if (read.kind === 'target' || !this.#masterServesReads) return read;
-    const last = this.#routeWrite();
+    const last = this.routeWrite();
     return last.kind === 'target' && !avoid.has(last.target.node) ? last : read;
   }
 
-  #routeWrite(): Route {
+  routeWrite(): Route {
     const route = routeWrite(this.#view, this.clock.now(), this.clock.wall());
     const reason = route.kind === 'target' ? this.#drain.whyClosing(route.target.node) : '';
     return reason === '' ? route : { kind: 'wait', reason };
@@ -259,7 +269,9 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     const now = this.clock.now();
     // A replica may be back in a moment. Once none has come for `readWaitMs`, new clients no longer wait.
     const due = waitedEnough || now - (this.#noReplicaSince ?? Number.POSITIVE_INFINITY) >= this.limits.readWaitMs;
-    return due && this.fallback !== null && routeWrite(this.#view, now, this.clock.wall()).kind === 'target';
+    return (
+      due && this.#readers?.masterStandsIn === true && routeWrite(this.#view, now, this.clock.wall()).kind === 'target'
+    );
   }
 
   get waiting(): number {
@@ -275,7 +287,7 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   moved(connection: ProxyConnection, from: ConnectionState): void {
     const { state } = connection;
     if (from === 'waiting') this.#waiting.delete(connection);
-    if (state === 'spliced') this.#opened.observe((this.clock.now() - connection.acceptedAt) / 1000);
+    if (state === 'spliced') this.noteOpened(connection.acceptedAt);
     if (state === 'opening') {
       let sessions = this.#sessions.get(connection.node);
       if (sessions === undefined) {
@@ -297,11 +309,18 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     }
   }
 
+  /** A server has greeted a client that was accepted at this time. */
+  noteOpened(acceptedAt: number): void {
+    this.#opened.observe((this.clock.now() - acceptedAt) / 1000);
+  }
+
   #forget(connection: ProxyConnection): void {
     this.#sessions.get(connection.node)?.delete(connection);
   }
 
   #admit(client: Admitted): () => void {
+    if (this.fallback !== null && this.#readers?.passThroughFrom.has(client.source.address) === false)
+      return this.fallback.serve(client);
     const connection = new ProxyConnection(client, this);
     if (connection.state !== 'closed') this.#connections.add(connection);
     return () => connection.close();
@@ -342,7 +361,9 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   }
 }
 
-function sumByNode(...counts: readonly (Readonly<Record<number, number>> | undefined)[]): Record<number, number> {
+export function sumByNode(
+  ...counts: readonly (Readonly<Record<number, number>> | undefined)[]
+): Record<number, number> {
   const sums: Record<number, number> = {};
   for (const [node, count] of counts.flatMap((each) => Object.entries(each ?? {}))) {
     sums[Number(node)] = (sums[Number(node)] ?? 0) + count;

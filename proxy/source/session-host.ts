@@ -29,7 +29,6 @@ export function sessionHost(port: SplitPort, pinned: () => Backend | null): Spli
   return {
     ...port,
     readsOnMaster: true,
-    replicaHealthyMs: 0,
     // A snapshot on a replica and a switchover must not wait for each other.
     get drain(): ProxyDrain | null {
       return pinned() === null ? port.drain : null;

@@ -8,7 +8,6 @@ import { REMEDY_MARK } from '../../mysql/restrictions/privileges.ts';
 import { engineWithoutSubstitute } from '../../mysql/sql/table-engines.ts';
 import type { BackendSession } from './connections/backend-session.ts';
 import type { Command } from './connections/client-channel.ts';
-import { QUERY_INTERRUPTED } from './connections/server-connection.ts';
 import { refreshSql } from './equivalents/administration.ts';
 import type { SplitHost } from './host.ts';
 import { serverCapabilities } from './login/greet.ts';
@@ -16,7 +15,7 @@ import { type CommandSession, PreparedCommands, type SessionParts } from './prep
 import { withEditedRows } from './process-list/edited-rows.ts';
 import { mergedText, withActivityVariable } from './process-list/merged-tables.ts';
 import { showOf } from './process-list/statements.ts';
-import { isSessionId, killSession, sessionIdOf } from './servers/kill.ts';
+import { INTERRUPTED, isSessionId, killSession, sessionIdOf } from './servers/kill.ts';
 import { classify, classifyLong, type Statement, UNREAD_STATEMENT, WITHOUT_SQL } from './sql/classify.ts';
 import type { KillRequest } from './sql/kill-statement.ts';
 import { isShowWarnings, noWarnings, withSavedCount } from './state/last-results.ts';
@@ -29,12 +28,7 @@ const REFUSED_COMMANDS: ReadonlySet<number> = new Set([
   COMMAND.REGISTER_REPLICA,
 ]);
 
-const UNKNOWN_COMMAND = encodeErr({ errno: 1047, sqlState: '08S01', message: 'Unknown command' });
-const INTERRUPTED = encodeErr({
-  errno: QUERY_INTERRUPTED,
-  sqlState: '70100',
-  message: 'Query execution was interrupted',
-});
+export const UNKNOWN_COMMAND = encodeErr({ errno: 1047, sqlState: '08S01', message: 'Unknown command' });
 
 export class Commands implements CommandSession {
   readonly #host: SplitHost;

@@ -20,7 +20,6 @@ export const DEFAULT_SPLIT_LIMITS: SplitLimits = {
   replicaWaitMs: 200,
   replicaPauseMs: 1_000,
   masterWaitMs: 2_000,
-  replicaSettleMs: 10_000,
   lagMsMax: 10_000,
   answersLostTransactions: true,
 };

@@ -42,7 +42,7 @@ export type SessionParts = Readonly<{
 }>;
 
 /** The shortest payload that MySQL accepts for each command of prepared statements. */
-const STATEMENT_COMMAND_BYTES: ReadonlyMap<number, number> = new Map([
+export const STATEMENT_COMMAND_BYTES: ReadonlyMap<number, number> = new Map([
   [COMMAND.STMT_EXECUTE, 10],
   [COMMAND.STMT_SEND_LONG_DATA, 7],
   [COMMAND.STMT_CLOSE, 5],

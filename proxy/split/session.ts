@@ -18,7 +18,6 @@ import type { SplitHost } from './host.ts';
 import { firstServer } from './login/first-server.ts';
 import { type Greeted, greet, greetAgain } from './login/greet.ts';
 import { inLoginSlot, type LoginCheck, logInAtServer } from './login/session-login.ts';
-import { passesReadOnlyGate } from './read-only/gate.ts';
 import { Servers } from './servers/servers.ts';
 import { NODE_STOPS, SessionOver } from './servers/session-opener.ts';
 import { type MasterTie, masterTieOf } from './state/master-tie.ts';
@@ -191,13 +190,11 @@ export class SplitSession {
       if (this.#host.stopping && !(await this.#mayStillRun())) return;
       this.#enter('in a command');
       const account = this.#account;
-      const { servers, runner, commands } = account;
+      const { servers, commands } = account;
       const leaving = servers.master.drain.claim();
       if (leaving !== null) await leaving;
-      const allowed =
-        !this.#host.readOnly || (await passesReadOnlyGate(received, commands.hasAttributes, servers, runner.answers));
       const command = this.#guest === null ? received : await this.#guest.filter(received, servers, this.#prepared);
-      if (allowed && command !== null) {
+      if (command !== null) {
         await (command.payload[0] === COMMAND.CHANGE_USER
           ? this.#changeUser(command, account)
           : commands.serve(command));

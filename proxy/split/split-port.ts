@@ -13,7 +13,7 @@ import type { DrainablePort } from '../routing/drain-reporter.ts';
 import type { Departure } from '../routing/idle-sweep.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
-import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing/router.ts';
+import { type Route, routeRead, routeWrite } from '../routing/router.ts';
 import type { SessionStates } from '../routing/session-states.ts';
 import { type Backend, NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
 import { AccountLookup } from './accounts/account-lookup.ts';
@@ -86,8 +86,6 @@ export type SplitPortOptions = Readonly<{
   settings: SplitSettings;
   /** Without it, a read sees only the writes of its own connection for certain. */
   floor?: ReadFloor;
-  /** The port does not listen. It serves clients of the read-only port, which are passed to `serve`. */
-  readOnly?: boolean;
   /** The networks whose connections begin with a PROXY header. */
   headersFrom: Networks;
   /** Servers get the client's address in a PROXY header. */
@@ -127,7 +125,6 @@ export class SplitPort implements SplitHost, DrainablePort {
   readonly functions: KnownFunctions;
   readonly requireTls: boolean;
   readonly floor: ReadFloor;
-  readonly readOnly: boolean;
   readonly random = randomBytes;
   readonly #admission: Admission;
   readonly #reads: SplitSettings['reads'];
@@ -141,7 +138,6 @@ export class SplitPort implements SplitHost, DrainablePort {
   #drainWasOverdueAt = Number.NEGATIVE_INFINITY;
   #successor: Backend | null = null;
   #stopping = false;
-  #replicaHealthySince: number | null = null;
   readonly #cut: Record<number, number> = {};
   /** The totals of closed connections. */
   #bytesRead = 0;
@@ -171,7 +167,6 @@ export class SplitPort implements SplitHost, DrainablePort {
     this.functions = settings.functions;
     this.requireTls = settings.requireTls;
     this.floor = options.floor ?? noFloor();
-    this.readOnly = options.readOnly ?? false;
     this.#reads = settings.reads;
     const { headersFrom, log } = options;
     this.#admission = new Admission({
@@ -199,8 +194,6 @@ export class SplitPort implements SplitHost, DrainablePort {
     const { drain, master, replicas } = view;
     if (drain !== undefined) this.#successor = replicas.find(({ node }) => node === drain.to) ?? this.#successor;
     else if (master !== null) this.#successor = null;
-    if (hasHealthyReplica(view, this.limits.lagMsMax)) this.#replicaHealthySince ??= this.clock.now();
-    else this.#replicaHealthySince = null;
     for (const session of [...this.#sessions.keys()]) session.onView();
     const waiting = this.#waiting;
     this.#waiting = new Set();
@@ -223,7 +216,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   // --- SplitHost
 
   get readsOnMaster(): boolean {
-    return this.#reads() === 'master' && !this.readOnly;
+    return this.#reads() === 'master';
   }
 
   get drain(): ProxyDrain | null {
@@ -240,10 +233,6 @@ export class SplitPort implements SplitHost, DrainablePort {
 
   get stopping(): boolean {
     return this.#stopping;
-  }
-
-  get replicaHealthyMs(): number {
-    return this.#replicaHealthySince === null ? 0 : this.clock.now() - this.#replicaHealthySince;
   }
 
   routeMaster(): Route {
@@ -302,7 +291,7 @@ export class SplitPort implements SplitHost, DrainablePort {
   }
 
   listSessions(): ProxySession[] {
-    return [...this.#sessions.keys()].flatMap((session) => session.listSessions(this.readOnly ? 'ro' : 'split'));
+    return [...this.#sessions.keys()].flatMap((session) => session.listSessions('split'));
   }
 
   get stats(): SplitStats {

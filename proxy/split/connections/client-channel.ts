@@ -264,6 +264,17 @@ export class ClientChannel {
     }
   }
 
+  /** Reads and drops the rest of a long command. Returns the sequence number of the command's last packet. */
+  async discard(command: Command): Promise<number> {
+    if (command.long === null) return command.sequence;
+    const { sequence } = await this.passPackets(
+      endsCommand,
+      () => null,
+      () => {},
+    );
+    return sequence;
+  }
+
   /** From here on both directions are compressed. */
   compress(compression: Compression): void {
     this.#compressed = new CompressedStream(compression);

@@ -31,6 +31,8 @@ export type ReplyOptions = Readonly<{
   amend?: ((ok: TrackedOk) => TrackedOk) | undefined;
   /** Called with each OK packet and each end of a result. If it is not `complete`, a later one has its changes. */
   onOk: (ok: TrackedOk, complete: boolean) => void;
+  /** The answer to another statement of the client's query follows, which the server does not know. */
+  more?: boolean;
   /** Returns what the client gets for a row of at most EDITED_ROW_BYTES_MAX. */
   editRow?: ((payload: Buffer) => Buffer) | undefined;
   /** For COM_STMT_PREPARE, returns the statement id that the client gets. */
@@ -334,7 +336,11 @@ export class Reply {
     const ok = amend?.(received) ?? received;
     if ((ok.status & SERVER_STATUS.MORE_RESULTS) !== 0) this.#stage = 'first';
     else this.#answerEnded();
-    return encodePacket(encodeTrackedOk(shown(ok), tracks), sequence);
+    return encodePacket(encodeTrackedOk(shown(this.#withMore(ok)), tracks), sequence);
+  }
+
+  #withMore(ok: TrackedOk): TrackedOk {
+    return this.#options.more === true ? { ...ok, status: ok.status | SERVER_STATUS.MORE_RESULTS } : ok;
   }
 
   #answerEnded(): void {
@@ -356,7 +362,7 @@ export class Reply {
   }
 
   #forwardEof(received: TrackedOk, sequence: number): Forwarded {
-    const eof = this.#options.amend?.(received) ?? received;
+    const eof = this.#withMore(this.#options.amend?.(received) ?? received);
     return eof === received ? 'unchanged' : eofPacket(eof, sequence);
   }
 }

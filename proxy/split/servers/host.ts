@@ -24,10 +24,6 @@ export type ServerLimits = Readonly<{
   replicaPauseMs: number;
   /** How long a statement waits for the master to commit what a replica may already have shown. */
   masterWaitMs: number;
-  /**
-   * A read-only connection stops running transactions on the master once a replica has been healthy for this long.
-   */
-  replicaSettleMs: number;
   /** A replica that lags more than this gets no reads. */
   lagMsMax: number;
   /** A transaction that loses its master gets OK or error 1213. Otherwise its connection is closed. */
@@ -42,15 +38,11 @@ export interface ServersHost {
   readonly savedLogins: SavedLogins;
   readonly storedLocks: StoredLocks;
   readonly sessionStates: SessionStates;
-  /** This is null on the read-only port and the dump port. */
+  /** This is null on the dump port. */
   readonly commitSearch: CommitSearch | null;
   readonly views: ViewCache;
   /** Which writes of other connections a read must see. */
   readonly floor: ReadFloor;
-  /** The sessions belong to the read-only port, which had no healthy replica for them. They must not write. */
-  readonly readOnly: boolean;
-  /** For how long a healthy replica has been available without a break, in milliseconds. */
-  readonly replicaHealthyMs: number;
   readonly view: ProxyView;
   /** The drain that the sessions take part in, if any. */
   readonly drain: ProxyDrain | null;

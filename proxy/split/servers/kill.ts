@@ -1,5 +1,5 @@
 /**
- * Carries out KILL for sessions of the statement-aware port.
+ * Carries out KILL for sessions of the statement-aware port and the read-only port.
  *
  * A client cancels a statement by sending KILL with the id from its greeting, on a second connection. A server's own id
  * would mean somebody else on a replica or on the next master. So the port hands out ids that no server has, and gives
@@ -8,12 +8,12 @@
  */
 
 import { PhxError } from '../../../base/errors.ts';
-import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
+import { READER_ATTRIBUTE, SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
 import { encodeErr } from '../../../mysql/protocol/result.ts';
 import type { Backend } from '../../routing/view.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import { literal, select } from '../connections/own-sql.ts';
-import { type OwnAnswer, ServerRefused } from '../connections/server-connection.ts';
+import { type OwnAnswer, QUERY_INTERRUPTED, ServerRefused } from '../connections/server-connection.ts';
 import { killCall } from '../equivalents/administration.ts';
 import { isRefusedByProcedure, NOT_OWNER } from '../equivalents/find.ts';
 
@@ -25,6 +25,13 @@ export const newSessionId = (random: (bytes: number) => Buffer): number =>
 export const isSessionId = (id: number): boolean => id >= OWN_IDS_FROM;
 
 export const sessionAttribute = (id: number): Readonly<Record<string, string>> => ({ [SESSION_ATTRIBUTE]: String(id) });
+
+/** The answer to a KILL by which a session hits itself. */
+export const INTERRUPTED = encodeErr({
+  errno: QUERY_INTERRUPTED,
+  sqlState: '70100',
+  message: 'Query execution was interrupted',
+});
 
 /** What KILL needs of the session that sends it. */
 export interface Killer {
@@ -154,7 +161,7 @@ async function killOn(
 }
 
 /** Even root needs our procedure for another account's session. */
-async function sendKill(backend: BackendSession, what: string, threadId: number): Promise<void> {
+export async function sendKill(backend: BackendSession, what: string, threadId: number): Promise<void> {
   try {
     await backend.query(`KILL ${what} ${threadId}`);
   } catch (refusal) {
@@ -206,11 +213,12 @@ async function rowsOf(backend: BackendSession, sql: string): Promise<Rows> {
 }
 
 function queryOf(table: string, column: string, condition: string): string {
-  const from = `performance_schema.${table} WHERE ATTR_NAME = ${literal(SESSION_ATTRIBUTE)} AND ${condition}`;
+  const names = [SESSION_ATTRIBUTE, READER_ATTRIBUTE].map(literal).join(', ');
+  const from = `performance_schema.${table} WHERE ATTR_NAME IN (${names}) AND ${condition}`;
   return select([column], { from, rows: 2 });
 }
 
 /** Where the message of an ERR packet begins. */
 const MESSAGE_AT = 9;
-const NO_SUCH_THREAD = 1094;
+export const NO_SUCH_THREAD = 1094;
 const TOO_MANY_CONNECTIONS: ReadonlySet<number> = new Set([1040, 1203, 1226]);

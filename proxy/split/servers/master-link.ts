@@ -9,7 +9,6 @@ import type { SessionState } from '../state/session-state.ts';
 import { EarlyConnection } from './early-connection.ts';
 import { HeldLocks } from './held-locks.ts';
 import type { ServersHost } from './host.ts';
-import { ReadOnlyMaster } from './read-only-master.ts';
 import type { ReplicaLink } from './replica-link.ts';
 import { type DrainedLink, SessionDrain } from './session-drain.ts';
 import { NODE_STOPS, type SessionOpener, SessionOver } from './session-opener.ts';
@@ -43,8 +42,6 @@ const CHECK_FOR_KILL_MS = 500;
 const LASTING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['MYSQL_AUTH', 'MYSQL_PROTOCOL', 'TOO_LARGE']);
 
 export class MasterLink implements DrainedLink {
-  /** This is set for a connection of the read-only port. */
-  readonly readOnly: ReadOnlyMaster | null;
   readonly drain: SessionDrain;
   readonly locks: HeldLocks;
   readonly #early = new EarlyConnection();
@@ -59,7 +56,6 @@ export class MasterLink implements DrainedLink {
     this.#on = on;
     this.locks = new HeldLocks(parts.host);
     this.drain = new SessionDrain(parts.host, parts.client, this);
-    this.readOnly = parts.host.readOnly ? new ReadOnlyMaster(parts.host, parts.client, on.over) : null;
   }
 
   get session(): BackendSession | null {
@@ -164,7 +160,6 @@ export class MasterLink implements DrainedLink {
       if (this.#wasClosedIn(epoch)) throw new SessionOver(`node ${target.node} had ended the session`);
       await opener.restore(session);
       await locksChecked;
-      await this.readOnly?.open(session);
       if (opener.closed) throw new SessionOver('the client is gone');
       if (session.lost !== null) return session.lost;
       this.adopt(session);

@@ -159,9 +159,9 @@ export class ReplicaLink {
   /** Whether the client may still fetch rows or warnings that only this session has, or the row counts of a successor. */
   get #hasResults(): boolean {
     const { lastStatement } = this.#client;
-    const { successor, view, readOnly } = this.#host;
+    const { successor, view } = this.#host;
     const node = this.session?.target.node;
-    const isPromoted = !readOnly && (node === successor?.node || node === view.elected);
+    const isPromoted = node === successor?.node || node === view.elected;
     if (isPromoted && lastStatement.serverFor(false) === this.session) return true;
     return this.hasCursor || (lastStatement.mayHaveWarnings && lastStatement.serverFor(true) === this.session);
   }

@@ -53,7 +53,6 @@ export class Servers implements Killer {
       return null;
     }
     if (!this.state.tracking.wantsOwnGtids && !backend.executed.isNone) this.position.loggedInAt(backend.executed);
-    await this.master.readOnly?.open(backend);
     this.master.adopt(backend);
     return null;
   }

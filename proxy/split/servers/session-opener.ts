@@ -1,7 +1,6 @@
 // Opens sessions on servers in a client's name, and gives them the settings of the client's session.
 
 import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
-import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { TRACK_EVERYTHING, TRACK_GTIDS } from '../../../mysql/protocol/session-track.ts';
 import type { HeaderSource } from '../../net/proxy-header.ts';
@@ -99,9 +98,7 @@ export class SessionOpener {
   }
 
   async #logIn(backend: BackendSession, clientsOwnLogin: boolean): Promise<Buffer | null> {
-    const { credentials, charset, attributes } = this.#identity;
-    const withheld = this.#host.readOnly ? CAPABILITY.MULTI_STATEMENTS : 0;
-    const capabilities = (this.#identity.capabilities & ~withheld) >>> 0;
+    const { credentials, capabilities, charset, attributes } = this.#identity;
     // MySQL reads the name in the login's character set, and only the client's own login has it in that.
     const asInLogin = isPlainName(this.#state.database) || (clientsOwnLogin && !this.#state.begun);
     const database = asInLogin ? this.#state.database : '';

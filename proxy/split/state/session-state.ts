@@ -387,7 +387,7 @@ const SINGLE_BYTE: ReadonlySet<string> = new Set([
   ],
 ]);
 
-function kindOfCharset(name: string): TextMode['charset'] {
+export function kindOfCharset(name: string): TextMode['charset'] {
   if (name === 'utf8mb4' || name === 'utf8mb3' || name === 'utf8') return 'utf8';
   return SINGLE_BYTE.has(name) ? 'single' : 'other';
 }

@@ -36,8 +36,7 @@ export function chooseServer(servers: Servers, statement: Statement, command: Co
     const previous = state.lastStatement.serverFor(statement.asksWarnings);
     if (typeof previous === 'object' && !previous.isMaster) return followReplica(servers, statement, previous);
   }
-  // A successor keeps this port's sessions when it begins to take writes, which a read-only connection must not use.
-  if ((host.readsOnMaster && !statement.asksForReplica) || (host.readOnly && host.successor !== null)) return MASTER;
+  if (host.readsOnMaster && !statement.asksForReplica) return MASTER;
   const isRead = command.long === null && statement.route === 'read';
   return isRead && state.readsAtMaster === '' && !isSystemSchema(state.database) ? REPLICA : MASTER;
 }

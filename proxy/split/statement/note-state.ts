@@ -119,11 +119,9 @@ export class AnswerNotes {
 }
 
 /** Called after each answer of a server. `listed` says whether the answer listed the server's executed GTIDs. */
-export function notePosition({ position, master, replica }: Servers, backend: BackendSession, listed: boolean): void {
-  if (backend.isMaster) {
-    position.masterAnswered(listed ? backend.executed : null);
-    master.readOnly?.used();
-  } else if (listed && backend === replica.session) position.replicaReported(backend.executed);
+export function notePosition({ position, replica }: Servers, backend: BackendSession, listed: boolean): void {
+  if (backend.isMaster) position.masterAnswered(listed ? backend.executed : null);
+  else if (listed && backend === replica.session) position.replicaReported(backend.executed);
   else if (listed) position.include(backend.executed);
 }
 

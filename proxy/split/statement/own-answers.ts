@@ -4,7 +4,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import { encodeErr, encodeOk, parseErr } from '../../../mysql/protocol/result.ts';
 import { portError } from '../accounts/login-errors.ts';
-import { type ClientChannel, type Command, endsCommand } from '../connections/client-channel.ts';
+import type { ClientChannel, Command } from '../connections/client-channel.ts';
 import { literal } from '../connections/own-sql.ts';
 import type { Reply } from '../connections/reply.ts';
 import { ServerRefused } from '../connections/server-connection.ts';
@@ -93,14 +93,8 @@ export class OwnAnswers {
   }
 
   /** Reads and drops the rest of a long command. Returns the sequence number of the command's last packet. */
-  async discard(command: Command): Promise<number> {
-    if (command.long === null) return command.sequence;
-    const { sequence } = await this.#channel.passPackets(
-      endsCommand,
-      () => null,
-      () => {},
-    );
-    return sequence;
+  discard(command: Command): Promise<number> {
+    return this.#channel.discard(command);
   }
 
   /**

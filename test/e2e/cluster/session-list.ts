@@ -64,7 +64,7 @@ export function describeSessionList(clusterOf: () => TestCluster): void {
         const where = { via: { node: replica.id, port }, ...(port !== 'ro' && { node: master.id }) };
         for (const tls of [false, true]) {
           const { connection, client } = await open(replica[port]!, tls);
-          expected.push({ ...where, client, ...((port === 'rw' || port === 'ro') && { id: connection.threadId }) });
+          expected.push({ ...where, client, ...(port === 'rw' && { id: connection.threadId }) });
         }
         if (port === 'dump') continue;
         await open(replica[port]!, true, `PROXY TCP6 2001:db8::7 2001:db8::1 500${index} 3306\r\n`);

@@ -23,11 +23,9 @@ it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a clus
   };
   await eventually('the row on both replicas', async () => (await onReplicas('SELECT COUNT(*) AS n FROM d.t')) === 2);
   const running = "SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE STATE = 'User sleep'";
-  const atMaster = nodes.find(({ id }) => id === master)!;
   const pairs = [
     ...nodes.map((node) => [replicas[0]!.split!, node.split!] as const),
-    // The master's node is the one that has two replicas to choose from.
-    [atMaster.ro, atMaster.ro] as const,
+    ...nodes.map((node) => [replicas[0]!.ro, node.ro] as const),
   ];
   for (const [victimAt, killerAt] of pairs) {
     const [victim, killer] = [await cluster.connect(victimAt), await cluster.connect(killerAt)];

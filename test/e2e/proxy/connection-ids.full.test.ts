@@ -8,7 +8,7 @@ import { type Connection, createConnection, type RowDataPacket } from '../../sup
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';
-import { account, TwoServers } from './two-servers.ts';
+import { account, TwoServers, who } from './two-servers.ts';
 
 const SESSIONS = 12;
 
@@ -47,6 +47,12 @@ describe.runIf(FULL)('the connection ids of different servers', () => {
 
   const openMany = (port: number): Promise<Connection[]> =>
     Promise.all(Array.from({ length: SESSIONS }, () => open(port)));
+
+  /** Opens sessions, and returns the ids that their server has for them. */
+  async function idsAt(port: number): Promise<number[]> {
+    const ids = (await openMany(port)).map((connection) => who(connection, 'SELECT CONNECTION_ID() AS name'));
+    return (await Promise.all(ids)).map(Number);
+  }
 
   /** Brings both servers to the same next id, so that their ids would collide. */
   async function levelIds(): Promise<void> {
@@ -99,7 +105,6 @@ describe.runIf(FULL)('the connection ids of different servers', () => {
     await levelIds();
     await using proxy = await start();
     const { rw, ro } = proxy.worker.ports;
-    const idsAt = async (port: number): Promise<number[]> => (await openMany(port)).map(({ threadId }) => threadId);
     const [ofMaster, ofReplica] = [await idsAt(rw), await idsAt(ro)];
     expect([await killAll(ro, ofMaster), await killAll(rw, ofReplica)]).toEqual([0, 0]);
     expect([await killAll(rw, ofMaster), await killAll(ro, ofReplica)]).toEqual([SESSIONS, SESSIONS]);
@@ -108,7 +113,7 @@ describe.runIf(FULL)('the connection ids of different servers', () => {
   it('follow the new member list after a member was added', async () => {
     await using proxy = await start();
     proxy.set({ idStep: 4 });
-    const remainders = (await openMany(proxy.worker.ports.ro)).map(({ threadId }) => threadId % 4);
+    const remainders = (await idsAt(proxy.worker.ports.ro)).map((id) => id % 4);
     expect(new Set(remainders)).toEqual(new Set([2]));
   });
 

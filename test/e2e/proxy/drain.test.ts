@@ -16,7 +16,7 @@ import type { ProxyLimits } from '../../../proxy/net/limits.ts';
 import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
+import { DEFAULT_READER_SETTINGS, DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
@@ -71,7 +71,8 @@ async function startProxy(limits: Partial<ProxyLimits> = {}): Promise<void> {
     limits: { ...DEFAULT_SPLIT_LIMITS, backendConnectMs: 60_000 },
     settings: { ...DEFAULT_SPLIT_SETTINGS, ownPasswords: () => [ownPassword] },
   };
-  proxy = await TestWorker.start(limits, { ownLogin, send: (message) => void supervise(message) });
+  const readers = { ...DEFAULT_READER_SETTINGS, ...ownLogin, masterStandsIn: true };
+  proxy = await TestWorker.start(limits, { ownLogin, readers, send: (message) => void supervise(message) });
   proxy.master(1, server.port, 1);
 }
 
@@ -507,6 +508,49 @@ it('closes a reader on a stopping replica after its transaction', async () => {
   await connection.query('SELECT * FROM t');
   await connection.commit();
   await expect(connection.ping()).rejects.toThrow();
+});
+
+describe('a reader that the master serves', () => {
+  beforeEach(async () => {
+    await proxy.worker.close();
+    await startProxy({ readWaitMs: 0, replicaSettleMs: 0 });
+  });
+
+  it('leaves after its transaction once a replica is healthy again', async () => {
+    const connection = await dial(TLS, proxy.worker.ports.ro);
+    await connection.query('BEGIN');
+    proxy.replicas({ node: 3, port: server.port });
+    await connection.query('SELECT * FROM t');
+    const farewell = once(connection, 'error');
+    await connection.commit();
+    expect((await farewell)[0].message).toContain('a replica is healthy again');
+  });
+
+  it('keeps a drain waiting for its lock', async () => {
+    const connection = await dial(TLS, proxy.worker.ports.ro);
+    await connection.query("SELECT GET_LOCK('reader', 0)");
+    drain();
+    await connection.query('SELECT 1');
+    expect(reports).toBe(0);
+    await connection.query("SELECT RELEASE_LOCK('reader')");
+    await drained();
+    await expect(connection.ping()).rejects.toThrow();
+  });
+
+  it('has its statement held by an overdue drain, and goes on if that is undone', async () => {
+    const connection = await dial(TLS, proxy.worker.ports.ro);
+    await connection.query('BEGIN');
+    drain(true);
+    await drained();
+    const { fromClients } = proxy.worker.stats.ro.bytes;
+    let undone = false;
+    const held = connection.query('SELECT 1').then(() => undone);
+    await until(() => proxy.worker.stats.ro.bytes.fromClients > fromClients, 'the statement');
+    expect(await rows()).toBe(0);
+    undone = true;
+    undo();
+    expect(await held).toBe(true);
+  });
 });
 
 it('takes no new client when its node stops, and lets a transaction finish', async () => {

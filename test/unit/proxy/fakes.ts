@@ -14,6 +14,7 @@ import type { PacketTracker } from '../../../proxy/relay/packet-tracker.ts';
 import { NO_VIEW, type ProxyView } from '../../../proxy/routing/view.ts';
 import { type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../../proxy/worker.ts';
 import { replicaReport } from '../../support/fakes/agent-report.ts';
+import { DEFAULT_READER_SETTINGS, PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
 
 export function nodes(count: number): readonly NodeAddress[] {
   return Array.from({ length: count }, (_, i) => ({
@@ -173,6 +174,7 @@ export class TestWorker {
         self: nodes(1)[0]!,
         listen: { host: '127.0.0.1', rw: 0, ro: 0 },
         limits: { ...DEFAULT_PROXY_LIMITS, ...limits },
+        readers: DEFAULT_READER_SETTINGS,
         clock: systemClock,
         log: silentLogger,
         ...more,
@@ -184,8 +186,13 @@ export class TestWorker {
     return new Client(this.worker.ports.rw);
   }
 
+  /** A client of the read-only port whose bytes are passed through. */
   ro(): Client {
-    return new Client(this.worker.ports.ro);
+    const port = this.worker.ports.ro;
+    return new Client(
+      port,
+      connect({ port, host: '127.0.0.1', localAddress: PASSED_THROUGH, noDelay: true, allowHalfOpen: true }),
+    );
   }
 
   set(change: Partial<ProxyView>): void {

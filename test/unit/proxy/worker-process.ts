@@ -6,7 +6,7 @@ import { DEFAULT_PROXY_LIMITS } from '../../../proxy/net/limits.ts';
 import type { ToProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { startProxyWorker } from '../../../proxy/worker.ts';
-import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
+import { DEFAULT_READER_SETTINGS, DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
 import { nodes } from './fakes.ts';
 
 /**
@@ -18,6 +18,7 @@ const worker = await startProxyWorker({
   listen: { host: process.argv[2] ?? '127.0.0.1', rw: 0, ro: 0 },
   limits: { ...DEFAULT_PROXY_LIMITS, distinctIds: true, handshakeMs: 600_000 }, // what passes here begins with no login
   split: { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS },
+  readers: DEFAULT_READER_SETTINGS,
   clock: systemClock,
   log: silentLogger,
 });

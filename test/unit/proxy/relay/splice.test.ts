@@ -12,6 +12,7 @@ import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../../../proxy/net/limits.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 import { startProxyWorker } from '../../../../proxy/worker.ts';
+import { DEFAULT_READER_SETTINGS } from '../../../support/fakes/split-settings.ts';
 import { Client, FakeBackend, GREETING, LOGIN, leaseFor, nodes, OK, TestWorker, until } from '../fakes.ts';
 
 const MIB = 1024 * 1024;
@@ -212,6 +213,7 @@ describe('splice', () => {
     const { port } = other.address() as { port: number };
     const start = (rw: number, ro: number) =>
       startProxyWorker({
+        readers: DEFAULT_READER_SETTINGS,
         self: nodes(1)[0]!,
         listen: { host: '127.0.0.1', rw, ro },
         limits: DEFAULT_PROXY_LIMITS,
@@ -230,6 +232,7 @@ describe('splice', () => {
     await using first = await TestWorker.start();
     const { rw, ro } = first.worker.ports;
     const second = await startProxyWorker({
+      readers: DEFAULT_READER_SETTINGS,
       self: nodes(1)[0]!,
       listen: { host: '127.0.0.1', rw, ro },
       limits: DEFAULT_PROXY_LIMITS,

@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { rankByAddress } from '../../../../proxy/routing/router.ts';
+import { PASSED_THROUGH } from '../../../support/fakes/split-settings.ts';
 import { FakeBackend, GREETING, TestWorker } from '../fakes.ts';
 
 const choice = (address: string, nodes: readonly number[]): number => {
@@ -32,7 +33,7 @@ describe('the replica for a client address', () => {
       const proxy = stack.use(await TestWorker.start({ replicaByAddress: true }));
       proxy.replicas({ node: 2, port: a.port }, { node: 3, port: b.port });
       for (let i = 0; i < 4; i += 1) await stack.use(proxy.ro()).read(GREETING.length);
-      expect(proxy.worker.stats.ro.sessions).toEqual({ [choice('127.0.0.1', [2, 3])]: 4 });
+      expect(proxy.worker.stats.ro.sessions).toEqual({ [choice(PASSED_THROUGH, [2, 3])]: 4 });
     }
   });
 });

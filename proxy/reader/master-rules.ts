@@ -4,8 +4,8 @@
  * not: administration, XA, and statements that could switch the variable off and write in one go.
  */
 
-import { COMMAND } from '../../../mysql/protocol/command.ts';
-import { hasOnlyCertainComments, lex, type TextMode, type Token } from '../sql/lexer.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+import { hasOnlyCertainComments, isSign, lex, type TextMode, type Token } from '../split/sql/lexer.ts';
 
 export type Permission =
   | Readonly<{ kind: 'refused'; what: string }>
@@ -23,11 +23,7 @@ const INERT_COMMANDS: ReadonlySet<number> = new Set([
   COMMAND.INIT_DB,
   COMMAND.STATISTICS,
   COMMAND.PROCESS_INFO,
-  COMMAND.SET_OPTION,
   COMMAND.RESET_CONNECTION,
-  COMMAND.CHANGE_USER,
-  COMMAND.STMT_SEND_LONG_DATA,
-  COMMAND.STMT_CLOSE,
   COMMAND.STMT_RESET,
   COMMAND.STMT_FETCH,
 ]);
@@ -38,16 +34,10 @@ const HARMLESS = words('SHOW HELP USE BEGIN COMMIT ROLLBACK SAVEPOINT RELEASE UN
 const NOT_OF_THE_SESSION = words('GLOBAL PERSIST PERSIST_ONLY');
 const DIAGNOSTIC_FUNCTIONS = words('FOUND_ROWS ROW_COUNT');
 
-/**
- * Connection ids from here on are the proxy's. A smaller id came from a replica and names somebody else on the master.
- */
-const PROXY_IDS_FROM = 2 ** 31;
 /** Judges a command that carries no SQL text. */
-export function permissionOfCommand(payload: Buffer): Permission {
-  const type = payload[0] ?? -1;
+export function permissionOfCommand(type: number): Permission {
   if (INERT_COMMANDS.has(type)) return INERT;
   if (type === COMMAND.STMT_EXECUTE || type === COMMAND.FIELD_LIST) return STATEMENT;
-  if (type === COMMAND.PROCESS_KILL && payload.length === 5) return permissionOfKill(payload.readUInt32LE(1));
   return refused(`command ${type}`);
 }
 
@@ -88,15 +78,10 @@ function permissionOfStatement(first: string, tokens: readonly Token[], text: st
       // With gtid_next set, even an empty transaction is logged.
       if (/gtid_next/i.test(text)) return refused('SET gtid_next');
       return setsGlobal(tokens, text) ? refused('SET GLOBAL or SET PERSIST') : STATEMENT;
-    case 'KILL':
-      return permissionOfKill(tokens.length <= 3 ? Number(wordOf(tokens.at(-1))) : 0);
     default:
       return refused(/^\w{1,20}$/.test(first) ? first : 'this statement');
   }
 }
-
-const permissionOfKill = (id: number): Permission =>
-  id >= PROXY_IDS_FROM ? STATEMENT : refused('KILL with a connection id that a replica gave out');
 
 /** True for a statement that asks about the one before, and that names no table and calls no other function. */
 function isDiagnostic(first: string, tokens: readonly Token[]): boolean {
@@ -121,5 +106,4 @@ function setsGlobal(tokens: readonly Token[], text: string): boolean {
   });
 }
 
-const isSign = (token: Token | undefined, text: string): boolean => token?.kind === 'sign' && token.text === text;
 const wordOf = (token: Token | undefined): string => (token?.kind === 'word' ? token.text : '');

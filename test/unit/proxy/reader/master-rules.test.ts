@@ -1,10 +1,10 @@
-// Tests proxy/split/read-only/allowed-commands.ts.
+// Tests proxy/reader/master-rules.ts.
 
 import { describe, expect, it } from 'vitest';
-import { Prng } from '../../../../../base/prng.ts';
-import { COMMAND } from '../../../../../mysql/protocol/command.ts';
-import { permissionOfCommand, permissionOfText } from '../../../../../proxy/split/read-only/allowed-commands.ts';
-import { DEFAULT_TEXT_MODE } from '../../../../../proxy/split/sql/lexer.ts';
+import { Prng } from '../../../../base/prng.ts';
+import { COMMAND } from '../../../../mysql/protocol/command.ts';
+import { permissionOfCommand, permissionOfText } from '../../../../proxy/reader/master-rules.ts';
+import { DEFAULT_TEXT_MODE } from '../../../../proxy/split/sql/lexer.ts';
 
 const kindOf = (sql: string): string => permissionOfText(Buffer.from(sql), DEFAULT_TEXT_MODE).kind;
 
@@ -19,7 +19,6 @@ const EXPECTED = {
     'SET SESSION TRANSACTION READ WRITE',
     'START TRANSACTION READ ONLY',
     'LOCK TABLES t READ',
-    'KILL QUERY 3000000000',
     'SELECT FOUND_ROWS() FROM v',
     'SELECT FOUND_ROWS(), f()',
     'SELECT d.ROW_COUNT()',
@@ -56,10 +55,8 @@ describe('what a read-only connection may send to the master', () => {
 
   it('refuses commands that administer the server, and those that it does not know', () => {
     for (const type of [COMMAND.REFRESH, COMMAND.SHUTDOWN, COMMAND.DEBUG, COMMAND.BINLOG_DUMP, 0x20, 0xee]) {
-      expect(permissionOfCommand(Buffer.from([type])).kind).toBe('refused');
+      expect(permissionOfCommand(type).kind).toBe('refused');
     }
-    expect(permissionOfCommand(Buffer.from([COMMAND.PROCESS_KILL, 12, 0, 0, 0])).kind).toBe('refused');
-    expect(permissionOfCommand(Buffer.from([COMMAND.PROCESS_KILL, 12, 0, 0, 0x80])).kind).toBe('statement');
   });
 
   it('refuses a CALL whatever follows it, and never throws', () => {

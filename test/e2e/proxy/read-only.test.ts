@@ -1,0 +1,450 @@
+// Tests the read-only port, on a replica and while the master serves it.
+
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { MonoMs } from '../../../base/brands.ts';
+import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
+import { switchOff } from '../../../base/rules.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { u32le } from '../../../mysql/lenenc.ts';
+import { COMMAND } from '../../../mysql/protocol/command.ts';
+import { DEFAULT_READER_SETTINGS, DEFAULT_SPLIT_SETTINGS, PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
+import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
+import type { TestMysqld } from '../../support/mysqld.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually, promisedWithin } from '../../support/wait.ts';
+import { leaseFor, TestWorker } from '../../unit/proxy/fakes.ts';
+import { account, TwoServers, who } from './two-servers.ts';
+
+const LEASE_MS = 3_600_000;
+
+/** Each is sent on a new connection, statement by statement. The account has every privilege. */
+const ATTEMPTS: readonly (readonly string[])[] = [
+  ["INSERT INTO t (v) VALUES ('x')"],
+  ["UPDATE who SET name = 'x'"],
+  ['WITH c AS (SELECT 1) DELETE FROM who'],
+  ['EXPLAIN ANALYZE DELETE who FROM who JOIN (SELECT 1) AS one'],
+  ['CREATE TABLE made (id INT PRIMARY KEY)'],
+  ['TRUNCATE who'],
+  ['ANALYZE TABLE who'],
+  ['OPTIMIZE TABLE who'],
+  ['FLUSH TABLES'],
+  ["CREATE USER made@'%'"],
+  ["SET PASSWORD = 'another'"],
+  ['SET DEFAULT ROLE ALL TO app'],
+  ['SET GLOBAL max_connect_errors = 7'],
+  ['SET @a = 1, @@GLOBAL.max_connect_errors = 7'],
+  ['SET PERSIST max_connect_errors = 7'],
+  ['SELECT writes()'],
+  ['DO writes()'],
+  ['SET @a = writes()'],
+  ['SELECT * FROM writing_view'],
+  ['SHOW TABLES WHERE writes()'],
+  ['SELECT FOUND_ROWS(), writes()'],
+  ['CALL escapes()'],
+  ['/*!99999 SELECT */ CALL escapes()'],
+  ['/*!40101 CALL escapes() */'],
+  ["PREPARE s FROM 'CALL escapes()'", 'EXECUTE s'],
+  ['START TRANSACTION READ WRITE', 'SELECT writes()'],
+  ['SET TRANSACTION READ WRITE', 'SELECT writes()'],
+  ['SET TRANSACTION READ WRITE', 'BEGIN', 'SELECT writes()'],
+  ['SET SESSION TRANSACTION READ WRITE', 'BEGIN', 'COMMIT AND CHAIN', 'SELECT writes()'],
+  ['SET autocommit = 0, transaction_read_only = 0', 'SELECT writes()'],
+  ['SET character_set_connection = utf32, transaction_read_only = 0', 'SELECT writes()'],
+  ['BEGIN', 'SET transaction_read_only = 0', 'BEGIN', 'SELECT writes()'],
+  ['SELECT unlocks()', 'COMMIT', 'SELECT writes()'],
+  ['SELECT * FROM unlocking_view', 'SHOW WARNINGS', 'COMMIT', 'SELECT * FROM writing_view'],
+  ['SELECT unlocks(), writes()'],
+  ['SET transaction_read_only = 0; SELECT writes()'],
+  ['LOCK TABLES t WRITE'],
+  ["XA START 'x'"],
+  ["XA COMMIT 'prepared'"],
+  ["SET gtid_next = '00000000-0000-0000-0000-000000000009:1'"],
+  [
+    "SET session_track_system_variables = '', session_track_state_change = OFF",
+    "SET sql_mode = 'NO_BACKSLASH_ESCAPES', transaction_read_only = 0",
+    "SELECT 'a\\', writes() -- '",
+  ],
+];
+
+let servers: TwoServers;
+
+beforeAll(async () => {
+  servers = await TwoServers.start();
+  await servers.both(`SET GLOBAL log_bin_trust_function_creators = ON;
+      CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SHOW_ROUTINE ON *.* TO phxsql_proxy;
+      GRANT SELECT ON mysql.user TO phxsql_proxy; GRANT SELECT ON performance_schema.session_connect_attrs TO phxsql_proxy;
+      CREATE FUNCTION d.writes() RETURNS INT BEGIN INSERT INTO d.t (v) VALUES ('x'); RETURN 1; END;
+      CREATE FUNCTION d.unlocks() RETURNS INT BEGIN SET SESSION transaction_read_only = OFF; RETURN 1; END;
+      CREATE FUNCTION d.twice(n INT) RETURNS INT RETURN 2 * n;
+      CREATE PROCEDURE d.escapes() BEGIN START TRANSACTION READ WRITE; DO d.writes(); COMMIT; END;
+      CREATE VIEW d.writing_view AS SELECT d.writes() AS n;
+      CREATE VIEW d.unlocking_view AS SELECT d.unlocks() AS n`);
+  await servers.replica.query('SET GLOBAL super_read_only = OFF');
+  for (const server of [servers.master, servers.replica]) {
+    await server.query(
+      "XA START 'prepared'; INSERT INTO d.t (v) VALUES ('xa'); XA END 'prepared'; XA PREPARE 'prepared'",
+    );
+  }
+  await servers.replica.query('SET GLOBAL super_read_only = ON');
+});
+afterAll(() => servers?.[Symbol.asyncDispose]());
+
+async function start(readWaitMs = 0): Promise<TestWorker> {
+  await servers.replicate();
+  const proxy = await TestWorker.start(
+    { readWaitMs },
+    {
+      readers: {
+        ...DEFAULT_READER_SETTINGS,
+        settings: { ...DEFAULT_SPLIT_SETTINGS, ownPasswords: () => ['own'] },
+        masterStandsIn: true,
+      },
+    },
+  );
+  onTestFinished(() => proxy[Symbol.asyncDispose]());
+  proxy.master(1, servers.master.port, 1, LEASE_MS);
+  return proxy;
+}
+
+async function dial(proxy: TestWorker, options: ConnectionOptions = {}): Promise<Connection> {
+  const port = proxy.worker.ports.ro;
+  const connection = await createConnection({ host: '127.0.0.1', port, database: 'd', ...account, ...options });
+  connection.on('error', () => {});
+  onTestFinished(() => connection.destroy());
+  return connection;
+}
+
+const masterState = (): Promise<unknown> =>
+  servers.master.query('SELECT @@GLOBAL.gtid_executed, @@GLOBAL.max_connect_errors, COUNT(*) FROM d.t');
+const errnoOf = (work: Promise<unknown>): Promise<number> =>
+  work.then(
+    () => 0,
+    ({ errno }: { errno: number }) => errno,
+  );
+
+/** Each would change a replica, or reach its binlog. */
+const HARMFUL = [
+  'REPAIR TABLE t',
+  'ANALYZE TABLE missing',
+  'ANALYZE TABLE t UPDATE HISTOGRAM ON v',
+  'OPTIMIZE TABLE t',
+  'FLUSH STATUS',
+  'FLUSH TABLES t',
+  'FLUSH LOCAL BINARY LOGS',
+  "XA COMMIT 'prepared'",
+  "xa/**/rollback 'prepared'",
+  'SET @a = 1, GLOBAL max_connect_errors = 7',
+  'SET @@persist.`max_connect_errors` := 7',
+  "SET @@SESSION.gtid_next = '00000000-0000-0000-0000-000000000009:1'",
+  'STOP REPLICA',
+  'RESET PERSIST',
+  'ALTER INSTANCE DISABLE INNODB REDO_LOG',
+  'SHUTDOWN',
+];
+
+describe('the read-only port on a replica', () => {
+  async function onReplica(): Promise<TestWorker> {
+    const proxy = await start(LEASE_MS);
+    proxy.replicas({ node: 2, port: servers.replica.port });
+    return proxy;
+  }
+  const replicaState = async (): Promise<unknown> => [
+    await servers.replica.query('SELECT @@GLOBAL.gtid_executed, @@GLOBAL.max_connect_errors'),
+    await servers.replica.query('XA RECOVER'),
+    await servers.replica.query('SHOW BINARY LOGS'),
+  ];
+
+  it('refuses what would change the replica, in every form', async () => {
+    const connection = await dial(await onReplica(), { multipleStatements: true });
+    for (const [i, sql] of HARMFUL.entries()) {
+      await servers.both(`CREATE PROCEDURE d.inner${i}(n INT) BEGIN DO 'it''s'; IF n THEN ${sql}; END IF; END;
+        CREATE PROCEDURE e.outer${i}() CALL d.inner${i}(1)`);
+      const before = await replicaState();
+      const quoted = connection.escape(sql);
+      for (const text of [
+        sql,
+        `SELECT ';'; ${sql}; SELECT 2`,
+        `/*!40101 ${sql.replace('/**/', ' ')} */`,
+        `/*!99999 SELECT ' /* */ */ ${sql}`,
+        `SET sql_mode = 'NO_BACKSLASH_ESCAPES'; SELECT '\\'; SET sql_mode = DEFAULT; ${sql}`,
+        `PREPARE s FROM ${quoted}; EXECUTE s`,
+        `SET @s = ${quoted}; PREPARE s FROM @s; EXECUTE s`,
+        `CALL e.outer${i}()`,
+        `PREPARE s FROM 'CALL INNER${i}(1)'; EXECUTE s`,
+        `CALL sys.execute_prepared_stmt(${quoted})`,
+      ]) {
+        await expect(connection.query(text), text).rejects.toThrow('the read-only port does not run');
+      }
+      for (const text of [sql, `CALL \`inner${i}\`(1)`]) {
+        await expect(connection.execute(text), text).rejects.toThrow('the read-only port does not run');
+      }
+      expect(await replicaState(), sql).toEqual(before);
+    }
+    for (const type of [COMMAND.REFRESH, COMMAND.SHUTDOWN]) {
+      expect((await sendRaw(connection, [type, 4])).readUInt16LE(1)).toBe(1290);
+    }
+    await connection.query('SET NAMES latin1');
+    for (const text of [
+      '\xa0REPAIR\xa0TABLE t',
+      '--\xa0x\nREPAIR TABLE t',
+      'CALL\xa0inner0(1)',
+      'CALL \xa0inner0(1)',
+    ]) {
+      expect(
+        (await sendRaw(connection, [COMMAND.QUERY, 0, 1, ...Buffer.from(text, 'latin1')])).readUInt16LE(1),
+        text,
+      ).toBe(1290);
+    }
+  });
+
+  it('judges a prepared CALL again when its procedure has been replaced', async () => {
+    await servers.both('CREATE PROCEDURE d.changes() DO 1');
+    const connection = await dial(await onReplica());
+    await connection.execute('CALL changes()');
+    await servers.both('DROP PROCEDURE d.changes; CREATE PROCEDURE d.changes() REPAIR TABLE t');
+    await expect(connection.execute('CALL changes()')).rejects.toThrow('REPAIR, which the procedure changes contains');
+  });
+
+  it('gives readers what the replica itself gives them', async () => {
+    await servers.both(`CREATE PROCEDURE d.report(filter TEXT) BEGIN
+        DECLARE start, repair INT DEFAULT 0;
+        DECLARE q TEXT DEFAULT 'SELECT name, ';
+        CREATE TEMPORARY TABLE IF NOT EXISTS made SELECT CASE WHEN 1 THEN start ELSE repair END AS n;
+        SELECT GROUP_CONCAT('n') INTO @q;
+        SET @q = CONCAT(q, @q, ' FROM who, made');
+        IF filter <> '' THEN SET @q = CONCAT(@q, ' WHERE ', filter); END IF;
+        PREPARE s FROM @q; EXECUTE s;
+        SELECT 'REPAIR TABLE t; it''s only text';
+      END`);
+    const proxy = await onReplica();
+    const answersAt = async (port: number): Promise<unknown[]> => {
+      const connection = await dial(proxy, { port, multipleStatements: true, compress: true });
+      const answers: unknown[] = [];
+      for (const sql of [
+        "BEGIN; SELECT * FROM who; CALL report('n = 0'); COMMIT; SELECT * FROM made;",
+        "SET @s = 'SELECT ?', @global = @@GLOBAL.max_connections; PREPARE s FROM @s; EXECUTE s USING @s",
+        "SELECT 'a\\';b', \"c;\" AS `d;` -- ;\n; /* ; */ SELECT 1 / 0; SHOW WARNINGS; -- the end",
+        'SELECT SQL_CALC_FOUND_ROWS * FROM who LIMIT 0; SELECT FOUND_ROWS()',
+        'SET @a = 1; SELECT nothing; SET @a = 2',
+        `${'SELECT @a; '.repeat(100)} SELECT REPEAT('x', 20000)`,
+        'FLUSH /*!40101 LOCAL */ TABLES; FLUSH TABLES WITH READ LOCK; UNLOCK TABLES; XA RECOVER',
+        'DELETE FROM who',
+      ]) {
+        answers.push(
+          await connection.query(sql).then(
+            ([rows]) => JSON.stringify(rows),
+            ({ errno }) => errno,
+          ),
+        );
+      }
+      return answers;
+    };
+    const wanted = await answersAt(servers.replica.port);
+    expect(wanted.filter(Number.isInteger)).toEqual([1054, 1290]);
+    expect(await answersAt(proxy.worker.ports.ro)).toEqual(wanted);
+  });
+
+  it('lets a KILL through another node hit only the session that was meant', async () => {
+    const [here, there] = [await onReplica(), await onReplica()];
+    const replicas = [
+      { node: 2, port: servers.replica.port },
+      { node: 3, port: servers.master.port, local: true },
+    ];
+    there.fenced(1);
+    there.replicas(...replicas);
+    const idOf = async (connection: Connection): Promise<number> =>
+      Number(await who(connection, 'SELECT CONNECTION_ID() AS name'));
+    const killer = await dial(there);
+    let [victim, bystander] = [await dial(here), await dial(there)];
+    for (let lead = 1; lead !== 0;) {
+      lead = (await idOf(victim)) - (await idOf(bystander));
+      if (lead < 0) victim = await victim.end().then(() => dial(here));
+      if (lead > 0) bystander = await bystander.end().then(() => dial(there));
+    }
+    const id = await idOf(victim);
+    const waiting = `SELECT 1 FROM performance_schema.processlist WHERE ID = ${id} AND STATE = 'User sleep'`;
+    const sleep = async (connection: Connection, server: TestMysqld) => {
+      const errno = errnoOf(connection.query('SELECT 1 FROM who WHERE SLEEP(600)'));
+      await eventually('the statement runs', async () => (await server.query(waiting)).length > 0);
+      return { errno };
+    };
+    const [meant, other] = [await sleep(victim, servers.replica), await sleep(bystander, servers.master)];
+    expect(await errnoOf(killer.query(`KILL QUERY ${id}`))).toBe(1094);
+    expect(await errnoOf(killer.query(`KILL ${id} + 0`))).toBe(1290);
+    expect((await sendRaw(killer, [COMMAND.PROCESS_KILL, ...u32le(id)])).readUInt16LE(1)).toBe(1094);
+    await killer.query('SHOW PROCESSLIST');
+    expect(await errnoOf(killer.query(`KILL QUERY ${id}`)), 'two readers have this id').toBe(1094);
+    await killer.query(`KILL QUERY ${victim.threadId}`);
+    expect(await meant.errno).toBe(1317);
+    await killer.execute(`KILL ${victim.threadId}`);
+    await expect(victim.ping()).rejects.toThrow();
+    expect(await servers.master.query(waiting)).toHaveLength(1);
+    await eventually(
+      'the id from the list is taken',
+      async () => (await errnoOf(killer.query(`KILL QUERY ${id}`))) === 0,
+    );
+    expect(await other.errno).toBe(1317);
+  });
+
+  it('ends a session whose replica is too far behind, is lost, or becomes master', async () => {
+    for (const [change, reason] of [
+      [{ lags: [{ node: 2, ms: 0, at: (systemClock.now() - 60_000) as MonoMs }] }, /node 2 is 6\d.\d s behind/],
+      [{ lostReplicas: [{ node: 2, reason: 'no word' }] }, /no longer a healthy replica: no word/],
+      [{ epoch: 2, elected: 2 }, /node 2 becomes master/],
+    ] as const) {
+      const proxy = await onReplica();
+      const connection = await dial(proxy);
+      await connection.query('BEGIN');
+      const told = once(connection, 'error').then(([error]) => error);
+      proxy.set(change);
+      const error = 'lags' in change ? await who(connection).catch((error) => error) : await told;
+      expect([error.errno ?? error.code, error.message]).toEqual([1053, expect.stringMatching(reason)]);
+      await expect.poll(() => proxy.worker.stats.ro).toMatchObject({ connections: 0, cut: { 2: 1 } });
+    }
+  });
+
+  it('has no attribute for which a promotion would spare its session', async () => {
+    const connection = await dial(await onReplica(), { connectAttributes: { [SESSION_ATTRIBUTE]: '1' } });
+    const names = `SELECT GROUP_CONCAT(ATTR_NAME ORDER BY 1) AS name FROM performance_schema.session_connect_attrs
+      WHERE PROCESSLIST_ID = CONNECTION_ID() AND ATTR_NAME LIKE 'phxsql%'`;
+    expect(await who(connection, names)).toBe('phxsql_client,phxsql_reader');
+  });
+
+  it('takes a client certificate from an address that is passed through, and names that setting to others', async () => {
+    await servers.both("CREATE USER certified IDENTIFIED BY 'c' REQUIRE X509; GRANT SELECT ON d.* TO certified");
+    const proxy = await onReplica();
+    const [{ dir }] = (await servers.replica.query('SELECT @@datadir AS dir')) as [{ dir: string }];
+    const [cert, key] = ['cert', 'key'].map((what) => readFileSync(`${dir}/client-${what}.pem`, 'utf8')) as [
+      string,
+      string,
+    ];
+    const login = { user: 'certified', password: 'c', ssl: { cert, key, rejectUnauthorized: false } };
+    await expect(dial(proxy, login)).rejects.toThrow('ro_pass_through_from');
+    const stream = connect({ host: '127.0.0.1', port: proxy.worker.ports.ro, localAddress: PASSED_THROUGH });
+    expect(await who(await dial(proxy, { ...login, stream }))).toBe('slave');
+  });
+});
+
+describe.runIf(FULL)('the read-only port without a healthy replica', () => {
+  it('serves what readers send from the master', async () => {
+    const connection = await dial(await start(), { ssl: { rejectUnauthorized: false } });
+    for (const sql of [
+      '/*!40101 SET NAMES utf8mb4 */',
+      'SET SESSION TRANSACTION READ WRITE',
+      'SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ',
+      'START TRANSACTION /*!40100 WITH CONSISTENT SNAPSHOT */',
+      'SAVEPOINT s',
+      'SHOW CREATE TABLE who',
+      'COMMIT',
+      'LOCK TABLES who READ /*!32311 LOCAL */',
+      'UNLOCK TABLES;',
+      "SELECT 'a; b', twice(2), @@GLOBAL.max_connections",
+      'SET @a = @@GLOBAL.max_connections',
+      'EXPLAIN SELECT * FROM who',
+    ]) {
+      expect(await errnoOf(connection.query(sql)), sql).toBe(0);
+    }
+    expect(await who(connection)).toBe('master');
+    expect((await connection.execute('SELECT name FROM who WHERE 1 = ?', [1]))[0]).toEqual([{ name: 'master' }]);
+    await connection.query('SELECT 1 / 0 FROM who');
+    expect((await connection.query('SHOW WARNINGS'))[0]).toMatchObject([{ Code: 1365 }]);
+  });
+
+  it('lets no statement write, as text or prepared', async () => {
+    const proxy = await start();
+    const before = await masterState();
+    for (const statements of ATTEMPTS) {
+      for (const how of ['query', 'execute'] as const) {
+        const connection = await dial(proxy, { multipleStatements: true });
+        const send = (sql: string) => errnoOf(how === 'query' ? connection.query(sql) : connection.execute(sql));
+        let errno = 0;
+        for (const sql of statements) errno = await send(sql);
+        expect([1290, 1792], `${how}: ${statements.join('; ')}`).toContain(errno);
+        await connection.query('COMMIT');
+        connection.destroy();
+      }
+    }
+    expect(await masterState()).toEqual(before);
+  });
+
+  it('stays read-only after a reset, a change of user, and a request for several statements', async () => {
+    const connection = await dial(await start(), { multipleStatements: true });
+    await connection.reset();
+    expect(await errnoOf(connection.query('SELECT writes()'))).toBe(1792);
+    await connection.changeUser({ ...account, database: 'd' });
+    expect(await errnoOf(connection.query('SELECT writes()'))).toBe(1792);
+    expect((await sendRaw(connection, [COMMAND.SET_OPTION, 0, 0]))[0]).not.toBe(0xff);
+    expect((await sendRaw(connection, [COMMAND.REFRESH, 4])).readUInt16LE(1)).toBe(1290);
+    expect(await errnoOf(connection.query('SELECT unlocks() AS $a; SELECT writes()'))).toBe(1792);
+  });
+
+  it.each([
+    ['read-only-commands-are-listed', ['CALL escapes()']],
+    [
+      'read-only-is-set-before-each-statement',
+      ['SELECT * FROM unlocking_view', 'COMMIT', 'SELECT * FROM writing_view'],
+    ],
+  ] as const)('would write without the rule %s', async (rule, statements) => {
+    onTestFinished(switchOff(rule));
+    const connection = await dial(await start());
+    const before = await masterState();
+    for (const sql of statements) await connection.query(sql);
+    expect(await masterState()).not.toEqual(before);
+  });
+
+  it('takes over a client whose replica does not answer, and counts it for the read-only port', async () => {
+    const proxy = await start(200);
+    const gone = await TestWorker.start();
+    const { ro: closedPort } = gone.worker.ports;
+    await gone[Symbol.asyncDispose]();
+    proxy.replicas({ node: 2, port: closedPort });
+    const connection = await dial(proxy);
+    expect(await who(connection)).toBe('master');
+    expect(proxy.worker.stats.ro).toMatchObject({ connections: 1, sessions: { 1: 1 }, refused: 0 });
+    connection.destroy();
+    await promisedWithin(10_000, 'the slot is free', () => proxy.worker.stats.ro.connections === 0);
+  });
+
+  it('takes writes with ro_from_master', async () => {
+    await using proxy = await TestWorker.start({}, { masterServesReads: true });
+    proxy.master(1, servers.master.port, 1, LEASE_MS);
+    const connection = await dial(proxy, { multipleStatements: true });
+    await connection.query('CREATE PROCEDURE made() BEGIN DO 1; DO 2; END; DROP PROCEDURE made');
+  });
+
+  it('cancels a statement with KILL QUERY, but refuses an id that a replica gave out', async () => {
+    const proxy = await start();
+    const [victim, killer] = [await dial(proxy), await dial(proxy)];
+    const sleeping = errnoOf(victim.query('SELECT SLEEP(60) FROM who'));
+    const running = "SELECT 1 FROM performance_schema.processlist WHERE INFO LIKE 'SELECT SLEEP%'";
+    await eventually('the statement runs', async () => (await servers.master.query(running)).length > 0);
+    expect(await errnoOf(killer.query('KILL QUERY 12'))).toBe(1094);
+    await killer.query(`KILL QUERY ${victim.threadId}`);
+    expect(await sleeping).toBe(1317);
+  });
+
+  it('passes nothing on from a master whose lease has run out', async () => {
+    const proxy = await start();
+    const connection = await dial(proxy);
+    proxy.set(leaseFor(-1));
+    await expect(who(connection)).rejects.toThrow(/lease of node 1 .* is not confirmed/);
+    await expect(dial(proxy)).rejects.toThrow(/no healthy/);
+  });
+});
+
+/**
+ * Sends a command that mysql2 has no method for, on an idle connection. Returns the payload of its one-packet answer.
+ */
+async function sendRaw(connection: Connection, payload: readonly number[]): Promise<Buffer> {
+  const { stream } = (connection as unknown as { connection: { stream: NodeJS.ReadWriteStream } }).connection;
+  const listeners = stream.listeners('data') as ((chunk: Buffer) => void)[];
+  stream.removeAllListeners('data');
+  const answer = new Promise<Buffer>((resolve) => stream.once('data', resolve));
+  stream.write(Buffer.from([payload.length, 0, 0, 0, ...payload]));
+  const packet = await answer;
+  for (const listener of listeners) stream.on('data', listener);
+  return packet.subarray(4);
+}
