@@ -391,13 +391,13 @@ export const EXISTING_SERVER: readonly Step[] = [
 export const MOVING_IN: readonly Step[] = [
   aside('npm ci'),
   LINKED,
-  aside('umask 077 && echo moves > mover.password'),
-  ...plain('phxsql init --follow mysql://mover@old --password-file mover.password --logical'),
+  aside('umask 077 && echo moves > mover.password && cp /var/lib/made/data/ca.pem old-ca.pem'),
+  ...plain('phxsql init --follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password --logical'),
   aside('phxsql cluster destroy --yes'),
   ...plain(`
-    phxsql init --follow mysql://mover@old --password-file mover.password
+    phxsql init --follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password
     phxsql cluster start --detach && phxsql member add && phxsql member add
-    phxsql follow mysql://mover@old --password-file mover.password
+    phxsql follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password
     phxsql verify --source
     phxsql promote --stop-source-writes --keep-source
     phxsql way-back resume
@@ -405,8 +405,8 @@ export const MOVING_IN: readonly Step[] = [
     phxsql promote --stop-source-writes`),
   // The move back has ended the way back, and there is no second site. test/e2e/standby runs these to their end.
   { command: 'phxsql way-back end', codes: [1] },
-  { command: 'phxsql swap phxsql://far1,far2,far3 --password-file far.secret', codes: [1, 2] },
-  { command: 'phxsql demote phxsql://far1,far2,far3 --password-file far.secret', codes: [1, 2] },
+  { command: 'phxsql swap "phxsql://far1,far2,far3?ssl-ca=far-ca.pem" --password-file far.secret', codes: [1, 2] },
+  { command: 'phxsql demote "phxsql://far1,far2,far3?ssl-ca=far-ca.pem" --password-file far.secret', codes: [1, 2] },
   // These are refused, because the cluster is no standby any more.
   { command: 'phxsql promote --when-read-only --timeout 600', codes: [1] },
   { command: 'phxsql promote --force', codes: [1] },
