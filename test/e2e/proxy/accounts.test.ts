@@ -15,6 +15,7 @@ import { ClientLogin, type ClientLoginOptions } from '../../../mysql/protocol/cl
 import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
 import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
+import { PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
 import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { count, FULL } from '../../support/tier.ts';
@@ -176,7 +177,8 @@ describe('client certificates', () => {
       proxy.replicas({ node: 2, port: servers.master.port });
       const { rw, ro, split } = proxy.worker.ports;
       const options = { ...user, ssl: { ...TLS.ssl, cert: cert!, key: key! } };
-      expect([await tryRead(rw, options), await tryRead(ro, options)]).toEqual(['master', 'master']);
+      const stream = connect({ host: '127.0.0.1', port: ro, localAddress: PASSED_THROUGH });
+      expect([await tryRead(rw, options), await tryRead(ro, { ...options, stream })]).toEqual(['master', 'master']);
       expect(await tryRead(split, options)).toMatch(
         /^1045 28000 Access denied .* client certificate, use the read-write/,
       );
