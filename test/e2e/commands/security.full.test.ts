@@ -122,7 +122,8 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     expect(now.filter((serial) => old.includes(serial))).toEqual([]);
     // Trusting only the new authority must be enough, because it has issued the certificate of every mysqld.
     for (const node of before.nodes) {
-      await eventually(`the mysqld behind node ${node.id}`, () => verified(node.ro));
+      await eventually(`the mysqld of node ${node.id}`, () => verified(node.mysql));
+      await eventually(`the read-only port of node ${node.id}`, () => verified(node.ro));
       await eventually(`the master behind node ${node.id}`, () => verified(node.rw));
     }
     const after = await cluster.healthy();
