@@ -17,7 +17,7 @@ describe.skipIf(process.env['PHXSQL_CLIENTS'] === 'short')('real applications', 
   const installed: Installed[] = [];
 
   beforeAll(async () => {
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.start({ config: '[split]\nreads = "replicas"\n' });
     client = JSON.parse(readFileSync(join(cluster.dir, 'mysql.json'), 'utf8')).client;
   });
   afterAll(() => cluster?.destroy());
