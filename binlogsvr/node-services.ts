@@ -1,5 +1,6 @@
 // The services of one binlogsvr, independent of the network transport.
 
+import type { FailingTask } from '../base/background.ts';
 import { nodeId } from '../base/brands.ts';
 import { type Suspect, suspicionOf } from '../base/check/trust.ts';
 import { PhxError } from '../base/errors.ts';
@@ -111,6 +112,8 @@ export class NodeServices {
   #received: AgentReport | null = null;
   #pidsJson = '';
   #backupJson = '';
+  /** Those of all the node's processes, as the supervisor has told them. */
+  failingTasks: readonly FailingTask[] = [];
 
   private constructor(replicatedLog: ReplicatedLog, options: Metered, process: ProcessFacts, startedAt: number) {
     const { clock, self, transport, log, meters } = options;
@@ -406,6 +409,7 @@ export class NodeServices {
       pid: this.#process.pid,
       pidsJson: this.#pidsJson,
       backupJson: this.#backupJson,
+      failingTasks: this.failingTasks,
       check: this.check.report,
       operation: this.operations.current,
       version: this.#process.version,

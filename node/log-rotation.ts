@@ -1,7 +1,7 @@
 import { appendFileSync, closeSync, openSync, readSync, statSync, truncateSync } from 'node:fs';
 import { copyFile, readdir, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { reasonOf } from '../base/errors.ts';
+import { runTask } from '../base/background.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { LOG_BYTES_MAX } from './files.ts';
 
@@ -18,13 +18,11 @@ const LEVELDB_LOGS = ['acceptor', 'state'].map((database) => join(database, 'LOG
  */
 export function rotateLogs(folder: string, clock: Clock, log: Logger, store: string | null = null): void {
   clock.after(LOOK_MS, async () => {
-    try {
+    await runTask({ clock, log }, 'log_rotation', async () => {
       const logs = (await readdir(folder)).filter((name) => name.endsWith('.log'));
       for (const name of logs) await rotateLog(join(folder, name), LOG_BYTES_MAX);
       if (store !== null) for (const name of LEVELDB_LOGS) await emptyLog(join(store, name), LOG_BYTES_MAX);
-    } catch (error) {
-      log.warn('could not rotate the logs', { folder, reason: reasonOf(error) });
-    }
+    });
     rotateLogs(folder, clock, log, store);
   });
 }

@@ -287,6 +287,7 @@ export type NodeStatus = Message<
   | 'configChecksum'
   | 'preparedXaMore'
   | 'backupJson'
+  | 'failingTasks'
   | 'wantedVoters'
   | 'lastCommitAt',
   {

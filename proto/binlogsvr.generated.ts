@@ -444,6 +444,11 @@ export interface EventsRequest {
   'max': (number);
 }
 
+export interface FailingTask {
+  'task': (string);
+  'reason': (string);
+}
+
 export interface FenceRequest {
   'epoch': (number);
   'release': (boolean);
@@ -888,6 +893,10 @@ export interface NodeStatus {
    * The node's address in its own configuration. Older builds omit this.
    */
   'address': (OwnAddress | null);
+  /**
+   * The background tasks that keep failing, in any process of the node.
+   */
+  'failingTasks': (FailingTask)[];
   /**
    * Older builds omit this.
    */

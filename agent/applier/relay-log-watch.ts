@@ -6,6 +6,7 @@
  * as soon as a deletion is seen, and the node is re-cloned if a name has been used twice already.
  */
 
+import { runTask } from '../../base/background.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { showsDeletion } from '../mysqld/binlog-numbers.ts';
 import type { AgentContext } from '../shared/context.ts';
@@ -58,18 +59,15 @@ export class RelayLogWatch {
   }
 
   async #check(): Promise<void> {
-    const { server, clock, log } = this.#context;
+    const { server, clock } = this.#context;
     this.#seen ??= { newest: null, isDeleted: false };
     const seen = this.#seen;
     this.#dueAt = Number.POSITIVE_INFINITY;
-    try {
+    await runTask(this.#context, 'relay_log_file', async () => {
       const newest = await server.relayLog.inspect();
       seen.isDeleted ||= showsDeletion(seen.newest, newest);
       seen.newest = newest;
-    } catch (error) {
-      log.debug('cannot check whether the relay log was deleted', { reason: reasonOf(error) });
-    } finally {
-      this.#dueAt = clock.now() + EVERY_MS;
-    }
+    });
+    this.#dueAt = clock.now() + EVERY_MS;
   }
 }

@@ -17,7 +17,6 @@ import type {
   View,
 } from '../../proto/binlogsvr-types.ts';
 import type { MysqldWatch } from '../mysqld/mysqld-watch.ts';
-import type { TaskCosts } from './task-costs.ts';
 import type { Durations, Timeline } from './timeline.ts';
 import type { ViewKeeper } from './view-keeper.ts';
 
@@ -57,8 +56,6 @@ export type AgentOptions = Readonly<{
   log: Logger;
   /** Collects the durations of the failovers and switchovers that make this node master. */
   durations?: Durations;
-  /** Collects what the probes and the background tasks cost. */
-  taskCosts?: TaskCosts;
   /** A session that blocks the applier for this long is killed. Absent or 0: sessions are never killed. */
   killBlockersAfterMs?: number;
   /** The replicas that serve reads, with their lag. Without it, snapshots are killed like any other blocker. */

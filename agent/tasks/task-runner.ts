@@ -1,11 +1,10 @@
-// Runs all periodic work of the agent apart from the probes, paces it by its cost, and counts that cost.
+// Runs all periodic work of the agent apart from the probes, and paces it by its cost.
 
-import { reasonOf } from '../../base/errors.ts';
+import { runTask, tasksOf } from '../../base/background.ts';
 import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { BatchedApply } from '../applier/batched-apply.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
 import type { TaskContext } from '../shared/context.ts';
-import { TaskCosts } from '../shared/task-costs.ts';
 import { SafetyChecks } from './guards/safety-checks.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { Pace } from './pace.ts';
@@ -32,7 +31,6 @@ export class TaskRunner {
   readonly #guards: readonly Duty[];
   readonly #binlogSync: Duty;
   readonly #wayBackSettings: Duty;
-  readonly #costs: TaskCosts;
   readonly #paces = new Map<Duty, Pace>();
   readonly #running = new Set<Duty>();
   /** The role and the mysqld process in which the paces were measured. */
@@ -43,7 +41,6 @@ export class TaskRunner {
 
   constructor(context: TaskContext, following?: FollowingNow) {
     this.#context = context;
-    this.#costs = context.options.taskCosts ?? new TaskCosts();
     this.#deletions = new DeletionWatch(context);
     this.housekeeping = new Housekeeping(context, following);
     this.batchedApply = new BatchedApply(context);
@@ -92,7 +89,8 @@ export class TaskRunner {
 
   #countProbe(): void {
     const { probe } = this.#context.watch;
-    if (probe !== null && probe !== this.#countedProbe) this.#costs.add('probe', probe.answeredAt - probe.askedAt);
+    if (probe !== null && probe !== this.#countedProbe)
+      tasksOf(this.#context.clock).ran('probe', probe.answeredAt - probe.askedAt);
     this.#countedProbe = probe;
   }
 
@@ -108,18 +106,15 @@ export class TaskRunner {
   }
 
   async #run(duty: Duty, work: Work): Promise<void> {
-    const { clock, log } = this.#context;
+    const { clock } = this.#context;
     const pace = this.#paces.get(duty) ?? new Pace(duty.slowestMs ?? 0);
     this.#paces.set(duty, pace);
     this.#running.add(duty);
     const began = clock.now();
-    const reason = await work().then(() => null, reasonOf);
-    const costMs = clock.now() - began;
+    const reason = await runTask(this.#context, duty.name, work);
     this.#running.delete(duty);
-    pace.ran(began, costMs);
-    this.#costs.add(duty.name, costMs, reason !== null);
+    pace.ran(began, clock.now() - began);
     if (this.#guards.includes(duty)) this.#noteGuard(reason);
-    else if (reason !== null) log.debug('a maintenance task failed', { task: duty.name, reason });
   }
 
   /** Logs each reason only once, because the check is retried at once. */

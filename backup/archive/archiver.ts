@@ -7,8 +7,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { LinkedAbort, unlessAborted } from '../../base/async.ts';
+import { repeatTask } from '../../base/background.ts';
 import { adviceOf, PhxError } from '../../base/errors.ts';
-import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
@@ -93,18 +93,14 @@ export class Archiver {
 
   /** Runs until `signal` fires. The loops are separate, so that a target that hangs stops only one of them. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log, maxLagMs } = this.#port;
-    const repeat = async (ms: number, step: () => Promise<void>): Promise<void> => {
-      while (!signal.aborted) {
-        await step().catch((error: unknown) => log.debug('a step failed', { reason: adviceOf(error) }));
-        await nextBeat(clock, ms, signal).catch(() => {});
-      }
-    };
+    const { maxLagMs } = this.#port;
+    const repeat = (task: string, ms: number, step: () => Promise<unknown>): Promise<void> =>
+      repeatTask(this.#port, task, ms, step, signal);
     const tickMs = Math.min(TICK_MS_MAX, Math.ceil(maxLagMs / 20));
     await Promise.all([
-      repeat(tickMs, () => (tickMs < TICK_MS_MAX ? this.#poll().then(() => {}) : this.#follow(signal))),
-      repeat(tickMs, () => this.#work(signal)),
-      repeat(Math.min(HOLD_EVERY_MS, maxLagMs), () => this.#hold()),
+      repeat('archive_watch', tickMs, () => (tickMs < TICK_MS_MAX ? this.#poll() : this.#follow(signal))),
+      repeat('archive', tickMs, () => this.#work(signal)),
+      repeat('archive_hold', Math.min(HOLD_EVERY_MS, maxLagMs), () => this.#hold()),
     ]);
   }
 

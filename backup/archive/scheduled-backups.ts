@@ -4,8 +4,8 @@
  */
 
 import { delay, LinkedAbort } from '../../base/async.ts';
+import { repeatTask, runTask } from '../../base/background.ts';
 import { adviceOf } from '../../base/errors.ts';
-import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { compareSeries, seriesOf } from '../../mysql/series.ts';
@@ -81,13 +81,8 @@ export class ScheduledBackups {
   }
 
   /** Runs until `signal` fires. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#port;
-    while (!signal.aborted) {
-      // The archiver reports a target that cannot be reached.
-      await this.#step(signal).catch((error: unknown) => log.debug('cannot list backups', { reason: adviceOf(error) }));
-      await nextBeat(clock, TICK_MS, signal).catch(() => {});
-    }
+  run(signal: AbortSignal): Promise<void> {
+    return repeatTask(this.#port, 'backup_schedule', TICK_MS, () => this.#step(signal), signal);
   }
 
   async #step(signal: AbortSignal): Promise<void> {
@@ -99,7 +94,9 @@ export class ScheduledBackups {
     const cancel = clock.after(TARGET_MS_MAX, () => limit.abort());
     try {
       const listEveryMs = this.#dueSince === null && !this.#isUpgraded ? LIST_EVERY_MS : RENEW_MS;
-      if (clock.now() - this.#listedAt >= listEveryMs) await this.#list(limit.signal);
+      const list = (): Promise<void> => this.#list(limit.signal);
+      if (clock.now() - this.#listedAt >= listEveryMs && (await runTask(this.#port, 'backup_list', list)) !== null)
+        return;
       const canBackUp =
         view.open && view.quorum && !view.staleness && (view.agent?.servingReads || view.agent?.servingWrites);
       this.#dueSince = this.#isDue() && canBackUp ? (this.#dueSince ?? clock.now()) : null;
@@ -107,8 +104,13 @@ export class ScheduledBackups {
       const turn = this.#isUpgraded ? 0 : rankOf(view);
       if (clock.now() < Math.max(this.#pausedUntil, this.#dueSince + turn * TURN_MS)) return;
       this.#pausedUntil = clock.now() + RENEW_MS;
-      if (await this.#isClaimed(limit.signal)) return;
-      await this.#list(limit.signal);
+      let isOurTurn = false;
+      await runTask(this.#port, 'backup_turn', async () => {
+        if (await this.#isClaimed(limit.signal)) return;
+        await list();
+        isOurTurn = true;
+      });
+      if (!isOurTurn) return;
     } finally {
       cancel();
     }

@@ -1,4 +1,5 @@
 /** Messages between a node's supervisor and its children over Node's IPC channel. */
+import type { FailingTask } from '../background.ts';
 import type { BackupMessage } from './backup-report.ts';
 
 /**
@@ -20,8 +21,14 @@ export type FromAgent =
   | Readonly<{ kind: 'startMysqld'; file: string; args: readonly string[]; cwd: string; logFile: string }>
   | Readonly<{ kind: 'signalMysqld'; pid: number; signal: 'SIGKILL' | 'SIGTERM' }>;
 
-/** From the supervisor to binlogsvr: the process ids and the archiver's report, which the status shows. */
-export type ToBinlogsvr = Readonly<{ kind: 'pids'; pids: NodePids }> | BackupMessage;
+/** From the supervisor to binlogsvr: what the status shows of the node's other processes. */
+export type ToBinlogsvr = Readonly<{ kind: 'pids'; pids: NodePids }> | BackupMessage | FailingMessage;
+
+/** A child tells the supervisor its own tasks that keep failing, and the supervisor tells binlogsvr those of the node. */
+export type FailingMessage = Readonly<{ kind: 'failing'; tasks: readonly FailingTask[] }>;
+
+export const isFailingMessage = (message: unknown): message is FailingMessage =>
+  (message as { kind?: unknown } | null)?.kind === 'failing';
 
 export type NodePids = Readonly<{
   supervisor: number | null;

@@ -5,9 +5,11 @@
  *   a consumer reads at any node ──► that node reports its position ──► the master writes it into the log
  *   any other reader ──► HoldLog at the master's node ────────────────► the master writes it into the log
  */
+
 import { cdcAccountOfHold } from '../../base/accounts.ts';
+import { runTask } from '../../base/background.ts';
 import { type InstanceId, instanceId, type MonoMs, type NodeId } from '../../base/brands.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { HoldLogRequest, LogHoldStatus, MemberOutcome } from '../../proto/binlogsvr-types.ts';
@@ -110,26 +112,24 @@ export class HoldKeeper {
   }
 
   tick(now: MonoMs): void {
-    const { pace, consumers, state, leading, log } = this.#port;
+    const { pace, consumers, state, leading } = this.#port;
     if (now - this.#polledAt < pace.needsMs) return;
     this.#polledAt = now;
     consumers.note(now);
     const hasHolds = state().holds.list.length > 0;
     if (!hasHolds) this.#status = [];
     if (!hasHolds && consumers.isEmpty) return;
-    this.#measuring ??= this.#measure()
-      .catch((error: unknown) => log.warn('cannot measure the lag of the consumers', { reason: reasonOf(error) }))
-      .finally(() => {
-        this.#measuring = null;
-      });
+    this.#measuring ??= runTask(this.#port, 'consumer_lag', () => this.#measure()).then(() => {
+      this.#measuring = null;
+    });
     if (!hasHolds || this.#moving || !leading() || now - this.#movedAt < pace.purgeMs) return;
     this.#movedAt = now;
     this.#moving = true;
-    this.#edit(PROPOSE_MS, (holds) => this.#moved(holds))
-      .catch((error: unknown) => log.warn("cannot record the consumers' positions", { reason: reasonOf(error) }))
-      .finally(() => {
+    void runTask(this.#port, 'consumer_positions', () => this.#edit(PROPOSE_MS, (holds) => this.#moved(holds))).then(
+      () => {
         this.#moving = false;
-      });
+      },
+    );
   }
 
   /** Waits until the store is no longer being read. */

@@ -1,5 +1,6 @@
 // Carries out membership changes: adding, removing and replacing nodes, and changing their settings.
 
+import { runTask } from '../../base/background.ts';
 import { instanceId, type NodeId } from '../../base/brands.ts';
 import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
@@ -421,16 +422,14 @@ export class Membership {
    * Version 4 comes with the first mark of the history.
    */
   #raiseVersion(now: number): void {
-    const { self, leading, state, submit, log } = this.#port;
+    const { self, leading, state, submit } = this.#port;
     const { baseline, logVersion, members, history } = state();
     const kind = history.id === '' ? 'allowBatches' : 'beginVersion5';
     const wanted = LOG_VERSION_OF[kind];
     if (logVersion >= wanted || baseline === null || !leading() || now < this.#raiseAt) return;
     this.#raiseAt = now + ADMIT_MS;
     if (logVersionObjection(wanted, self, members, this.connected) !== null) return;
-    submit({ kind }, now + ADMIT_MS).catch((error: unknown) =>
-      log.warn("could not raise the log's version yet", { reason: reasonOf(error) }),
-    );
+    void runTask(this.#port, 'log_version', () => submit({ kind }, now + ADMIT_MS));
   }
 
   /**
@@ -439,16 +438,16 @@ export class Membership {
    * peers, and is refused too.
    */
   #markHistory(now: number): void {
-    const { self, leading, state, submit, log, history, random } = this.#port;
+    const { self, leading, state, submit, history, random } = this.#port;
     const { baseline, members, history: own } = state();
     if ((own.id !== '' && !history.wantsMark) || baseline === null || !leading() || now < this.#markAt) return;
     this.#markAt = now + ADMIT_MS;
     if (own.id === '' && logVersionObjection(LOG_VERSION_OF.markHistory, self, members, this.connected) !== null)
       return;
     history.wantsMark = false;
-    submit({ kind: 'markHistory', nonce: random.below(2 ** 31) }, now + ADMIT_MS).catch((error: unknown) => {
-      history.wantsMark = true;
-      log.warn('could not add a mark to the history yet', { reason: reasonOf(error) });
+    const mark = { kind: 'markHistory', nonce: random.below(2 ** 31) } as const;
+    void runTask(this.#port, 'history_mark', () => submit(mark, now + ADMIT_MS)).then((reason) => {
+      if (reason !== null) history.wantsMark = true;
     });
   }
 

@@ -457,6 +457,19 @@ tests:
             exp_annotations:
               summary: "the last comparison of the nodes of cluster c ended 14d 0h 10m 0s ago"
               description: "Run phxsql status. If the pass is only slow, raise max_cpu_percent in [check]."
+  - name: a background task keeps failing
+    interval: 1m
+    input_series:
+      - {series: 'phxsql_task_failing{cluster="c", instance="a", task="certificate"}', values: "0x2 1x10"}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: PhxsqlTaskFailing}
+      - eval_time: 9m
+        alertname: PhxsqlTaskFailing
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, task: certificate, severity: warning}
+            exp_annotations:
+              summary: "The background task certificate of a keeps failing"
+              description: "Run phxsql status to see the reason."
   - name: processes that are started again and again; three times within an hour may be
     interval: 1m
     input_series:

@@ -1,6 +1,7 @@
 /** The background check. The master's monitor runs it for one epoch, so it never shares an event loop with commits. */
 
 import { delay } from '../../base/async.ts';
+import { runTask } from '../../base/background.ts';
 import type { NodeId } from '../../base/brands.ts';
 import {
   type CheckState,
@@ -141,7 +142,7 @@ export class Checker {
 
   /** Does at most one round of work. */
   async tick(): Promise<void> {
-    const { clock, log } = this.#options;
+    const { clock } = this.#options;
     const meter = this.#meter();
     const now = clock.now();
     const mustList = now >= this.#listDue;
@@ -167,9 +168,7 @@ export class Checker {
       if (isForDdl) this.#ddl.charge(now, this.#stretched(costMs));
       this.#wasForDdl = isForDdl;
     }
-    await this.#save().catch((error: unknown) =>
-      log.info('cannot store the state of the check', { reason: reasonOf(error) }),
-    );
+    await runTask(this.#options, 'check_state', () => this.#save());
     const idleUntil = this.#schedule.hasWork(clock.now()) ? 0 : this.#listDue;
     const isIdle = this.#state.off !== '' || Math.max(idleUntil, this.#restsUntil) - clock.now() > IDLE_MS_MAX;
     if (isIdle) await this.#readers.close();
@@ -177,13 +176,11 @@ export class Checker {
 
   async #askForDdl(now: number): Promise<void> {
     if (!this.#isLoaded || this.#state.off !== '' || now < this.#asksForDdlAt) return;
-    const { recentDdl, log } = this.#options;
+    const { recentDdl } = this.#options;
     this.#asksForDdlAt = now + ASK_FOR_DDL_EVERY_MS;
-    try {
-      this.#ddl.heard(await recentDdl(this.#ddl.heardUpTo, CALL_MS_MAX));
-    } catch (error) {
-      log.debug('cannot ask which tables were created or altered', { reason: reasonOf(error) });
-    }
+    await runTask(this.#options, 'check_ddl', async () =>
+      this.#ddl.heard(await recentDdl(this.#ddl.heardUpTo, CALL_MS_MAX)),
+    );
   }
 
   /** Returns a function that tells what the check has cost since, on the node where it has cost the most. */

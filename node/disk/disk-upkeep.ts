@@ -1,9 +1,8 @@
 // Measures the node's disks for its status, and keeps the ballast and the leftovers within the disk budget.
 
 import { join } from 'node:path';
+import { repeatTask } from '../../base/background.ts';
 import { binlogBytesToFree, decideBallast, isLow } from '../../base/disk-budget.ts';
-import { reasonOf } from '../../base/errors.ts';
-import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { createBallast, releaseBallast } from '../../binlogsvr/store/ballast.ts';
 import type { DiskReport, TableSize } from '../../proto/binlogsvr-types.ts';
@@ -31,25 +30,18 @@ export class DiskUpkeep {
   readonly #options: DiskUpkeepOptions;
   #used: readonly UsedDisk[] = [];
   #measured = { at: Number.NEGATIVE_INFINITY, tookMs: 0, situation: '' };
-  #isBusy = false;
 
   constructor(options: DiskUpkeepOptions) {
     this.#options = options;
   }
 
   start(): void {
-    const { clock, log } = this.#options;
-    const beat = async (): Promise<void> => {
-      if (this.#isBusy) return;
-      this.#isBusy = true;
-      await this.#keep().catch((error: unknown) => {
+    void repeatTask(this.#options, 'disk_usage', EVERY_MS, () =>
+      this.#keep().catch((error: unknown) => {
         this.#used = [];
-        log.debug('cannot measure the disks', { reason: reasonOf(error) });
-      });
-      this.#isBusy = false;
-    };
-    void beat();
-    atEveryBeat(clock, EVERY_MS, () => void beat());
+        throw error;
+      }),
+    );
   }
 
   async measure(withTables: boolean): Promise<DiskReport> {

@@ -6,7 +6,6 @@ import { IpcMysqldHost, parentChannel } from '../../agent/host/ipc-host.ts';
 import { waitedForProcessorMs } from '../../agent/host/processor-time.ts';
 import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
 import { isServing } from '../../agent/shared/context.ts';
-import { TaskCosts } from '../../agent/shared/task-costs.ts';
 import { noDurations } from '../../agent/shared/timeline.ts';
 import { workOf } from '../../base/system/process-work.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -18,7 +17,7 @@ import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { JournalFile } from '../journal/journal-file.ts';
 import { createLogger } from '../logger.ts';
-import { agentSamples, taskSamples } from '../metrics/of-agent.ts';
+import { agentSamples } from '../metrics/of-agent.ts';
 import { eventSamples } from '../metrics/of-journal.ts';
 import { readMysqlInstall } from '../node-dir.ts';
 import { othersServe } from '../process/release-clients.ts';
@@ -31,13 +30,8 @@ import { followRouting } from './routing-view.ts';
 export async function runAgent(): Promise<void> {
   dieWithSupervisor();
   const durations = noDurations();
-  const taskCosts = new TaskCosts();
   let journal: JournalFile | null = null;
-  answerSupervisor('agent', () => [
-    ...agentSamples(durations),
-    ...taskSamples(taskCosts),
-    ...eventSamples('agent', journal),
-  ]);
+  answerSupervisor('agent', () => [...agentSamples(durations), ...eventSamples('agent', journal)]);
   const config = await givenConfig();
   const { self, nodes, dataDir, security, lease, listen, local } = config;
   journal = new JournalFile(dataDir, 'agent', config.node, systemClock);
@@ -91,7 +85,6 @@ export async function runAgent(): Promise<void> {
     random: systemRandom,
     log,
     durations,
-    taskCosts,
     stalls: {
       busyWriters: () => server.admin.busyWriters(),
       tell: (news) => void process.send?.(news, undefined, undefined, () => {}),

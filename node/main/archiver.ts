@@ -21,6 +21,7 @@ import { readKeyFile } from '../../backup/target/encryption.ts';
 import { openTarget } from '../../backup/target/open-target.ts';
 import { visit } from '../../backup/target/visitors.ts';
 import { delay } from '../../base/async.ts';
+import { runTask } from '../../base/background.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import type { BackupMessage, BackupReport } from '../../base/messages/backup-report.ts';
@@ -67,7 +68,7 @@ export async function runArchiver(): Promise<void> {
       work = settings === null ? null : await startWork(live, settings, log);
     }
     if (work === null) {
-      await releaseHold(live.now).catch((error: unknown) => log.debug('the hold stays', { reason: reasonOf(error) }));
+      await runTask({ clock, log }, 'archive_release', () => releaseHold(live.now));
     }
     // The supervisor stops this process when backups are turned off and the hold is released.
     const message: BackupMessage = { kind: 'backup', report: work?.report() ?? null };

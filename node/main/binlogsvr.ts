@@ -230,6 +230,7 @@ function listenToSupervisor({ log, mysqlVersion }: Process, services: NodeServic
         done,
       );
     }
+    if (message.kind === 'failing') services.failingTasks = message.tasks;
     if (message.kind === 'pids') services.setPids(JSON.stringify(message.pids));
     if (message.kind === 'backup') services.setBackup(message.report === null ? '' : JSON.stringify(message.report));
   });

@@ -1,6 +1,7 @@
 /** What every component's process does for its supervisor: it answers it, stops on a signal, and dies with it. */
+import { tasksOf } from '../../base/background.ts';
 import { atNextBeat } from '../../base/heartbeat.ts';
-import { type AliveQuestion, asksIfAlive, isAliveMessage } from '../../base/messages/ipc.ts';
+import { type AliveQuestion, asksIfAlive, type FailingMessage, isAliveMessage } from '../../base/messages/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { pollCertificatesOnBeats } from '../../proto/tls-files.ts';
@@ -54,6 +55,7 @@ export function answerSupervisor(name: string, samples: () => readonly Sample[] 
   const early: unknown[] = [];
   const own = new ProcessMeasures(name);
   let questions = 0;
+  let wasFailing = false;
   const kept = new Map<unknown, unknown>();
   process.on('message', (message: unknown) => {
     const kind = (message as Readonly<{ kind?: unknown }> | null)?.kind;
@@ -61,6 +63,9 @@ export function answerSupervisor(name: string, samples: () => readonly Sample[] 
     if (asksIfAlive(message)) {
       questions += 1;
       say({ kind: 'alive' } satisfies AliveQuestion);
+      const tasks = tasksOf(systemClock).failing;
+      if (tasks.length > 0 || wasFailing) say({ kind: 'failing', tasks } satisfies FailingMessage);
+      wasFailing = tasks.length > 0;
     }
     if (isAliveMessage(message)) return;
     if (isLevelMessage(message)) {

@@ -2,7 +2,7 @@
 
 import { LocalMysqld, type LocalMysqldOptions } from '../../agent/host/local-mysqld.ts';
 import { agentLogin } from '../../base/accounts.ts';
-import { reasonOf } from '../../base/errors.ts';
+import { runTask } from '../../base/background.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import { CALM_BEAT_MS } from '../../base/timing.ts';
 import { countExecuted } from '../../mysqld/applier/executed-count.ts';
@@ -61,12 +61,13 @@ export class ConfiguredMysqld extends LocalMysqld {
 
   /** Runs as long as the process does. */
   async keepSettings(isServing: () => boolean): Promise<never> {
-    const { host, clock, log } = this.#options;
+    const { host, clock } = this.#options;
     for (;;) {
       await nextBeat(clock, CALM_BEAT_MS);
       if (host.current() === null) continue;
-      await this.settings.poll(isServing()).catch((error: unknown) => {
-        log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });
+      await runTask(this.#options, 'settings', async () => {
+        // A mysqld that starts or is being cloned may not answer for a long time.
+        await this.settings.poll(isServing()).catch((error: unknown) => (isServing() ? Promise.reject(error) : null));
       });
       this.#connection.destroy();
     }

@@ -1,6 +1,6 @@
 // Stores in the log that a cluster of an earlier release logs its cascades (config/mysqld/foreign-key-mode.ts).
 
-import { reasonOf } from '../../base/errors.ts';
+import { runTask } from '../../base/background.ts';
 import { nextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
@@ -24,8 +24,6 @@ export async function shareForeignKeyMode(
     const isMaster = state.open && state.master === node.node;
     const change = keepsLoggedCascades && isMaster ? changeToLoggedCascades(state.settings) : null;
     if (change === null) continue;
-    await membership.changeSettings(change, LOOK_EVERY_MS).catch((error: unknown) => {
-      log.debug('cannot store innodb_native_foreign_keys for the cluster yet', { reason: reasonOf(error) });
-    });
+    await runTask({ clock, log }, 'foreign_key_mode', () => membership.changeSettings(change, LOOK_EVERY_MS));
   }
 }

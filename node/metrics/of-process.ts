@@ -1,4 +1,6 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { tasksOf } from '../../base/background.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
 import type { Sample } from './measures.ts';
 
 // This file measures the process that it runs in.
@@ -36,6 +38,17 @@ export class ProcessMeasures {
       { name: 'phxsql_process_cpu_seconds_total', labels, value: (user + system) / 1e6 },
       { name: 'phxsql_process_event_loop_delay_p99_seconds', labels, value: p99 },
       { name: 'phxsql_process_event_loop_delay_max_seconds', labels, value: max },
+      ...taskSamples(),
     ];
   }
+}
+
+function taskSamples(): readonly Sample[] {
+  const { totals, failing } = tasksOf(systemClock);
+  return [...totals].flatMap(([task, { runs, failures, ms }]): Sample[] => [
+    { name: 'phxsql_task_runs_total', labels: { task }, value: runs },
+    { name: 'phxsql_task_failures_total', labels: { task }, value: failures },
+    { name: 'phxsql_task_seconds_total', labels: { task }, value: ms / 1000 },
+    { name: 'phxsql_task_failing', labels: { task }, value: Number(failing.some((each) => each.task === task)) },
+  ]);
 }

@@ -1,4 +1,5 @@
 import { withDeadline } from '../../base/async.ts';
+import { runTask } from '../../base/background.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -182,22 +183,18 @@ export class Monitor {
   }
 
   #poll(): void {
-    const { clock, log } = this.#o;
-    this.#cluster
-      .get()
-      .then(({ status, replies }) => {
-        this.#addPoint(sampleOfPoll(clock.wall(), status, replies));
-        this.#answered = status.nodes.filter(({ reachable }) => reachable).map(({ id }) => id);
-        // If most voters were too late for a master that still has its lease, the poll says nothing about them.
-        if (status.master !== null && !hasMajority(status)) return;
-        const down = new Map(
-          status.nodes.map(({ id, reachable, reason }) => [id, reachable ? '' : reason || 'silent']),
-        );
-        this.#runner.call(nodesDown(this.#down, down, status.master === this.#o.config.node));
-        // Only the master calls on_node_down. A node that fails while there is no master is reported by the next one.
-        if (status.master !== null && down.get(status.master) === '') this.#down = down;
-      })
-      .catch((error: unknown) => log.warn('cannot poll the status of the cluster', { reason: reasonOf(error) }));
+    const { clock } = this.#o;
+    void runTask(this.#o, 'status_poll', async () => {
+      const { status, replies } = await this.#cluster.get();
+      this.#addPoint(sampleOfPoll(clock.wall(), status, replies));
+      this.#answered = status.nodes.filter(({ reachable }) => reachable).map(({ id }) => id);
+      // If most voters were too late for a master that still has its lease, the poll says nothing about them.
+      if (status.master !== null && !hasMajority(status)) return;
+      const down = new Map(status.nodes.map(({ id, reachable, reason }) => [id, reachable ? '' : reason || 'silent']));
+      this.#runner.call(nodesDown(this.#down, down, status.master === this.#o.config.node));
+      // Only the master calls on_node_down. A node that fails while there is no master is reported by the next one.
+      if (status.master !== null && down.get(status.master) === '') this.#down = down;
+    });
   }
 
   /** The node is stopping, so it is no longer master, whatever the last view said. This waits for the hooks. */

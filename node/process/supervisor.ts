@@ -3,11 +3,13 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { withDeadline } from '../../base/async.ts';
+import { type FailingTask, tasksOf } from '../../base/background.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import { atEveryBeat } from '../../base/heartbeat.ts';
 import { type BackupMessage, isBackupMessage } from '../../base/messages/backup-report.ts';
 import { isDrainMessage } from '../../base/messages/drain.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/messages/ipc.ts';
+import { isFailingMessage } from '../../base/messages/ipc.ts';
 import { recordKillInStop } from '../../base/messages/shutdown.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { isStallNews } from '../../mysqld/stalls/stall-news.ts';
@@ -103,6 +105,9 @@ export class Supervisor {
   #feed: ProxyFeed | null = null;
   #lastView: object | null = null;
   #lastBackup: BackupMessage | null = null;
+  /** The tasks that keep failing, by the child that runs them. */
+  readonly #failing = new Map<string, readonly FailingTask[]>();
+  #wasFailing = false;
   #stopSamples: () => void = () => {};
   /** The log levels that were set, by component, oldest first. */
   readonly #levels = new Map<string, LevelMessage>();
@@ -145,9 +150,13 @@ export class Supervisor {
           },
           down: () => {
             this.#pidsChanged();
+            this.#failing.delete(name);
             handlers.down?.();
           },
-          message: (message) => void (this.#forwardMetrics(message) || handlers.message?.(message, child)),
+          message: (message) => {
+            if (isFailingMessage(message)) this.#failing.set(name, message.tasks);
+            else if (!this.#forwardMetrics(message)) handlers.message?.(message, child);
+          },
         },
       });
       return child;
@@ -202,6 +211,7 @@ export class Supervisor {
     this.#stopSamples = atEveryBeat(this.#options.clock, SAMPLE_MS, () => {
       const sample = this.#feed?.sample?.();
       if (sample) this.#monitor.send({ kind: 'sample', sample } satisfies ToMonitor);
+      this.#tellFailing();
     });
     if (this.#agent === null) this.#beginMonitor();
     else this.#options.clock.after(MONITOR_LATEST_MS, () => this.#beginMonitor());
@@ -214,6 +224,12 @@ export class Supervisor {
     const children = [...this.#proxies, this.#monitor, this.#binlogsvr];
     if (isRenewal) for (const child of children) child.sendWithCheck(message);
     else for (const child of [...children, this.#agent]) child?.send(message);
+  }
+
+  #tellFailing(): void {
+    const tasks = [tasksOf(this.#options.clock).failing, ...this.#failing.values()].flat();
+    if (tasks.length > 0 || this.#wasFailing) this.#binlogsvr.send({ kind: 'failing', tasks } satisfies ToBinlogsvr);
+    this.#wasFailing = tasks.length > 0;
   }
 
   #tellBackup(message: BackupMessage): void {

@@ -290,6 +290,7 @@ function mergeOneHistory(
     ...(master !== null && 'id' in master ? brokenLinkWarnings(replies, master.id) : []),
     ...applierWarnings([...views.values()]).map(ofCluster),
     ...[...replies].flatMap(certificateWarnings),
+    ...[...replies].flatMap(taskWarnings),
     ...(newest === null ? [] : xaWarnings(replies.get(newest.master as NodeId))).map(ofCluster),
   ];
   const serving = master !== null && 'id' in master ? views.get(master.id as NodeId) : undefined;
@@ -372,6 +373,11 @@ function duration(ms: number): string {
   if (minutes < 60) return `${minutes} min`;
   const hours = Math.floor(minutes / 60);
   return hours < 24 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} d ${hours % 24} h`;
+}
+
+function taskWarnings([node, reply]: readonly [NodeId, Reply]): readonly Warning[] {
+  const tasks = 'error' in reply ? [] : (reply.status.failingTasks ?? []);
+  return tasks.map(({ task, reason }) => ({ node, text: `its background task ${task} keeps failing: ${reason}` }));
 }
 
 /** The warning comes weeks before a certificate expires, because new files may have to be copied to every host. */

@@ -1,6 +1,6 @@
 // Notices that the binlog of a running mysqld was deleted (recovery/deleted-binlog.ts).
 
-import { reasonOf } from '../../../base/errors.ts';
+import { runTask } from '../../../base/background.ts';
 import { replaceDeletedBinlog } from '../../recovery/deleted-binlog.ts';
 import { isServing, type TaskContext } from '../../shared/context.ts';
 import { Interval, type Task, type Work } from '../task.ts';
@@ -30,14 +30,11 @@ export class DeletionWatch implements Task {
   }
 
   async #check(): Promise<void> {
-    const { server, watch, log } = this.#context;
+    const { server, watch } = this.#context;
     this.#isChecking = true;
-    try {
+    await runTask(this.#context, 'binlog_file', async () => {
       this.#isDeleted = (await server.binlog.deletions.guardCurrentFile(watch.pid)) !== 'present';
-    } catch (error) {
-      log.debug('cannot check whether the binlog was deleted', { reason: reasonOf(error) });
-    } finally {
-      this.#isChecking = false;
-    }
+    });
+    this.#isChecking = false;
   }
 }

@@ -124,6 +124,14 @@ groups:
         annotations:
           summary: "mysqld of {{ $labels.instance }} was started {{ $value | humanize }} times within an hour"
           description: "Run phxsql events --node N to see the reason for each restart."
+      - alert: PhxsqlTaskFailing
+        expr: phxsql_task_failing == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The background task {{ $labels.task }} of {{ $labels.instance }} keeps failing"
+          description: "Run phxsql status to see the reason."
       - alert: PhxsqlProcessRestarts
         expr: increase(phxsql_process_starts_total[1h]) > 3
         labels:

@@ -96,15 +96,16 @@ test('mysqld is checked for directly attached replicas every 10 s, and every 500
 });
 
 test('a failing safety check is warned about once until it succeeds, and failing housekeeping is not', async () => {
+  const warnings = () => told.filter((line) => !line.startsWith('debug'));
   probe.flushes = false;
   failure = 'mysqld hangs';
   for (let i = 0; i < 3; i += 1) await look();
-  expect(told).toEqual(['warning: mysqld hangs']);
+  expect(warnings()).toEqual(['warning: mysqld hangs']);
   failure = '';
   await look();
   failure = 'mysqld hangs';
   await look();
-  expect(told).toEqual(['warning: mysqld hangs', 'warning: mysqld hangs']);
+  expect(warnings()).toEqual(['warning: mysqld hangs', 'warning: mysqld hangs']);
   failure = '';
   probe.flushes = true;
   for (let i = 0; i < 2; i += 1) await look(); // replicas, binlog

@@ -56,6 +56,12 @@ describe('supervisor', () => {
     }
   });
 
+  it('tells binlogsvr of the tasks that keep failing in its children', async () => {
+    start('failing', ASK_EVERY_MS);
+    const told = { kind: 'failing', tasks: [{ task: 'purge', reason: 'the disk is full' }] };
+    await until(() => arena.of('failing', 'message').some(({ message }) => isDeepStrictEqual(message, told)));
+  });
+
   it('restarts a killed component, and tells a new agent of the mysqld that has outlived the old one', async () => {
     start();
     const { agent, mysqld } = await allUp();

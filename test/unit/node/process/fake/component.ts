@@ -1,4 +1,5 @@
 import { appendFileSync, existsSync } from 'node:fs';
+import { tasksOf } from '../../../../../base/background.ts';
 import { systemClock } from '../../../../../base/system/system-clock.ts';
 import { createLogger } from '../../../../../node/logger.ts';
 import { answerSupervisor, watchSupervisor } from '../../../../../node/main/component.ts';
@@ -10,6 +11,7 @@ import { answerSupervisor, watchSupervisor } from '../../../../../node/main/comp
  *   short     ends at once
  *   stubborn  ignores SIGTERM
  *   watcher   kills its supervisor when that is frozen
+ *   failing   has a background task that has kept failing
  *   proxy     asks something
  *   agent     has mysqld started if there is none (unless it ended before), stops it on SIGTERM, then ends; while FILE
  *             exists it leaves mysqld alone when it ends; sends a signal to the pid 1 of another world when it starts
@@ -67,5 +69,12 @@ tell('started', {
   parentPid: process.env.MYSQLD_PARENT_PID,
   diedOf: process.env.PHXSQL_DIED_OF,
 });
+if (kind === 'failing') {
+  const { now } = systemClock;
+  for (const agoMs of [60_000, 30_000, 0]) {
+    Object.assign(systemClock, { now: () => now() - agoMs });
+    tasksOf(systemClock).ran('purge', 0, 'the disk is full');
+  }
+}
 if (kind === 'short') process.exit(3);
 if (kind === 'proxy') process.send?.({ kind: 'confirm', ticket: process.pid });
