@@ -1,4 +1,4 @@
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { PhxError } from '../../base/errors.ts';
@@ -18,9 +18,15 @@ export class DirLock implements AsyncDisposable {
   /** `holder` is used only for the message. @throws PhxError DIR_IN_USE */
   static async take(dir: string, holder: () => number | null): Promise<DirLock> {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
-    const db = new Level(join(dir, 'lock'));
+    const folder = join(dir, 'lock');
+    const db = new Level(folder);
     try {
-      await db.open();
+      await db.open().catch((error: unknown) => {
+        if (codeOf(error) === 'LEVEL_LOCKED') throw error;
+        // A power cut can damage the database, which holds no data. Another process may be locking LOCK, so that stays.
+        for (const name of readdirSync(folder)) if (name !== 'LOCK') rmSync(join(folder, name), { force: true });
+        return db.open();
+      });
     } catch (error) {
       if (codeOf(error) !== 'LEVEL_LOCKED') throw error;
       const pid = holder();
