@@ -152,7 +152,13 @@ const hasHistoryProblem = (status: ClusterStatus): boolean => historyProblems(st
 
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
   const refusal = refusalAdvice(status, where);
-  if (refusal !== null) return [{ level: 'error', check: 'disk', node: 0, ...refusal }];
+  if (refusal !== null) {
+    const { voters, nodes, writesRefused } = status;
+    const full = nodes.filter(({ id, reachable }) => reachable && writesRefused?.nodes.includes(id));
+    const start = startAdvice(status, Math.floor(voters.total / 2) + 1 - voters.reachable + full.length, where);
+    const next = start === null ? refusal.next : `${start} ${refusal.next}`;
+    return [{ level: 'error', check: 'disk', node: 0, what: refusal.what, next }];
+  }
   if (status.writesStopped === null) return stallProblems(status, where);
   if (status.unknown !== undefined) {
     const what = `it is not known whether writes work, because ${status.unknown.what}`;
@@ -214,11 +220,21 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
     return `Start the cluster with \`phxsql cluster start --detach${where}\`.`;
   }
   const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
+  const start = startAdvice(status, missing, where);
+  if (start !== null && down.some((node) => saysLate(nodeFailureOf(node)))) return start;
   const whom = `${missing < down.length ? `at least ${missing} of ` : ''}${nodeList(down.map(({ id }) => id))}`;
   const lost = status.voters.reachable === 0 ? '' : ` ${LOST_VOTERS_ADVICE}`;
   const late = down.filter((node) => saysLate(nodeFailureOf(node))).map(({ id }) => id);
   if (late.length < missing) return `Bring back ${whom}.${lost}`;
   return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
+}
+
+/** Starting a voter harms nothing, so it comes first if `missing` of those that are known not to run would do. */
+function startAdvice(status: ClusterStatus, missing: number, where: string): string | null {
+  const stopped = status.nodes.filter((node) => node.kind !== 'learner' && isStopped(node)).slice(0, missing);
+  if (missing < 1 || stopped.length < missing) return null;
+  const steps = stopped.flatMap((node) => outOfService(node, status, where)).map(({ next }) => next);
+  return `Writes resume when ${nodeList(stopped.map(({ id }) => id))} ${missing === 1 ? 'runs' : 'run'} again. ${[...new Set(steps)].join(' ')}`;
 }
 
 /** Returns the voters that answer but cannot vote, usually because they have started with an empty data directory. */

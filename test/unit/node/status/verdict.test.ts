@@ -74,6 +74,13 @@ describe('the verdict', () => {
       'Find out whether nodes 2 and 3 are down, cut off or only overloaded. If a host is gone but its disk is not, start that node on another host (docs/RECOVERY.md). Use `phxsql force-quorum` only if their data is lost for good.',
     ],
     [
+      'one voter that is stopped and one that hangs',
+      [master({ quorum: false }, { reason: NOT_RENEWED }), STOPPED, LATE],
+      'critical',
+      'Writes are stopped: only 1 of 3 voters is reachable.',
+      'Writes resume when node 2 runs again. Start it with `phxsql node start 2`.',
+    ],
+    [
       'a lost master',
       [STOPPED, up(2), up(3)],
       'critical',
@@ -119,6 +126,14 @@ describe('the verdict', () => {
     const status = merge(...replies);
     expect(verdictOf(status)).toEqual({ severity, text, next });
     expect(statusText(status)).not.toMatch(/epoch|instance|ECONN|Resolution|slave/);
+  });
+
+  it('advises starting a stopped voter before freeing the disk of another', () => {
+    const full = (...replies: Reply[]) => verdictOf({ ...merge(...replies), writesRefused: { nodes: [3] } }).next;
+    expect(full(master(), STOPPED, up(3))).toMatch(
+      /^Writes resume when node 2 runs again\. Start it with .* disk free/,
+    );
+    expect(full(master(), LATE, up(3))).toMatch(/^Reads work/);
   });
 
   it('suggests commands for the cluster that was asked about', () => {
