@@ -222,7 +222,8 @@ export class Membership {
       const raises = logVersion < wanted && logVersionObjection(wanted, self, members, this.connected) === null;
       if (found.series === null && !(raises && found.isFinal)) throw refused(found.reason);
       const raised = raises ? await submit({ kind: 'setCheck', ...check }, deadline) : null;
-      if (found.series === null) return { ...(raised as Applied), reason: `MySQL ${mysqlSeries}` };
+      if (found.series === null)
+        return { ...(raised as Applied), reason: `all nodes run the new PhxSQL, and still MySQL ${mysqlSeries}` };
       const applied = await submit({ kind: 'finalizeUpgrade', mysqlSeries: found.series }, deadline);
       return { ...applied, reason: applied.accepted ? `MySQL ${found.series}` : applied.reason };
     });

@@ -124,7 +124,8 @@ function lacks({ state, reason, lagMs }: NodeState, { view }: NodeStatus): strin
   if (!view.voting && view.membership?.kind !== 'learner') return `does not vote: ${view.votingReason}`;
   if (state === 'witness') return null;
   if (!view.agent?.servingReads) return `follows, but ${view.agent?.reason || 'does not serve reads yet'}`;
-  return lagMs === null || lagMs > LAG_MS_MAX ? `is ${lagMs ?? '?'} ms behind` : null;
+  if (lagMs === null) return 'has not caught up since it started';
+  return lagMs > LAG_MS_MAX ? `is ${lagMs} ms behind` : null;
 }
 
 /** Whether the node has its role, however far behind it is. */

@@ -542,7 +542,7 @@ function nodeState(
     gtidExecuted: view.agent?.gtidExecuted ?? null,
     executedIndex,
     chosenIndex: view.chosenIndex,
-    lagMs: shownLagOf({ ...view, lagMs }, newest === null ? [] : [newest]),
+    lagMs: kind === 'witness' ? null : shownLagOf({ ...view, lagMs }, newest === null ? [] : [newest]),
     ...(knownLagOf(view) === null && lagMs > 0 && view.agent?.servingReads ? { lagAtLeastMs: Math.round(lagMs) } : {}),
     ...(isCutOff(view) ? { cutOff: true } : {}),
     log: purge,
