@@ -135,7 +135,7 @@ export const proxySchema = z.strictObject({
     .enum(['address', 'connections'])
     .default('address')
     .describe(
-      "How the read-only port chooses among other nodes' replicas. address: one replica for each client address, which KILL QUERY needs. connections: the one with the fewest connections.",
+      "How the read-only port chooses among other nodes' replicas. address: one replica for each client address. connections: the one with the fewest connections.",
     ),
   distinct_connection_ids: z
     .boolean()
