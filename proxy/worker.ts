@@ -20,8 +20,10 @@ import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
 import { SessionStates } from './routing/session-states.ts';
 import { type FromProxy, NO_VIEW, type ProxyView } from './routing/view.ts';
 import { AccountLookup } from './split/accounts/account-lookup.ts';
+import { RelayedLogins } from './split/accounts/relayed-logins.ts';
 import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
+import { MasterOnlyPort } from './split/master-only-port.ts';
 import { backendHostOf, SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
 
 /** The most that is read from a socket at once. mysqld itself writes 16 KiB at a time. */
@@ -52,7 +54,7 @@ export type ProxyWorkerOptions = Readonly<{
   confirm?: (ticket: number) => void;
   /** Sends questions and reports to the supervisor. The answers go to `sessionStates` and `commitSearch`. */
   send?: (message: FromProxy) => void;
-  /** How the worker logs in with its own account. Without it, a drain slows transactions with TLS down. */
+  /** How the worker logs in with its own account. Without it, relayed logins are not checked, and a drain is slower. */
   ownLogin?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
   /** The statement-aware port, if the node has one. */
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
@@ -74,6 +76,8 @@ export class ProxyWorker implements AsyncDisposable {
   readonly #rw: ProxyPort;
   readonly #ro: ReaderPort;
   readonly #split: SplitPort | null;
+  /** Serves the clients of the read-write port that cannot be relayed. */
+  readonly #masterOnly: MasterOnlyPort | null;
   readonly #limits: ProxyLimits;
   readonly #clock: Clock;
   #view: ProxyView = NO_VIEW;
@@ -109,8 +113,10 @@ export class ProxyWorker implements AsyncDisposable {
       ownLogin &&
       new AccountLookup(backendHostOf({ ...shared, ...ownLogin }, ownLogin.settings), ownLogin.settings.ownPasswords);
     this.sessionStates = new SessionStates(clock, send, own && ((target, sql) => own.query(target, sql)));
-    const common = { ...shared, sessionStates: this.sessionStates };
-    this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
+    const accountGuard = own && new RelayedLogins({ ...shared, accounts: own });
+    const common = { ...shared, sessionStates: this.sessionStates, accountGuard };
+    this.#masterOnly = ownLogin === undefined ? null : new MasterOnlyPort({ ...common, ...ownLogin });
+    this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: this.#masterOnly });
     this.#ro = new ReaderPort({ ...common, own: options.readers });
     const { commitSearch } = this;
     this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split, commitSearch });
@@ -138,7 +144,7 @@ export class ProxyWorker implements AsyncDisposable {
   }
 
   get #allPorts(): readonly (ProxyPort | ReaderPort | SplitPort)[] {
-    return [this.#rw, this.#ro, this.#split].filter((port) => port !== null);
+    return [this.#rw, this.#masterOnly, this.#ro, this.#split].filter((port) => port !== null);
   }
 
   listSessions(): ProxySession[] {
@@ -155,6 +161,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#view = view;
     this.#guard.setView(view);
     this.#ids.step = this.#limits.distinctIds === true ? (view.idStep ?? 1) : 1;
+    this.#masterOnly?.setView(view);
     this.#rw.setView(view);
     this.#ro.setView(view);
     this.#split?.setView(view);
@@ -184,6 +191,7 @@ export class ProxyWorker implements AsyncDisposable {
       if (this.#guard.pastMs() > this.#limits.leaseLostMs) {
         const reason = 'the lease of the master was not confirmed for too long';
         for (const port of [this.#rw, this.#ro]) port.cutGuarded(reason);
+        this.#masterOnly?.leaseLost(reason);
         this.#split?.leaseLost(reason);
       }
       this.#ro.cutTooOld();
@@ -224,7 +232,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#confirmer?.close();
     this.sessionStates.close();
     this.commitSearch.close();
-    await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close()]);
+    await Promise.all([this.#rw.close(), this.#masterOnly?.close(), this.#ro.close(), this.#split?.close()]);
   }
 }
 

@@ -18,6 +18,7 @@ import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import { hasHealthyReplica, type Route, rankByAddress, routeRead, routeWrite, whyTooOld } from '../routing/router.ts';
 import type { SessionStates } from '../routing/session-states.ts';
 import { NO_VIEW, type ProxyDrain, type ProxyView } from '../routing/view.ts';
+import type { AccountGuard } from './account-guard.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
 import { LoginChecks } from './login-checks.ts';
 import { NODE_STOPS, PortDrain } from './port-drain.ts';
@@ -58,6 +59,7 @@ export type PortOptions = Readonly<{
   logins: Logins;
   ids: ConnectionIds;
   sessionStates: SessionStates;
+  accountGuard?: AccountGuard | undefined;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
   limits: ProxyLimits;
@@ -82,6 +84,7 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
   readonly logins: Logins;
   readonly loginChecks: LoginChecks;
   readonly ids: ConnectionIds;
+  readonly accountGuard: AccountGuard | undefined;
   readonly confirmer: ReadConfirmer | null;
   readonly readBuffer: Buffer;
   readonly sendsHeader: boolean;
@@ -115,6 +118,7 @@ export class ProxyPort implements ConnectionHost, DrainablePort {
     this.logins = options.logins;
     this.loginChecks = new LoginChecks(options.logins, options.sessionStates, options.clock);
     this.ids = options.ids;
+    this.accountGuard = options.accountGuard;
     this.confirmer = options.confirmer;
     this.readBuffer = options.readBuffer;
     this.sendsHeader = options.sendsHeader;
