@@ -10,14 +10,17 @@ import { DEFAULT_READER_SETTINGS, DEFAULT_SPLIT_SETTINGS } from '../../support/f
 import { nodes } from './fakes.ts';
 
 /**
- * The worker gets its views over IPC. Its argument says where to listen. It reports its
- * ports, and ends with its parent.
+ * The worker gets its views over IPC. Its arguments say where to listen, and the password of phxsql_proxy. It reports
+ * its ports, and ends with its parent.
  */
 const worker = await startProxyWorker({
   self: nodes(1)[0]!,
   listen: { host: process.argv[2] ?? '127.0.0.1', rw: 0, ro: 0 },
   limits: { ...DEFAULT_PROXY_LIMITS, distinctIds: true, handshakeMs: 600_000 }, // what passes here begins with no login
-  split: { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS },
+  split: {
+    limits: DEFAULT_SPLIT_LIMITS,
+    settings: { ...DEFAULT_SPLIT_SETTINGS, ownPasswords: () => process.argv.slice(3) },
+  },
   readers: DEFAULT_READER_SETTINGS,
   clock: systemClock,
   log: silentLogger,
