@@ -1,5 +1,6 @@
 // Decides about each statement of a reader, by the rules of its server's role.
 
+import { isAscii } from 'node:buffer';
 import { ruleHolds } from '../../base/rules.ts';
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import type { TextMode } from '../../mysql/sql/tokenizer.ts';
@@ -37,6 +38,8 @@ const PASS: Verdict = { kind: 'inert' };
 /** ER_OPTION_PREVENTS_STATEMENT, which is also what a replica answers to a write. */
 const READ_ONLY_ERRNO = 1290;
 const ER_SPECIFIC_ACCESS_DENIED = 1227;
+/** CALL, a schema, a dot, a name and a parenthesis. */
+const CALL_WORDS = 5;
 const KILL_PROCEDURE = /^CALL MYSQL \. PHXSQL_KILL(_QUERY)? \( (\d+|\?) \)$/;
 
 export function refused(what: string): Extract<Verdict, { kind: 'refused' }> {
@@ -120,10 +123,9 @@ export class Judge {
   }
 
   async #onReplica(sql: Buffer, whole: boolean): Promise<Verdict> {
-    const head = [...wordsOf(sql, this.#usual).take(5)];
+    const head = [...wordsOf(sql, this.#usual).take(CALL_WORDS)];
     const [first, second] = head.map(({ key }) => key);
-    if (first === 'CALL' && (whole || head.length === 5))
-      return { kind: 'call', procedure: calledAt(sql, head, 0, this.#usual) };
+    if (first === 'CALL' && (whole || head.length === CALL_WORDS)) return this.#ofCall(sql, head);
     if (!whole)
       return first === 'CREATE' && second === 'TEMPORARY' ? PASS : refused('such a statement of more than 1 MiB');
     const reading = first === 'SET' && dependsOnMode(sql) ? await this.#askReading() : this.#usual;
@@ -136,6 +138,15 @@ export class Judge {
       words.find(({ key }) => /[!-~]/.test(key))?.key ?? '',
     );
     return hidden === null ? PASS : refused(`${hidden[1]} beside a blank beyond ASCII`);
+  }
+
+  async #ofCall(sql: Buffer, head: readonly Word[]): Promise<Verdict> {
+    const named = sql.subarray(0, (head.find(({ key }) => key === '(') ?? head.at(-1))?.to);
+    const reading = isAscii(named) ? this.#usual : await this.#askReading();
+    const words = [...wordsOf(sql, reading).take(CALL_WORDS)];
+    const procedure = calledAt(sql, words, 0, reading);
+    const next = words[procedure.schema === null ? 2 : 4]?.key ?? '(';
+    return next === '(' || next === ';' ? { kind: 'call', procedure } : refused('this form of CALL');
   }
 
   /** Only the server knows the text in a variable, so it also decodes a literal. */

@@ -6,7 +6,6 @@
 import { setBounded } from '../../base/bounded-map.ts';
 import type { Backend } from '../routing/view.ts';
 import type { AccountLookup } from '../split/accounts/account-lookup.ts';
-import { literal } from '../split/connections/own-sql.ts';
 import { judgeProcedure, type ProcedureFindings, type ProcedureName } from './replica-rules.ts';
 import { modeOf, wordsOf } from './statement-text.ts';
 
@@ -34,6 +33,8 @@ export class Procedures {
     for (const call of calls.values()) {
       const found = await this.#accounts.query(server, definitionsSql(call), 'slow');
       if (found === null) return `CALL, because the proxy cannot log in at node ${server.node} to read the procedure`;
+      // In latin1 and its like, the name may include a blank that the server would skip.
+      if (found.length === 0 && !call.charset.startsWith('utf8')) return 'a procedure that the proxy cannot find';
       for (const [schema, name, hash] of found.map((row) => row.map(String) as [string, string, string])) {
         if (schema === 'mysql' && FOR_REPLICAS.test(name)) continue;
         const findings = this.#findings.get(hash) ?? (await this.#read(server, version, schema, name));
@@ -60,15 +61,14 @@ export class Procedures {
   }
 }
 
-/** A name beyond ASCII may be in any character set, so those characters match everything. */
-function matching(column: string, name: string): string {
-  const pattern = name.replace(/[\\%_]/g, '\\$&').replace(/[\x80-\xff].*/s, '%');
-  return `CONVERT(${column} USING utf8mb4) COLLATE utf8mb4_general_ci LIKE ${literal(pattern)}`;
+function matching(column: string, name: string, charset: string): string {
+  const wanted = `CONVERT(CONVERT(x'${Buffer.from(name, 'latin1').toString('hex')}' USING ${charset}) USING utf8mb4)`;
+  return `CONVERT(${column} USING utf8mb4) COLLATE utf8mb4_general_ci = ${wanted}`;
 }
 
-function definitionsSql({ schema, name }: ProcedureName): string {
-  const inSchema = schema === null ? '' : `AND ${matching('ROUTINE_SCHEMA', schema)}`;
+function definitionsSql({ schema, name, charset }: ProcedureName): string {
+  const inSchema = schema === null ? '' : `AND ${matching('ROUTINE_SCHEMA', schema, charset)}`;
   return `SELECT ROUTINE_SCHEMA, ROUTINE_NAME, SHA2(CONCAT_WS(' ', SQL_MODE, ROUTINE_DEFINITION), 256)
     FROM information_schema.ROUTINES
-    WHERE ROUTINE_TYPE = 'PROCEDURE' AND ${matching('ROUTINE_NAME', name)} ${inSchema} LIMIT 10000`;
+    WHERE ROUTINE_TYPE = 'PROCEDURE' AND ${matching('ROUTINE_NAME', name, charset)} ${inSchema} LIMIT 10000`;
 }

@@ -74,10 +74,10 @@ function refusalOfSet(sql: Buffer, words: readonly Word[], text: string): string
   return setsGtid ? 'SET gtid_next' : null;
 }
 
-/** `schema` is null if the call does not name one. */
-export type ProcedureName = Readonly<{ schema: string | null; name: string }>;
+/** Each character stands for one byte in `charset`. `schema` is null if the call does not name one. */
+export type ProcedureName = Readonly<{ schema: string | null; name: string; charset: string }>;
 
-/** Reads the name behind the CALL at `words[at]`. Each character of it stands for one byte. */
+/** Reads the name behind the CALL at `words[at]`. */
 export function calledAt(sql: Buffer, words: readonly Word[], at: number, reading: Reading): ProcedureName {
   const nameAt = (i: number): string => {
     const word = words[i];
@@ -86,8 +86,8 @@ export function calledAt(sql: Buffer, words: readonly Word[], at: number, readin
     return textOf(sql, { ...word, kind: 'name', key: isQuoted ? '' : word.key }, reading);
   };
   return words[at + 2]?.key === '.'
-    ? { schema: nameAt(at + 1), name: nameAt(at + 3) }
-    : { schema: null, name: nameAt(at + 1) };
+    ? { schema: nameAt(at + 1), name: nameAt(at + 3), charset: reading.charset }
+    : { schema: null, name: nameAt(at + 1), charset: reading.charset };
 }
 
 /** What a procedure's own text holds. `refusal` is null if only the procedures that it calls are left to judge. */

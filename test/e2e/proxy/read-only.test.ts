@@ -192,6 +192,7 @@ describe('the read-only port on a replica', () => {
       '--\xa0x\nREPAIR TABLE t',
       'CALL\xa0inner0(1)',
       'CALL \xa0inner0(1)',
+      'CALL d \xa0.inner0(1)',
     ]) {
       expect(
         (await sendRaw(connection, [COMMAND.QUERY, 0, 1, ...Buffer.from(text, 'latin1')])).readUInt16LE(1),
@@ -209,7 +210,7 @@ describe('the read-only port on a replica', () => {
   });
 
   it('gives readers what the replica itself gives them', async () => {
-    await servers.both(`CREATE PROCEDURE d.report(filter TEXT) BEGIN
+    await servers.both(`CREATE PROCEDURE d.отчёт(filter TEXT) BEGIN
         DECLARE start, repair INT DEFAULT 0;
         DECLARE q TEXT DEFAULT 'SELECT name, ';
         CREATE TEMPORARY TABLE IF NOT EXISTS made SELECT CASE WHEN 1 THEN start ELSE repair END AS n;
@@ -224,7 +225,7 @@ describe('the read-only port on a replica', () => {
       const connection = await dial(proxy, { port, multipleStatements: true, compress: true });
       const answers: unknown[] = [];
       for (const sql of [
-        "BEGIN; SELECT * FROM who; CALL report('n = 0'); COMMIT; SELECT * FROM made;",
+        "BEGIN; SELECT * FROM who; CALL отчёт('n = 0'); COMMIT; SELECT * FROM made;",
         "SET @s = 'SELECT ?', @global = @@GLOBAL.max_connections; PREPARE s FROM @s; EXECUTE s USING @s",
         "SELECT 'a\\';b', \"c;\" AS `d;` -- ;\n; /* ; */ SELECT 1 / 0; SHOW WARNINGS; -- the end",
         'SELECT SQL_CALC_FOUND_ROWS * FROM who LIMIT 0; SELECT FOUND_ROWS()',
