@@ -28,6 +28,9 @@ export class Tally {
 /** Returns `rw` for `rw:2`. */
 export const portKind = (port: string): string => port.split(':')[0] ?? '';
 
+/** The reads of the read-write and statement-aware ports are linearizable. Those of a read-only port may be old. */
+export const isLinearizable = (port: string): boolean => ['rw', 'third'].includes(portKind(port));
+
 /** Formats nanoseconds for a message, as in `12.345 s`. */
 export const at = (ns: number): string => (Number.isFinite(ns) ? `${(ns / 1e9).toFixed(3)} s` : 'never');
 

@@ -1,5 +1,5 @@
 import type { Operation } from '../history/event.ts';
-import { at, type Checker, isInteger, malformed, portKind, Tally } from './checker.ts';
+import { at, type Checker, isInteger, isLinearizable, malformed, Tally } from './checker.ts';
 import { hasNumber, isRanges, type Ranges } from './ranges.ts';
 import { Findings, type Verdict } from './verdict.ts';
 
@@ -11,7 +11,7 @@ import { Findings, type Verdict } from './verdict.ts';
  *   may exist that was never written, or whose write failed.
  * - `read` [client, floor] returns the client's rows above `floor`, as [client, floor, [[first n, last n], …]]. It must
  *   see a prefix of the commit order, so a row appears only with all of the client's earlier acknowledged rows. Through
- *   a read-write port it must also see everything that was acknowledged before it began.
+ *   a read-write or statement-aware port it must also see everything that was acknowledged before it began.
  */
 export class InsertsChecker implements Checker {
   readonly #workload: string;
@@ -88,7 +88,7 @@ export class InsertsChecker implements Checker {
       const lacks = (): string => `${by()} lacks row ${client}:${n}, acknowledged at ${at(acked)}`;
       if (f === 'final') this.#findings.add('lost-write', lacks);
       else if (n < newest) this.#findings.add('gap', () => `${lacks()}, and has ${newest}, written after it`);
-      else if (portKind(port) === 'rw' && acked < invoked) {
+      else if (isLinearizable(port) && acked < invoked) {
         this.#findings.add('stale-read', () => `${lacks()}, before it asked (${at(invoked)})`);
       }
     }

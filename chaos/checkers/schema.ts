@@ -9,9 +9,9 @@ import { Findings, type Verdict } from './verdict.ts';
  * The operations on tables whose definitions keep changing: `create` [table], `drop` [table], `add` [table, column],
  * `remove` [table, column], and `read` [table, columns in order or null for no table].
  *
- * Through read-write ports, each table's definition must be linearizable. Read-only ports may show no column that was
- * never added. `final` [table, columns] is read from each node after everything was healed. It must be the same
- * everywhere, and the result of some order of the acknowledged and unknown operations.
+ * Through read-write and statement-aware ports, each table's definition must be linearizable. Read-only ports may show
+ * no column that was never added. `final` [table, columns] is read from each node after everything was healed. It must
+ * be the same everywhere, and the result of some order of the acknowledged and unknown operations.
  */
 type SchemaOp =
   | Readonly<{ f: 'create' }>

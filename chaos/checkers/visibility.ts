@@ -2,10 +2,11 @@ import type { Operation } from '../history/event.ts';
 import { at, type Checker, isInteger, malformed, Tally } from './checker.ts';
 import { Findings, type Verdict } from './verdict.ts';
 
-// This file checks that reads on the statement-aware port see the writes of other connections as promised.
+// This file checks that the reads that the statement-aware port sends to replicas are linearizable.
 
 /** A client was told at `time` that a counter had reached `n`. */
 type Sighting = Readonly<{ time: number; n: number; port: string }>;
+type How = 'acknowledged' | 'read';
 
 /** The sightings of one counter that raised its known value, in the order of time. */
 class Sightings {
@@ -22,12 +23,11 @@ class Sightings {
 }
 
 /**
- * Checks `[split] consistency` on counters that only grow. A `write` is [key, n]. A `read` is [key, n, server,
- * consistency], where the server is 'master' or 'replica'.
+ * Checks reads of counters that only grow. A `write` is [key, n]. A `read` is [key, n, server], where the server is
+ * 'master' or 'replica'.
  *
- * - With `node`, a read returns at least what was acknowledged through the same port before the read began.
- * - With `global`, it returns at least what was acknowledged through any port, or returned by any read, before it
- *   began. For a counter with one writer that is linearizability.
+ * - A read returns at least what was acknowledged through any port, or returned by any read, before it began. For a
+ *   counter with one writer that is linearizability.
  * - No read returns a value that nobody had begun to write, or whose write failed.
  */
 export class VisibilityChecker implements Checker {
@@ -38,7 +38,6 @@ export class VisibilityChecker implements Checker {
   /** When each write began that may have happened, and when its value was first read, by "key n". */
   readonly #begun = new Map<string, number>();
   readonly #firstRead = new Map<string, number>();
-  readonly #levels = new Set<string>();
   #reads = 0;
   #atReplicas = 0;
 
@@ -51,20 +50,18 @@ export class VisibilityChecker implements Checker {
     this.#tally.add(outcome);
     if (outcome === 'fail' || (f === 'read' && outcome !== 'ok')) return;
     const value = f === 'read' ? output : input;
-    const [key, n, server, level] = Array.isArray(value) ? (value as unknown[]) : [];
+    const [key, n, server] = Array.isArray(value) ? (value as unknown[]) : [];
     if (!isInteger(key) || !isInteger(n)) throw malformed(operation, '[key, version]');
     if (f === 'write') {
       this.#begun.set(`${key} ${n}`, invoked);
-      if (outcome === 'ok') for (const scope of [port, 'written']) this.#of(scope, key).add({ time, n, port });
+      if (outcome === 'ok') this.#of('acknowledged', key).add({ time, n, port });
       return;
     }
-    if (level !== 'node' && level !== 'global') throw malformed(operation, '[key, version, server, consistency]');
-    this.#levels.add(level);
     this.#reads += 1;
     if (server === 'replica') this.#atReplicas += 1;
     if (n > 0 && !this.#firstRead.has(`${key} ${n}`)) this.#firstRead.set(`${key} ${n}`, time);
-    const missed = (scope: string, anomaly: string, how: string): boolean => {
-      const known = this.#of(scope, key).before(invoked);
+    const missed = (how: How, anomaly: string): boolean => {
+      const known = this.#of(how, key).before(invoked);
       if (known === undefined || known.n <= n) return false;
       const read = `a read through ${port} that began at ${at(invoked)} got version ${n} of key ${key} from the ${server}`;
       this.#findings.add(
@@ -73,9 +70,7 @@ export class VisibilityChecker implements Checker {
       );
       return true;
     };
-    if (!missed(port, 'write-at-node-unseen', 'acknowledged') && level === 'global') {
-      if (!missed('written', 'write-in-cluster-unseen', 'acknowledged')) missed('read', 'read-went-back', 'read');
-    }
+    if (!missed('acknowledged', 'stale-read')) missed('read', 'read-went-back');
     this.#of('read', key).add({ time, n, port });
   }
 
@@ -87,7 +82,7 @@ export class VisibilityChecker implements Checker {
     return this.#findings.verdict(
       {
         workload: this.#workload,
-        checks: `reads see the writes of other connections: consistency ${[...this.#levels].join(', ')}`,
+        checks: 'reads on replicas: linearizable, through any node',
         operations: this.#tally.counts,
         notes: { reads: this.#reads, ofThemByReplicas: this.#atReplicas },
       },
@@ -95,9 +90,9 @@ export class VisibilityChecker implements Checker {
     );
   }
 
-  #of(scope: string, key: number): Sightings {
-    const sightings = this.#sightings.get(`${scope} ${key}`) ?? new Sightings();
-    this.#sightings.set(`${scope} ${key}`, sightings);
+  #of(how: How, key: number): Sightings {
+    const sightings = this.#sightings.get(`${how} ${key}`) ?? new Sightings();
+    this.#sightings.set(`${how} ${key}`, sightings);
     return sightings;
   }
 }

@@ -37,7 +37,7 @@ export type RunOptions = Readonly<{
   say: (line: string) => void;
   /** The average pause between two operations of a client. */
   paceMs?: number;
-  /** What the statement-aware ports must keep across connections. Without it that is not checked. */
+  /** The cluster's setting. Unless it is 'session', every read of a statement-aware port must be linearizable. */
   consistency?: Consistency | undefined;
   /** Ends the load early. The run still heals the cluster and judges the history. */
   signal?: AbortSignal;
@@ -52,7 +52,7 @@ const LAST_READ_MS_MAX = 60_000;
 export const workloads = (): readonly Workload[] => [
   new AppendWorkload('append', 4),
   new AppendWorkload('append-rr', 3),
-  new RegisterWorkload(4),
+  new RegisterWorkload(6),
   new BankWorkload(3),
   new InsertsWorkload(3),
   new SessionWorkload(2, 2),
@@ -85,7 +85,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
   const history = join(out, 'history.jsonl');
   const counted = { ok: 0, fail: 0, info: 0 };
   const { consistency } = options;
-  const visibility = consistency !== undefined && has(target, 'third') ? [new VisibilityWorkload(consistency)] : [];
+  const visibility = consistency !== 'session' && has(target, 'third') ? [new VisibilityWorkload()] : [];
   const all: readonly Workload[] = [...workloads(), ...visibility];
   const header = {
     seed,
@@ -112,6 +112,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     target,
     writer,
     seed,
+    consistency,
     paceMs: options.paceMs ?? PACE_MS,
     lastReadMs: LAST_READ_MS_MAX,
     nextProcess: () => process++,

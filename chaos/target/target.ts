@@ -6,8 +6,8 @@ import type { Electorate, SelfReport } from '../history/event.ts';
  */
 export type PortKind = 'rw' | 'ro' | 'third' | 'node';
 
-/** The values of `[split] consistency` that promise something across connections. */
-export type Consistency = 'node' | 'global';
+/** The value of `[split] consistency`. With 'session', a read on a replica may miss the writes of other connections. */
+export type Consistency = 'global' | 'session';
 
 export type Endpoint = Readonly<{ node: number; kind: PortKind; host: string; port: number }>;
 

@@ -1,5 +1,15 @@
 import { toRanges } from '../checkers/ranges.ts';
-import { type Asked, askEveryNode, Client, type Stage, transaction, type Workload, writerPort } from './workload.ts';
+import {
+  type Asked,
+  askEveryNode,
+  Client,
+  linearizable,
+  readersOf,
+  type Stage,
+  transaction,
+  type Workload,
+  writerPort,
+} from './workload.ts';
 
 // This workload inserts numbered rows, to test that no acknowledged write is lost.
 
@@ -8,7 +18,7 @@ const LOOK_BACK = 50;
 
 /**
  * Inserts numbered rows with one INSERT each, of which every other one is in an explicit transaction. It reads them
- * through the read-write and read-only ports, and at the end from every mysqld.
+ * through every kind of port, and at the end from every mysqld.
  */
 export class InsertsWorkload implements Workload {
   readonly name = 'inserts';
@@ -31,10 +41,9 @@ export class InsertsWorkload implements Workload {
         return this.#insert(i, n);
       });
     });
-    const readers = (['rw', 'ro'] as const).map((kind, i) => {
-      const client = new Client(stage, this.name, kind, i);
-      return client.run(() => this.#read(client.random.below(this.#count)), 4);
-    });
+    const readers = readersOf(stage, this.name).map((client) =>
+      client.run(() => this.#read(stage, client.random.below(this.#count)), 4),
+    );
     return [...writers, ...readers];
   }
 
@@ -56,13 +65,13 @@ export class InsertsWorkload implements Workload {
     };
   }
 
-  #read(client: number): Asked {
+  #read(stage: Stage, client: number): Asked {
     const floor = Math.max(0, (this.#newest[client] ?? 0) - LOOK_BACK);
     return {
       f: 'read',
       value: [client, floor],
       work: async (link) => {
-        const sql = 'SELECT n FROM inserts WHERE client = ? AND n > ? ORDER BY n';
+        const sql = linearizable(stage, 'SELECT n FROM inserts WHERE client = ? AND n > ? ORDER BY n');
         const rows = await link.query<{ n: number }[]>(sql, [client, floor], 'none');
         return [client, floor, toRanges(rows.map(({ n }) => n))];
       },

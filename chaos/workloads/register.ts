@@ -1,13 +1,13 @@
 import { StepFailed } from '../target/link.ts';
-import { type Asked, Client, DATABASE, type Stage, type Workload } from './workload.ts';
+import { type Asked, Client, DATABASE, linearizable, type Stage, type Workload, writerPort } from './workload.ts';
 
 const KEYS = 5;
 const OPERATIONS_PER_KEY = 300;
 
-/** Reads, writes and compares-and-sets single rows through the read-write ports, with one statement each. */
+/** Reads, writes and compares-and-sets single rows through the read-write and statement-aware ports, in one statement. */
 export class RegisterWorkload implements Workload {
   readonly name = 'register';
-  readonly ports = ['rw'] as const;
+  readonly ports = ['rw', 'third'] as const;
   readonly tables = ['CREATE TABLE registers (k INT PRIMARY KEY, v BIGINT NOT NULL)'];
   readonly #count: number;
   #operations = 0;
@@ -21,12 +21,12 @@ export class RegisterWorkload implements Workload {
 
   clients(stage: Stage): readonly Promise<void>[] {
     return Array.from({ length: this.#count }, (_, i) => {
-      const client = new Client(stage, this.name, 'rw', i);
-      return client.run(() => this.#next(client));
+      const client = new Client(stage, this.name, writerPort(stage, i), i);
+      return client.run(() => this.#next(stage, client));
     });
   }
 
-  #next({ random }: Client): Asked {
+  #next(stage: Stage, { random }: Client): Asked {
     this.#operations += 1;
     const key = Math.floor(this.#operations / (KEYS * OPERATIONS_PER_KEY)) * KEYS + random.below(KEYS);
     const kind = random.below(4);
@@ -35,7 +35,8 @@ export class RegisterWorkload implements Workload {
         f: 'read',
         value: [key, null],
         work: async (link) => {
-          const rows = await link.query<{ v: number }[]>('SELECT v FROM registers WHERE k = ?', [key], 'none');
+          const sql = linearizable(stage, 'SELECT v FROM registers WHERE k = ?');
+          const rows = await link.query<{ v: number }[]>(sql, [key], 'none');
           const value = rows[0]?.v ?? null;
           if (value !== null) this.#seen.set(key, value);
           return [key, value];

@@ -1,16 +1,27 @@
 import { FIRST_COLUMN } from '../checkers/schema.ts';
-import { type Asked, askEveryNode, Client, DATABASE, type Stage, type Workload } from './workload.ts';
+import {
+  type Asked,
+  askEveryNode,
+  Client,
+  DATABASE,
+  linearizable,
+  readersOf,
+  type Stage,
+  type Workload,
+} from './workload.ts';
 
 // This workload runs DDL, to test that all nodes agree on the definitions of tables.
 
 /** How many steps are done to a table before it is dropped and the next one is created. */
 const STEPS_PER_TABLE = 12;
 const COLUMNS = ['a', 'b', 'c'] as const;
+const READ = `SELECT column_name AS name FROM information_schema.columns
+  WHERE table_schema = ? AND table_name = ? ORDER BY ordinal_position`;
 
 /** Keeps creating, altering and dropping tables, each from one client, and reads them through every kind of port. */
 export class SchemaWorkload implements Workload {
   readonly name = 'schema';
-  readonly ports = ['rw', 'ro', 'node'] as const;
+  readonly ports = ['rw', 'third', 'ro', 'node'] as const;
   readonly tables: readonly string[] = [];
   readonly #count: number;
   readonly #current: string[];
@@ -30,15 +41,14 @@ export class SchemaWorkload implements Workload {
         return this.#change(client, i, step);
       }, 10);
     });
-    const readers = (['rw', 'ro'] as const).map((kind, i) => {
-      const client = new Client(stage, this.name, kind, i);
-      return client.run(() => this.#read('read', client.random.pick(this.#current)), 5);
-    });
+    const readers = readersOf(stage, this.name).map((client) =>
+      client.run(() => this.#read(stage, 'read', client.random.pick(this.#current)), 5),
+    );
     return [...changers, ...readers];
   }
 
   finish(stage: Stage): Promise<void> {
-    return askEveryNode(stage, this.name, () => [...this.#all].map((table) => this.#read('final', table)));
+    return askEveryNode(stage, this.name, () => [...this.#all].map((table) => this.#read(stage, 'final', table)));
   }
 
   #name(client: number, generation: number): string {
@@ -59,17 +69,12 @@ export class SchemaWorkload implements Workload {
     return ddl('remove', [table, column], `ALTER TABLE ${table} DROP COLUMN ${column}`);
   }
 
-  #read(f: 'read' | 'final', table: string): Asked {
+  #read(stage: Stage, f: 'read' | 'final', table: string): Asked {
     return {
       f,
       value: [table, null],
       work: async (link) => {
-        const rows = await link.query<{ name: string }[]>(
-          `SELECT column_name AS name FROM information_schema.columns
-           WHERE table_schema = ? AND table_name = ? ORDER BY ordinal_position`,
-          [DATABASE, table],
-          'none',
-        );
+        const rows = await link.query<{ name: string }[]>(linearizable(stage, READ), [DATABASE, table], 'none');
         return [table, rows.length === 0 ? null : rows.map(({ name }) => name)];
       },
     };

@@ -1,7 +1,6 @@
-import type { Consistency } from '../target/target.ts';
 import { type Asked, Client, type Stage, type Workload } from './workload.ts';
 
-// This workload tests that reads on the statement-aware port see the writes of other connections.
+// This workload tests that the reads that the statement-aware port sends to replicas see the writes of other connections.
 
 /** Asking for a variable would send the read to the master, so the hint is needed. */
 const READ = '/*phxsql:slave*/ SELECT MAX(n) AS n, @@GLOBAL.super_read_only AS replica FROM visibility WHERE k = ?';
@@ -16,12 +15,6 @@ export class VisibilityWorkload implements Workload {
   readonly name = 'visibility';
   readonly ports = ['third'] as const;
   readonly tables = ['CREATE TABLE visibility (k INT PRIMARY KEY, n INT NOT NULL)'];
-  readonly #consistency: Consistency;
-
-  /** `consistency` is what the ports are expected to keep. Each read records it for the checker. */
-  constructor(consistency: Consistency) {
-    this.#consistency = consistency;
-  }
 
   clients(stage: Stage): readonly Promise<void>[] {
     const { length: nodes } = stage.target.endpoints('third');
@@ -57,7 +50,7 @@ export class VisibilityWorkload implements Workload {
       value: [key, null],
       work: async (link) => {
         const [row] = await link.query<{ n: number | null; replica: number }[]>(READ, [key], 'none');
-        return [key, row?.n ?? 0, Number(row?.replica) === 1 ? 'replica' : 'master', this.#consistency];
+        return [key, row?.n ?? 0, Number(row?.replica) === 1 ? 'replica' : 'master'];
       },
     };
   }

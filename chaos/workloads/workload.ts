@@ -4,7 +4,7 @@ import { Prng } from '../../base/prng.ts';
 import type { Outcome } from '../history/event.ts';
 import type { HistoryWriter } from '../history/write.ts';
 import { Link, StepFailed } from '../target/link.ts';
-import type { ChaosTarget, PortKind } from '../target/target.ts';
+import type { ChaosTarget, Consistency, PortKind } from '../target/target.ts';
 
 // This file defines the interface of a workload, and the client that runs and records its operations.
 
@@ -22,6 +22,8 @@ export type Stage = Readonly<{
   stopped: () => boolean;
   /** The average pause between two operations of a client. */
   paceMs: number;
+  /** It is 'global' unless it is given. */
+  consistency?: Consistency | undefined;
   /** How long a final read is retried after everything was healed. */
   lastReadMs: number;
 }>;
@@ -130,6 +132,16 @@ export class Client {
  */
 export const writerPort = ({ target }: Stage, writer: number): PortKind =>
   writer % 2 === 1 && target.endpoints('third').length > 0 ? 'third' : 'rw';
+
+/** Returns a read that must be linearizable. Only with `consistency = "session"` does it have to ask for the master. */
+export const linearizable = ({ consistency }: Stage, sql: string): string =>
+  consistency === 'session' ? `/*phxsql:master*/ ${sql}` : sql;
+
+/** Returns a client at each node's statement-aware port, and one each at a read-write and a read-only port. */
+export const readersOf = (stage: Stage, workload: string): Client[] => [
+  ...stage.target.endpoints('third').map((_, node) => new Client(stage, workload, 'third', node)),
+  ...(['rw', 'ro'] as const).map((kind, i) => new Client(stage, workload, kind, i)),
+];
 
 /** Runs `body` in a transaction. If it fails before COMMIT is sent, it has certainly not happened. */
 export async function transaction<T>(link: Link, body: () => Promise<T>): Promise<T> {

@@ -30,6 +30,13 @@ const TARGETS: Readonly<
   },
 };
 
+/** The settings for each value of --reads. */
+const READS: Readonly<Record<string, string>> = {
+  master: '',
+  replicas: '[split]\nreads = "replicas"\n',
+  session: '[split]\nreads = "replicas"\nconsistency = "session"\n',
+};
+
 const USAGE = `usage: npm run chaos -- [--minutes M] [--seed S] [--faults F,…] [--target T] [--nodes 3|5] [--out DIR] [--pace MS]
        npm run chaos -- --check HISTORY
 
@@ -42,7 +49,8 @@ const USAGE = `usage: npm run chaos -- [--minutes M] [--seed S] [--faults F,…]
   --size SIZE    start the target machine with the reference database and its pools: small, usual or large
   --out DIR      for history.jsonl, report.html, verdict.json (default chaos-results/TARGET-SEED)
   --pace MS      between two operations of a client (default 40)
-  --consistency C  [split] consistency of the target machine: node (default), global, or session, which must fail the check of node
+  --reads R      where the statement-aware ports of the target machine read: master (default, with nothing set),
+                 replicas, or session (on replicas, with consistency = "session")
 
 groups: ${Object.keys(FAULT_GROUPS).join(', ')}
 kinds:  ${FAULT_KINDS.map(({ name }) => name).join(', ')}`;
@@ -68,7 +76,7 @@ async function main(): Promise<number> {
       nodes: { type: 'string', default: '3' },
       out: { type: 'string' },
       pace: { type: 'string' },
-      consistency: { type: 'string', default: 'node' },
+      reads: { type: 'string', default: 'master' },
       size: { type: 'string' },
       check: { type: 'string' },
       help: { type: 'boolean' },
@@ -85,7 +93,7 @@ async function main(): Promise<number> {
   }
   const target = Object.hasOwn(TARGETS, values.target) ? TARGETS[values.target] : undefined;
   const [minutes, seed, nodes, pace] = [values.minutes, values.seed, values.nodes, values.pace ?? '40'].map(Number);
-  const isUsualCluster = values.target === 'machine' && nodes === 3 && values.consistency === 'node';
+  const isUsualCluster = values.target === 'machine' && nodes === 3 && values.reads === 'master';
   if (
     target === undefined ||
     !(minutes! > 0) ||
@@ -93,7 +101,7 @@ async function main(): Promise<number> {
     (nodes !== 3 && nodes !== 5) ||
     !(pace! > 0) ||
     (values.size !== undefined && !(Object.hasOwn(SIZES, values.size) && isUsualCluster)) ||
-    !(values.target === 'machine' ? ['session', 'node', 'global'] : ['node']).includes(values.consistency)
+    !(values.target === 'machine' ? Object.keys(READS) : ['master']).includes(values.reads)
   ) {
     console.error(USAGE);
     return 2;
@@ -107,7 +115,7 @@ async function main(): Promise<number> {
   const interrupted = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => interrupted.abort());
   console.log(`starting: ${target.what}`);
-  const config = `[split]\nconsistency = "${values.consistency}"\n[proxy]\nworkers = 2\n`;
+  const config = `${READS[values.reads]}[proxy]\nworkers = 2\n`;
   await using cluster = await (values.size === undefined
     ? target.start(nodes, config)
     : MachineTarget.withReference(values.size as Size, interrupted.signal));
@@ -120,7 +128,7 @@ async function main(): Promise<number> {
     out,
     commit: commitNow(),
     paceMs: pace!,
-    consistency: values.consistency === 'global' ? 'global' : 'node',
+    consistency: values.reads === 'session' ? 'session' : 'global',
     say: (line) => console.log(line),
     signal: interrupted.signal,
   });

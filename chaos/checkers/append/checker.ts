@@ -12,8 +12,8 @@ import { Versions } from './versions.ts';
 // This file judges the list-append workloads, and reports the anomalies that break their isolation level.
 
 /**
- * With `serializable`, transactions through read-write ports must be strictly serializable, so real time counts. For
- * readers on other ports it does not.
+ * With `serializable`, transactions through read-write and statement-aware ports must be strictly serializable, so
+ * real time counts. For readers on read-only ports it does not.
  *
  * `repeatable-read` is InnoDB's variant, in which a transaction changes the newest row and not the one in its snapshot.
  * Lost updates, read skew in what it writes, write skew, and own rows that are newer than the snapshot are reported as

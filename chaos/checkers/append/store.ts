@@ -1,5 +1,5 @@
 import type { Operation, Outcome } from '../../history/event.ts';
-import { at, portKind } from '../checker.ts';
+import { at, isLinearizable } from '../checker.ts';
 import type { Step } from './transactions.ts';
 import type { Versions } from './versions.ts';
 
@@ -80,7 +80,7 @@ export class TransactionStore {
 
   /** True if it used a port that leads to the master, where real time is promised. */
   fresh(transaction: number): boolean {
-    return portKind(this.#ports[transaction]!) === 'rw';
+    return isLinearizable(this.#ports[transaction]!);
   }
 
   readOnly(transaction: number): boolean {

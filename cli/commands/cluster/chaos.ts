@@ -4,6 +4,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { type Summary, summarize, summaryText } from '../../../chaos/report/summary.ts';
 import { runChaos } from '../../../chaos/run/run.ts';
 import { kindsOf } from '../../../chaos/run/schedule.ts';
+import type { Consistency } from '../../../chaos/target/target.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readRootPassword } from '../../../node/config/old-secrets.ts';
 import { version } from '../../../node/entry.ts';
@@ -38,7 +39,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   if (flags.minutes < 1 || flags.minutes > MINUTES_MAX) {
     throw new PhxError('CONFIG_INVALID', `--minutes ${flags.minutes} is not 1 to ${MINUTES_MAX}.`);
   }
-  const { passwordFile, dir, leaseMs } = testCluster(flags);
+  const { passwordFile, dir, leaseMs, consistency } = testCluster(flags);
   const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
   const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
   const source = { ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 };
@@ -52,6 +53,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
       seed: flags.seed,
       durationMs: flags.minutes * 60_000,
       leaseMs,
+      consistency,
       out,
       commit: version(),
       say,
@@ -73,7 +75,7 @@ async function end({ json }: ChaosOptions, summary: Summary, text: string): Prom
  */
 export function testCluster(
   flags: Pick<ChaosOptions, 'dir' | 'config'>,
-): Readonly<{ passwordFile: string; dir: string | null; leaseMs: number }> {
+): Readonly<{ passwordFile: string; dir: string | null; leaseMs: number; consistency: Consistency }> {
   const dir = absoluteDir(flags.dir);
   const files =
     flags.config === undefined ? existingCluster(dir).nodes.map(({ id }) => configFileOf(dir, id)) : [flags.config];
@@ -85,6 +87,7 @@ export function testCluster(
     });
   }
   const { leaseMs } = configs[0]!.lease;
-  if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir, leaseMs };
-  return { passwordFile: configs[0]!.rootPasswordFile, dir: null, leaseMs };
+  const consistency = configs.some(({ split }) => split.consistency === 'session') ? 'session' : 'global';
+  if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir, leaseMs, consistency };
+  return { passwordFile: configs[0]!.rootPasswordFile, dir: null, leaseMs, consistency };
 }

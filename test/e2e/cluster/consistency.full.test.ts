@@ -19,21 +19,19 @@ import { judgeFile } from '../../unit/chaos/judge-file.ts';
 const OPERATIONS = 3000;
 
 describe.runIf(FULL)('[split] consistency in a cluster with two workers on each node', () => {
-  async function start(consistency: string): Promise<MachineTarget> {
-    const target = await MachineTarget.start(
-      3,
-      `[split]\nreads = "replicas"\nconsistency = "${consistency}"\n[proxy]\nworkers = 2\n`,
-    );
+  async function start(consistency: Consistency): Promise<MachineTarget> {
+    const config = `[split]\nreads = "replicas"\nconsistency = "${consistency}"\n[proxy]\nworkers = 2\n`;
+    const target = await MachineTarget.start(3, config);
     onTestFinished(() => target[Symbol.asyncDispose](), 60_000);
     const { cluster } = target;
-    const tables = new VisibilityWorkload('node').tables.join(';');
+    const tables = new VisibilityWorkload().tables.join(';');
     await cluster.sql((await cluster.master()).rw, `CREATE DATABASE ${DATABASE}; USE ${DATABASE}; ${tables}`);
     await cluster.converged();
     return target;
   }
 
-  /** Runs the chaos workload and judges it by `promised`. `midway` is done while it runs. */
-  async function verdictOf(target: MachineTarget, promised: Consistency, midway = async () => {}): Promise<Verdict> {
+  /** Runs the chaos workload and judges it. `midway` is done while it runs. */
+  async function verdictOf(target: MachineTarget, midway = async () => {}): Promise<Verdict> {
     const dir = mkdtempSync(join(tmpdir(), 'phx-visibility-'));
     onTestFinished(() => rmSync(dir, { recursive: true }));
     const file = join(dir, 'history.jsonl');
@@ -42,7 +40,7 @@ describe.runIf(FULL)('[split] consistency in a cluster with two workers on each 
       if (type === 'ok') answered += 1;
     });
     const stage = { target, writer, seed: 1, paceMs: 1, lastReadMs: 0 };
-    const clients = new VisibilityWorkload(promised).clients({
+    const clients = new VisibilityWorkload().clients({
       ...stage,
       nextProcess: () => process++,
       stopped: () => stopped,
@@ -60,10 +58,10 @@ describe.runIf(FULL)('[split] consistency in a cluster with two workers on each 
     return (await judgeFile(file))[0]!;
   }
 
-  it.each(['node', 'global'] as const)('%s holds across a switchover and the death of workers', async (level) => {
-    const target = await start(level);
+  it('global holds across a switchover and the death of workers', async () => {
+    const target = await start('global');
     const { cluster } = target;
-    const verdict = await verdictOf(target, level, async () => {
+    const verdict = await verdictOf(target, async () => {
       await cluster.cli(['switchover']);
       for (const { pids } of (await cluster.status()).nodes) kill(pids.proxy[0] ?? null);
     });
@@ -72,7 +70,7 @@ describe.runIf(FULL)('[split] consistency in a cluster with two workers on each 
   });
 
   it('the checker finds stale reads when the cluster runs with consistency = "session"', async () => {
-    expect(violations(await verdictOf(await start('session'), 'node'))).toEqual(['write-at-node-unseen']);
+    expect(violations(await verdictOf(await start('session')))).toContain('stale-read');
   });
 
   /** Under load replicas are fed in batches. Readers that wait must end the batching, and be served by replicas. */

@@ -85,6 +85,12 @@ const histories: readonly (readonly [name: string, history: readonly Given[], st
       ['stale-read'],
     ],
     [
+      'a stale read through a statement-aware port',
+      [txn('x1'), txn('x[]', { port: 'third:2' }), txn('x[1]')],
+      ['stale-read'],
+      ['stale-read'],
+    ],
+    [
       'a stale read through a read-only port, which nobody forbids',
       [txn('x1'), txn('x[]', { port: 'ro:2' }), txn('x[1]')],
       [],

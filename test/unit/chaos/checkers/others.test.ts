@@ -72,6 +72,11 @@ describe('inserts', () => {
     ],
     ['a stale read', [insert(1), insert(2), read(0, [[1, 1]]), final({ 1: [[1, 2]] })], ['stale-read']],
     [
+      'a stale read through a statement-aware port',
+      [insert(1), insert(2), read(0, [[1, 1]], { port: 'third:2' }), final({ 1: [[1, 2]] })],
+      ['stale-read'],
+    ],
+    [
       'a stale read on a replica is no violation',
       [insert(1), insert(2), read(0, [[1, 1]], ro), final({ 1: [[1, 2]] })],
       [],

@@ -36,7 +36,13 @@ describe('the cluster that phxsql chaos is run against', () => {
       passwordFile: join(dir, 'data', 'root.password'),
       dir: null,
       leaseMs: 3000,
+      consistency: 'global',
     });
+  });
+
+  it('is spared the demand for linearizable reads on replicas only if it has chosen "session"', () => {
+    const config = configWith('[chaos]\nallow = true\n[split]\nconsistency = "session"\n');
+    expect(testCluster({ dir: '', config }).consistency).toBe('session');
   });
 
   it('is refused if its directory holds no cluster', () => {
