@@ -36,6 +36,8 @@ const REFUSED: ReadonlyMap<number, string> = new Map([
   [COMMAND.REFRESH, 'COM_REFRESH'],
   [COMMAND.SHUTDOWN, 'COM_SHUTDOWN'],
 ]);
+/** mysqldump sends this before its lock and stops at an error. Only the LOCAL form stays out of the binlog. */
+const FLUSH_OF_DUMPS = Buffer.from('FLUSH TABLES');
 const MALFORMED = portError(LOGIN_ERROR.MALFORMED_PACKET, 'HY000', 'the command is malformed');
 
 /** A prepared statement that needs a step of the port at each execution. A KILL keeps the types of its parameter. */
@@ -128,6 +130,12 @@ export class ReaderCommands {
       return this.exchange.refuse(command, refused('a query with attributes that it cannot read').err);
     }
     let rest = trimmed(payload.subarray(textAt));
+    if (this.#placed.role === 'replica' && rest.equals(FLUSH_OF_DUMPS)) {
+      return this.exchange.pass(
+        { ...command, payload: this.#placed.server.connection.encodeQuery('FLUSH LOCAL TABLES') },
+        'results',
+      );
+    }
     if (!this.several || long !== null || this.#placed.role === 'master as itself' || !mayBeSeveral(rest)) {
       return this.#run(command, await this.#verdictOfText(rest, long === null), 'results');
     }

@@ -1,8 +1,10 @@
 // Tests the read-only port, on a replica and while the master serves it.
 
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { MonoMs } from '../../../base/brands.ts';
 import { SESSION_ATTRIBUTE } from '../../../base/messages/proxy-session.ts';
@@ -12,7 +14,7 @@ import { u32le } from '../../../mysql/lenenc.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { DEFAULT_READER_SETTINGS, DEFAULT_SPLIT_SETTINGS, PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
 import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
-import type { TestMysqld } from '../../support/mysqld.ts';
+import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { leaseFor, TestWorker } from '../../unit/proxy/fakes.ts';
@@ -247,6 +249,23 @@ describe('the read-only port on a replica', () => {
     expect(wanted.filter(Number.isInteger)).toEqual([1054, 1290]);
     expect(await answersAt(proxy.worker.ports.ro)).toEqual(wanted);
   });
+
+  it.skipIf(testMysqlInstall().mysqlbinlog === null)(
+    'serves mysqldump, which leaves the replica as it was',
+    async () => {
+      const [file, ...prefix] = testMysqlInstall().mysqlbinlog!.map((word) =>
+        word.replace(/mysqlbinlog$/, 'mysqldump'),
+      );
+      const to = ['--no-defaults', '-h127.0.0.1', `-P${(await onReplica()).worker.ports.ro}`, `-u${account.user}`];
+      const before = await replicaState();
+      for (const how of ['--single-transaction', '--lock-all-tables']) {
+        const env = { ...process.env, MYSQL_PWD: account.password };
+        const { stdout } = await promisify(execFile)(file!, [...prefix, ...to, how, 'd', 'who'], { env });
+        expect(stdout, how).toContain("VALUES ('slave')");
+      }
+      expect(await replicaState()).toEqual(before);
+    },
+  );
 
   it('lets a KILL through another node hit only the session that was meant', async () => {
     const [here, there] = [await onReplica(), await onReplica()];
