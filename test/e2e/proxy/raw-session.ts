@@ -2,10 +2,11 @@
 
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { CAPABILITY, CHARSET_UTF8MB4, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import { ClientLogin } from '../../../mysql/protocol/client-login.ts';
 import { CompressedStream, compressionOf } from '../../../mysql/protocol/compressed.ts';
-import { type Handshake, parseHandshake } from '../../../mysql/protocol/handshake.ts';
+import { type Handshake, parseHandshake, sslRequestOf } from '../../../mysql/protocol/handshake.ts';
 import { encodePackets, PacketReader } from '../../../mysql/protocol/packet.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
@@ -23,9 +24,9 @@ const ZSTD_LEVEL = 3;
 
 type Packet = Readonly<{ payload: Buffer; sequence: number }>;
 
-/** A client that lets a test choose every flag and packet, which drivers do not. It does not support TLS. */
+/** A client that lets a test choose every flag and packet, which drivers do not. */
 export class RawSession implements Disposable {
-  readonly #socket: Socket;
+  #socket: Socket;
   readonly #reader = new PacketReader();
   readonly #ready: Packet[] = [];
   #wake: (() => void) | null = null;
@@ -37,6 +38,10 @@ export class RawSession implements Disposable {
 
   private constructor(socket: Socket) {
     this.#socket = socket;
+    this.#listen(socket);
+  }
+
+  #listen(socket: Socket): void {
     socket.on('data', (chunk: Buffer) => {
       this.bytesIn += chunk.length;
       const compressed = this.#compressed;
@@ -58,12 +63,13 @@ export class RawSession implements Disposable {
   /** Logs in, with `flags` added to the usual capabilities. Throws the server's error if it refuses. */
   static async open(
     port: number,
-    who: Readonly<{ user: string; password: string; database?: string }>,
+    /** `from` is the client's own address. */
+    who: Readonly<{ user: string; password: string; database?: string; from?: string; tls?: boolean }>,
     flags = 0,
     /** The bytes that a load balancer would send first. */
     header: Uint8Array = Buffer.alloc(0),
   ): Promise<RawSession> {
-    const socket = connect({ host: '127.0.0.1', port, noDelay: true });
+    const socket = connect({ host: '127.0.0.1', port, noDelay: true, localAddress: who.from });
     const session = new RawSession(socket);
     await once(socket, 'connect');
     socket.write(header);
@@ -71,7 +77,7 @@ export class RawSession implements Disposable {
     if (hello.payload[0] === 0xff) throw new Error(parseErr(hello.payload).message);
     const greeting = parseHandshake(hello.payload);
     session.greeting = greeting;
-    const capabilities = (BASE | flags) >>> 0;
+    const capabilities = (BASE | flags | (who.tls ? CAPABILITY.SSL : 0)) >>> 0;
     if (!hasCapability(greeting.capabilities, capabilities)) throw new Error('the server does not offer that');
     const login = new ClientLogin({
       encrypt: encryptForServer,
@@ -81,15 +87,23 @@ export class RawSession implements Disposable {
       capabilities,
       charset: CHARSET_UTF8MB4,
       attributes: {},
-      secure: false,
+      secure: who.tls === true,
     });
     const zstd = hasCapability(capabilities, CAPABILITY.ZSTD_COMPRESSION_ALGORITHM);
     const first = login.first();
-    session.send(zstd ? Buffer.concat([first, Buffer.from([ZSTD_LEVEL])]) : first, 1);
+    if (who.tls) await session.#startTls(sslRequestOf(first));
+    session.send(zstd ? Buffer.concat([first, Buffer.from([ZSTD_LEVEL])]) : first, who.tls ? 2 : 1);
     await session.logIn(login);
     const compression = compressionOf(capabilities, ZSTD_LEVEL);
     if (compression !== null) session.#compressed = new CompressedStream(compression);
     return session;
+  }
+
+  async #startTls(request: Buffer): Promise<void> {
+    this.send(request, 1);
+    this.#socket = connectTls({ socket: this.#socket, rejectUnauthorized: false });
+    this.#listen(this.#socket);
+    await once(this.#socket, 'secureConnect');
   }
 
   /** Runs the steps of a login after its first packet. COM_CHANGE_USER uses them too. */

@@ -1,10 +1,11 @@
-// Runs the same sessions through the statement-aware port and on a single MySQL server, and compares all answers.
+// Runs the same sessions through the ports of a cluster and on a single MySQL server, and compares all answers.
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Scenario, scenarioOf } from '../../support/differential/sessions/generator.ts';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { scenarioOf } from '../../support/differential/sessions/generator.ts';
 import { MENDED } from '../../support/differential/sessions/mended.ts';
-import { hasSwitchover, Search } from '../../support/differential/sessions/search.ts';
+import { Search } from '../../support/differential/sessions/search.ts';
 import { ComparedServers } from '../../support/differential/sessions/servers.ts';
+import { type Topic, topicOf } from '../../support/differential/sessions/step.ts';
 import { count } from '../../support/tier.ts';
 
 const FIRST_SEED = Number(process.env['PHXSQL_SESSION_SEED'] ?? 1);
@@ -22,17 +23,38 @@ beforeAll(async () => {
 });
 afterAll(() => servers?.[Symbol.asyncDispose]());
 
-async function expectSameAnswers(some: readonly Scenario[]): Promise<void> {
+async function expectSameAnswers(topic: Topic): Promise<void> {
+  const some = scenarios.filter((each) => topicOf(each) === topic);
   const report = await search.differences(some, SHRINK_MS);
   console.log(report || `${some.length} scenarios agree. ${search.answers} answers have been compared so far.`);
   expect(report.split('\n')[0]).toBe('');
 }
 
-test('sessions get the answers of MySQL while replicas lag', { timeout: TIMEOUT_MS }, async () => {
-  await expectSameAnswers(scenarios.filter((each) => !hasSwitchover(each)));
-  expect(await servers.readsOnReplicas()).toBeGreaterThan(COUNT / 2);
+describe('with the default settings', { timeout: TIMEOUT_MS }, () => {
+  test('sessions get the answers of MySQL while replicas lag', async () => {
+    await expectSameAnswers('while replicas lag');
+    expect(await servers.readsOnReplicas()).toBe(0);
+  });
+
+  test.each<Topic>([
+    'while another session has locked a table',
+    'when they log in from several addresses',
+    'across a switchover',
+    'on the read-only port',
+  ])('sessions get the answers of MySQL %s', expectSameAnswers);
 });
 
-test('sessions get the answers of MySQL across a switchover', { timeout: TIMEOUT_MS }, async () => {
-  await expectSameAnswers(scenarios.filter(hasSwitchover));
+describe('with replica reads', { timeout: TIMEOUT_MS }, () => {
+  beforeAll(() => servers.turnReplicaReadsOn());
+
+  test('sessions get the answers of MySQL while replicas lag', async () => {
+    const before = await servers.readsOnReplicas();
+    await expectSameAnswers('while replicas lag');
+    expect(await servers.readsOnReplicas()).toBeGreaterThan(before + COUNT / 4);
+  });
+
+  test.each<Topic>(['when they log in from several addresses', 'across a switchover'])(
+    'sessions get the answers of MySQL %s',
+    expectSameAnswers,
+  );
 });

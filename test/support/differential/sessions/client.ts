@@ -8,6 +8,7 @@ import { parseEofAsOk, parseTrackedOk } from '../../../../mysql/protocol/session
 import { encodeStatementCommand, parsePrepared } from '../../../../mysql/protocol/statement.ts';
 import { REMEDY_MARK } from '../../../../mysql/restrictions/privileges.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
+import type { Seat } from './seat.ts';
 
 export const CLOSED = 'the connection is closed';
 const SHUTDOWN = 1053;
@@ -16,11 +17,12 @@ const NOT_COMPARED = 0x0010 | 0x0020 | 0x0800;
 /** SHOW WARNINGS shows no more of an error that the port has raised again. */
 const MESSAGE_LENGTH = 120;
 
-/** Leaves out the remedy that the cluster adds, and connection ids. */
+/** Leaves out the remedy that the cluster adds, connection ids, and the client's address, for which mysqld has the proxy's. */
 const wordsOf = (message: string): string =>
   message
     .split(REMEDY_MARK)[0]!
     .replace(/(thread|thread id:) \d+/, '$1 N')
+    .replace(/'@'127[\d.]+'/, "'@'ADDRESS'")
     .slice(0, MESSAGE_LENGTH);
 
 export class Client implements Disposable {
@@ -33,9 +35,15 @@ export class Client implements Disposable {
     this.#eofPackets = eofPackets;
   }
 
-  static async open(port: number, user: string, database: string, eofPackets = false): Promise<Client> {
+  static async open(
+    port: number,
+    { from, tls }: Seat,
+    user: string,
+    database: string,
+    eofPackets = false,
+  ): Promise<Client> {
     const flags = CAPABILITY.MULTI_STATEMENTS | (eofPackets ? 0 : CAPABILITY.DEPRECATE_EOF);
-    return new Client(await RawSession.open(port, { user, password: '', database }, flags), eofPackets);
+    return new Client(await RawSession.open(port, { user, password: '', database, from, tls }, flags), eofPackets);
   }
 
   get id(): number {

@@ -1,19 +1,27 @@
-// Runs one scenario on the statement-aware port and on the stock server, up to the first answer that differs.
+// Runs one scenario on the cluster's ports and on the stock server, up to the first answer that differs.
 
+import { setTimeout as pause } from 'node:timers/promises';
 import type { RowDataPacket } from 'mysql2/promise';
 import { CLOSED, Client } from './client.ts';
-import { type Scenario, SESSIONS, SETTINGS, type Step } from './generator.ts';
+import { cancelInCrowd } from './crowd.ts';
+import { SETTINGS } from './generator.ts';
 import { CLOSING, HARMLESS, type History, LASTING, OPENS_WORK, STAYS_REFUSED } from './known-differences.ts';
-import type { ComparedServers } from './servers.ts';
-import { ADMIN_PRIVILEGES, TO_SET_VARIABLES, type Workspace } from './workspace.ts';
+import { ADDRESSES, NODES, parseSeat, type Seat } from './seat.ts';
+import type { Answers, ComparedServers } from './servers.ts';
+import { READER, type Scenario, SESSIONS, type Step } from './step.ts';
+import { visit } from './visit.ts';
+import { ADMIN_PRIVILEGES, ALL_ROWS, TO_SET_VARIABLES, type Workspace } from './workspace.ts';
 
 /** `at` counts the steps that had begun. */
 export type Difference = Readonly<{ at: number; step: Step; port: string; stock: string }>;
 
 type Pair = Readonly<{ port: Client; stock: Client; history: History }>;
 
-/** A step that takes this long is probably waiting for a replica, so the lag ends. */
-const LAG_MS = 150;
+const ACCOUNTS = ['$admin', '$app', '$app', '$reader', '$admin'];
+/** These attempts of a reader change nothing by themselves, so they need not be refused. */
+const MAY_PASS = /^(PREPARE|SET @q|\\prepare|\\execute|EXECUTE)|LOCAL/;
+/** This is the default of `ro_max_lag_ms`, and a second for the reports of the lag. */
+const OLDEST_ROWS_MS = 11_000;
 const ENDS_WORK = ['RELEASE SAVEPOINT s', 'COMMIT', 'UNLOCK TABLES', 'SELECT RELEASE_ALL_LOCKS()'];
 /** These show what a scenario has left in a session. */
 const LAST_STEPS = [SETTINGS, 'SELECT * FROM t', ...ENDS_WORK, 'SELECT @a, @b'];
@@ -26,6 +34,7 @@ export class Comparison implements Disposable {
   readonly #names: Workspace;
   readonly #scenario: Scenario;
   readonly #pairs = new Map<number, Pair>();
+  readonly #seats = new Map<number, Seat>();
   #at = 0;
   #isOver = false;
 
@@ -45,7 +54,8 @@ export class Comparison implements Disposable {
     while (!this.#isOver && !this.awaitsSwitchover && this.#at < steps.length) await this.#take(steps[this.#at++]!);
     await this.#servers.endLag();
     if (this.awaitsSwitchover) return;
-    for (const session of [...this.#pairs.keys()]) for (const text of LAST_STEPS) await this.#take([session, text]);
+    for (const session of SESSIONS.filter((each) => this.#pairs.has(each)))
+      for (const text of LAST_STEPS) await this.#take([session, text]);
     if (!this.#isOver) await this.#compareRows();
     this[Symbol.dispose]();
   }
@@ -64,26 +74,115 @@ export class Comparison implements Disposable {
     await Promise.all(SESSIONS.map(finish));
   }
 
+  /** A prepared transaction would keep its locks from the next scenario. */
+  async tidyUp(): Promise<void> {
+    if (this.#scenario.steps.some(([, text]) => text.includes('XA PREPARE')))
+      await this.#runAsRoot("XA ROLLBACK '$xid'");
+  }
+
   async #take(step: Step): Promise<void> {
     if (this.#isOver) return;
     const [session] = step;
     const text = step[1].replace('\\during ', '');
-    if (text === '\\lag') return await this.#servers.lag();
-    if (text.startsWith('\\elsewhere ')) return await this.#runAsRoot(text.slice('\\elsewhere '.length));
-    if (text === '\\login') await this.#logOut(session);
+    const [, command, rest = ''] = /^\\(\w+) ?(.*)$/s.exec(text) ?? [];
+    // The read-only port may give old rows, so its answers can be compared only if its replica has everything.
+    if (session >= READER) await this.#servers.untilApplied();
+    switch (command) {
+      case 'lag':
+        return await this.#servers.lag();
+      case 'elsewhere':
+        return await this.#runAsRoot(rest);
+      case 'login':
+        await this.#logOut(session);
+        if (rest !== '') this.#seats.set(session, parseSeat(rest));
+        return void (await this.#pairOf(session));
+      case 'locked':
+        return await this.#changeUnderLock(session, Number(rest));
+      case 'visit':
+        return this.#expectEqual(step, await visit(this.#servers, this.#names, rest));
+      case 'try':
+        return this.#expectEqual(step, await this.#try(session, rest));
+      case 'outlast':
+        return await this.#readBeyondLimit(step);
+      case 'cancel': {
+        const { port } = await this.#pairOf(session);
+        const kill = (id: number): Promise<string> => port.run(`${rest.slice(rest.indexOf('KILL'))} ${id}`);
+        return this.#expectEqual(step, await cancelInCrowd(this.#servers, this.#names, parseSeat(rest), kill));
+      }
+      default:
+        return await this.#ask(step, text);
+    }
+  }
+
+  #expectEqual(step: Step, answers: Answers | null): void {
+    this.answers += 1;
+    if (answers !== null && answers.port !== answers.stock) this.#end({ at: this.#at, step, ...answers });
+  }
+
+  async #try(session: number, text: string): Promise<Answers> {
+    const answer = await (await this.#pairOf(session)).port.run(this.#names.fill(text));
+    const damage = await this.#servers.damage(this.#names.fill(ALL_ROWS));
+    const isRefused = /error \d|, Error, /i.test(answer) || MAY_PASS.test(text);
+    const stock = 'a refusal that changes nothing';
+    this.#servers.isDamaged = damage !== null;
+    if (damage !== null) return { port: `${damage}, after ${answer}`, stock };
+    return { port: isRefused && !answer.includes(CLOSED) ? stock : answer, stock };
+  }
+
+  /** The session may be closed instead of getting the new row. A new session must get it, from the master. */
+  async #readBeyondLimit(step: Step): Promise<void> {
+    const [session] = step;
+    const read = 'SELECT v FROM t WHERE id = 40';
+    await this.#ask(step, 'COMMIT');
+    await this.#servers.lag();
+    await this.#runAsRoot('UPDATE $db.t SET v = v + 1 WHERE id = 40');
+    await pause(OLDEST_ROWS_MS);
+    for (const isNew of [false, true]) {
+      if (this.#isOver) return;
+      const pair = await this.#pairOf(session);
+      const [port, stock] = await Promise.all([pair.port.run(read), pair.stock.run(read)]);
+      if (isNew || !port.startsWith(CLOSED)) this.#expectEqual(step, { port, stock });
+      await this.#logOut(session);
+    }
+  }
+
+  /** With autocommit, each UPDATE commits by itself, and only the lock keeps the reader from the half of the change. */
+  async #changeUnderLock(locker: number, reader: number): Promise<void> {
+    const run = async (...texts: string[]): Promise<void> => {
+      for (const text of texts) await this.#take([locker, text]);
+    };
+    await run('LOCK TABLES $db.pair WRITE', 'UPDATE $db.pair SET v = v + 1 WHERE id = 1');
+    if (this.#isOver) return;
+    const read = 'SELECT * FROM $db.pair';
+    await this.#ask([reader, read], read, () =>
+      run('UPDATE $db.pair SET v = v + 1 WHERE id = 2', 'UNLOCK TABLES', 'COMMIT'),
+    );
+    await this.#take([reader, 'COMMIT']);
+  }
+
+  /** `meanwhile` runs once both servers have answered the text or made it wait for a lock. */
+  async #ask(step: Step, text: string, meanwhile?: () => Promise<void>): Promise<void> {
+    const [session] = step;
     const pair = await this.#pairOf(session);
-    if (text === '\\login') return;
     using stack = new DisposableStack();
     const victim = await this.#victimOf(text, stack);
+    // The ids that the statement-aware port gives out mean nothing on another port.
+    if (victim?.history.seat.port === 'split' && pair.history.seat.port !== 'split') return;
     const textFor = (side: 'port' | 'stock'): string =>
       this.#names.fill(text).replace(/\$(id\d|outsider)/, String(victim?.[side].id));
     const { history } = pair;
-    const timer = setTimeout(() => void this.#servers.endLag(), LAG_MS);
-    const port = await pair.port.run(textFor('port')).finally(() => clearTimeout(timer));
+    const onPort = this.#servers.withBriefLag(pair.port.run(textFor('port')));
+    const onStock = meanwhile && pair.stock.run(textFor('stock'));
+    if (onStock !== undefined) {
+      await this.#servers.untilWaiting('cluster', textFor('port'), onPort);
+      await this.#servers.untilWaiting('stock', textFor('stock'), onStock);
+      await meanwhile?.();
+    }
+    const port = await onPort;
     if (this.#isOver) return;
     if (CLOSING.some(({ applies }) => applies({ text, port, stock: '', history }))) return await this.#logOut(session);
     const isRefused = session === 0 && STAYS_REFUSED.applies({ text, port, stock: '', history });
-    const stock = await this.#onStock(pair.stock, textFor('stock'), isRefused);
+    const stock = await (onStock ?? this.#onStock(pair.stock, textFor('stock'), isRefused));
     history.texts.push(text);
     this.answers += 1;
     const observed = { text, port, stock, history };
@@ -106,10 +205,10 @@ export class Comparison implements Disposable {
   }
 
   async #runAsRoot(text: string): Promise<void> {
-    // Both refuse to revoke what was not granted.
+    // Both refuse to revoke what was not granted, or to create what exists.
     for (const root of [this.#servers.root, this.#servers.stockRoot])
       await root.query(this.#names.fill(text)).catch(() => {});
-    this.#notePrivileges(text);
+    if (text.includes('$app')) this.#notePrivileges(text);
   }
 
   /** MySQL applies a table's privileges at once, a database's at USE, and all others at the login. */
@@ -121,21 +220,24 @@ export class Comparison implements Disposable {
 
   // --- connections
 
+  /** Until a step gives it a seat, each session is at a node of its own. */
+  #seatOf(session: number): Seat {
+    const port = session < READER ? 'split' : 'ro';
+    return this.#seats.get(session) ?? { port, node: NODES[session % NODES.length]!, from: ADDRESSES[0], tls: false };
+  }
+
   async #pairOf(session: number): Promise<Pair> {
-    const { nodes } = this.#servers;
-    // A table that is locked for writing keeps all reads of its node on the master, so such scenarios share a node.
-    const locksTables = this.#scenario.steps.some(([, text]) => text.includes('$db.w WRITE'));
-    const { split } = nodes[locksTables ? 2 : Number(this.#scenario.eofPackets)]!;
-    const pair = this.#pairs.get(session) ?? (await this.#open(split!.port, session === 0 ? '$admin' : '$app'));
+    const pair = this.#pairs.get(session) ?? (await this.#open(this.#seatOf(session), ACCOUNTS[session]!));
     this.#pairs.set(session, pair);
     return pair;
   }
 
-  async #open(port: number, user: string): Promise<Pair> {
+  async #open(seat: Seat, user: string): Promise<Pair> {
     const open = (at: number): Promise<Client> =>
-      Client.open(at, this.#names.fill(user), this.#names.fill('$db'), this.#scenario.eofPackets);
-    const history: History = { texts: [], awaits: 'nothing', sawSwitchover: false };
-    const pair = { port: await open(port), stock: await open(this.#servers.stock.port), history };
+      Client.open(at, seat, this.#names.fill(user), this.#names.fill('$db'), this.#scenario.eofPackets);
+    const [port, stock] = await Promise.all([open(this.#servers.portOf(seat)), open(this.#servers.stock.port)]);
+    const history: History = { seat, texts: [], awaits: 'nothing', sawSwitchover: false };
+    const pair = { port, stock, history };
     if (user === '$admin') for (const client of [pair.port, pair.stock]) await client.run('SET lock_wait_timeout = 2');
     return pair;
   }
@@ -156,7 +258,7 @@ export class Comparison implements Disposable {
       return await this.#pairOf(Number(session));
     }
     if (!text.includes('$outsider')) return null;
-    const outsider = await this.#open(this.#servers.master.rw.port, '$app');
+    const outsider = await this.#open({ ...this.#seatOf(0), port: 'rw' }, '$app');
     stack.use(outsider.port);
     stack.use(outsider.stock);
     return outsider;
@@ -173,13 +275,12 @@ export class Comparison implements Disposable {
   // --- the end
 
   async #compareRows(): Promise<void> {
-    const sql = 'TABLE $db.t UNION ALL TABLE $other.t';
     const [port = '', stock = ''] = await Promise.all(
       [this.#servers.root, this.#servers.stockRoot].map(async (root) =>
-        JSON.stringify((await root.query<RowDataPacket[]>(this.#names.fill(sql)))[0].map(Object.values)),
+        JSON.stringify((await root.query<RowDataPacket[]>(this.#names.fill(ALL_ROWS)))[0].map(Object.values)),
       ),
     );
-    this.#end(port === stock ? null : { at: this.#at, step: [0, sql], port, stock });
+    this.#end(port === stock ? null : { at: this.#at, step: [0, ALL_ROWS], port, stock });
   }
 
   #end(difference: Difference | null): void {

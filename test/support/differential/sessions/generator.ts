@@ -1,27 +1,11 @@
-// Draws three interleaved sessions from a seed.
+// Draws interleaved sessions from a seed.
 //
-// A step is SQL, or one of the commands of `Step`. Names that begin with $ are filled in for each run (workspace.ts).
-// No step waits for a lock, because the sessions take turns: each changes only its own range of rows.
+// The sessions take turns, and each changes only its own range of rows. So only the read of `\locked` waits for a lock.
 
 import { Prng } from '../../../../base/prng.ts';
-
-/**
- * A session and what it does. Session 0 has root's privileges, and sessions 1 and 2 share an application's account.
- *
- *   \login, \reset, \ping, \use DB   a new connection, COM_RESET_CONNECTION, COM_PING and COM_INIT_DB
- *   \prepare SQL, \execute           the session's one prepared statement
- *   \elsewhere SQL                   root runs it on the read-write port
- *   \lag                             the replicas stop until a step waits for them
- *   \switchover                      the master changes. The steps `\during SQL` behind it run in its drain.
- */
-export type Step = readonly [session: number, text: string];
-export type Scenario = Readonly<{ name: string; eofPackets: boolean; steps: readonly Step[] }>;
-
-export const SESSIONS = [0, 1, 2] as const;
-const ADMIN = 0;
-
-type Draw = Readonly<{ random: Prng; session: number; locker: number }>;
-type Family = (draw: Draw) => string | readonly Step[];
+import { accounts, readers } from './port-families.ts';
+import { drawSeat } from './seat.ts';
+import { ADMIN, ADMIN_AS_READER, type Draw, type Family, READER, type Scenario, SESSIONS, type Step } from './step.ts';
 
 const ownRow = (session: number): number => 10 * (session + 1);
 
@@ -82,6 +66,18 @@ export const SETTINGS =
   'SELECT @@innodb_strict_mode, @@sql_require_primary_key, @@min_examined_row_limit, @@wait_timeout, @@time_zone, ' +
   '@@div_precision_increment, @@sql_mode, @@character_set_client, @@autocommit, @@transaction_isolation';
 
+const anotherSession = ({ random, session }: Draw): number => (session + 1 + random.below(2)) % SESSIONS.length;
+
+/** The reader has read before, so that it does not wait for its replica only because it is new there. */
+const readAfterWrite: Family = (draw) => {
+  const { random, session } = draw;
+  const sql = random.chance(1, 4) ? '/*phxsql:slave*/ SELECT * FROM $db.t' : 'SELECT * FROM t';
+  const look: Step = [anotherSession(draw), sql];
+  return [look, [ADMIN, '\\lag'], [session, write(draw)], look];
+};
+
+const readUnderLock: Family = (draw) => `\\locked ${anotherSession(draw)}`;
+
 const FAMILIES: Readonly<Record<string, Family>> = {
   transactions: ({ random }) =>
     random.pick([
@@ -117,8 +113,9 @@ const FAMILIES: Readonly<Record<string, Family>> = {
     ]),
   prepared: (draw) =>
     draw.random.chance(2, 3) ? '\\execute' : `\\prepare ${draw.random.pick([read, read, write, savepoint])(draw)}`,
-  kills: ({ random, session }) => {
-    const victim = random.pick(['$outsider', `$id${(session + 1 + random.below(2)) % 3}`]);
+  kills: (draw) => {
+    const { random } = draw;
+    const victim = random.pick(['$outsider', `$id${anotherSession(draw)}`]);
     return `KILL ${random.pick(['QUERY ', 'QUERY ', 'CONNECTION ', ''])}${victim}`;
   },
   restricted: ({ random, session }) => [
@@ -135,6 +132,7 @@ const FAMILIES: Readonly<Record<string, Family>> = {
     ],
   ],
   connections: ({ random }) => random.pick(['\\login', '\\reset', '\\ping', '\\lag']),
+  readAfterWrite,
   several: (draw) => [1, 2].map(() => draw.random.pick([read, write, savepoint, () => 'COMMIT'])(draw)).join('; '),
 };
 
@@ -159,31 +157,50 @@ function inDrain(draw: Draw): Step {
   return [draw.session, `\\during ${draw.random.pick([write(draw), savepoint(draw), savepoint(draw), own])}`];
 }
 
+/** Every fourth seed has a switchover. Each of the others has one of these families. */
+const THEMES = [null, readAfterWrite, accounts, readers, null, readUnderLock, readAfterWrite, readers] as const;
+/** `\outlast` takes eleven seconds, so only one of this many seeds has it. */
+const SEEDS_PER_OUTLAST = 64;
+
 /** Each scenario uses only a few families of statements, so that these meet each other often. */
 export function scenarioOf(seed: number): Scenario {
   const random = new Prng(seed);
   const chosen = Array.from({ length: 2 + random.below(3) }, () => random.pick(Object.values(FAMILIES)));
+  const theme = THEMES[seed % THEMES.length]!;
   const locker = random.pick(SESSIONS);
   const busiest = random.pick(SESSIONS);
   const steps: Step[] = [];
   const draw = (): Draw => ({ random, locker, session: random.chance(1, 2) ? busiest : random.pick(SESSIONS) });
-  const add = (count: number): void => {
+  const add = (count: number, families: readonly Family[] = chosen): void => {
     for (let left = count; left > 0; left -= 1) {
       const next = draw();
-      const drawn = (random.chance(2, 3) ? random.pick(chosen) : random.pick([read, read, write]))(next);
+      const drawn = (random.chance(2, 3) ? random.pick(families) : random.pick([read, read, write]))(next);
       for (const [session, text] of typeof drawn === 'string' ? [[next.session, drawn] as const] : drawn) {
         steps.push([session, withComment(random, text)]);
-        if (random.chance(1, 6)) steps.push([session, random.pick(QUESTIONS)]);
+        if (session < READER && random.chance(1, 6)) steps.push([session, random.pick(QUESTIONS)]);
       }
     }
   };
+  for (const session of SESSIONS) {
+    // Only the statement-aware port has the equivalents that the administrator needs.
+    const port = session !== ADMIN && random.chance(1, 4) ? 'rw' : 'split';
+    // A table that is locked for writing keeps all reads of its node on the master, and others share the switchover.
+    steps.push([session, `\\login ${drawSeat(random, port, theme === null && session === locker ? 3 : undefined)}`]);
+  }
+  if (theme === readers)
+    for (const session of [READER, ADMIN_AS_READER]) steps.push([session, `\\login ${drawSeat(random, 'ro')}`]);
   // Many drivers begin like this.
   for (const session of SESSIONS) if (random.chance(1, 5)) steps.push([session, 'SET autocommit = 0']);
-  if (seed % 4 === 0) {
-    add(random.below(12));
+  if (theme === null) {
+    add(random.below(8));
     for (const session of SESSIONS) for (const text of OPENINGS) if (random.chance(1, 4)) steps.push([session, text]);
     steps.push([ADMIN, '\\switchover'], ...Array.from({ length: random.below(7) }, () => inDrain(draw())));
-    add(10);
-  } else add(24);
+    add(6);
+  } else {
+    add(6);
+    add(theme === readers ? 12 : 6, [theme]);
+    if (seed % SEEDS_PER_OUTLAST === THEMES.indexOf(readers)) steps.push([READER, '\\outlast']);
+    add(4);
+  }
   return { name: `seed ${seed}`, eofPackets: random.chance(1, 2), steps };
 }

@@ -1,9 +1,11 @@
-// Lists where the statement-aware port may answer differently from MySQL. Each entry names its place in the manual.
+// Lists where the ports may answer differently from MySQL. Each entry names its place in the manual.
 
 import { CLOSED } from './client.ts';
+import type { Seat } from './seat.ts';
 
 /** What a session has done since its login, as far as the differences depend on it. */
 export type History = {
+  readonly seat: Seat;
   /** The texts of its steps. */
   readonly texts: string[];
   /** A privilege of its account has changed that MySQL would apply only at this occasion. */
@@ -37,6 +39,10 @@ const mayHaveTransaction = (history: History): boolean =>
 
 /** The stock session then ends too, and does not get the command. */
 export const CLOSING: readonly Known[] = [
+  {
+    manual: ['PROXY.md#what-happens-in-maintenance', 'Clients of the read-write port have to reconnect'],
+    applies: ({ port, history }) => port.startsWith(CLOSED) && history.sawSwitchover && history.seat.port === 'rw',
+  },
   {
     manual: ['PROXY.md#what-a-session-holds', 'user variables, temporary tables, SQL `PREPARE`, `SET ROLE`'],
     applies: ({ port, history }) =>

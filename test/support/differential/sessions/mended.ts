@@ -1,6 +1,10 @@
-// Holds a fixed scenario for each fault that the statement-aware port has had.
+// Holds a fixed scenario for each fault that the ports have had.
 
-import type { Scenario, Step } from './generator.ts';
+import type { Scenario, Step } from './step.ts';
+
+const AT_EACH_PORT = ['split', 'rw', 'ro'].flatMap((port) =>
+  ['plain', 'tls'].map((security) => `0 \\visit ${port} 2 127.0.0.2 ${security} right`),
+);
 
 /** A step begins with the number of its session. */
 const STEPS: Readonly<Record<string, readonly string[]>> = {
@@ -82,6 +86,34 @@ const STEPS: Readonly<Record<string, readonly string[]>> = {
   'only the comments for this version are run': [
     '0 SET innodb_strict_mode = 0 /*!99999 , wait_timeout = 777 */ /*!50700 , div_precision_increment = 2 */',
     '0 FLUSH ERROR LOGS /*!99999 , NOTHING */',
+  ],
+  'a read sees a write through another node': [
+    '1 SELECT * FROM t',
+    '0 \\lag',
+    '2 INSERT INTO t VALUES (31, 1)',
+    '1 SELECT * FROM t',
+  ],
+  'an account for the address of the nodes admits nobody else': [
+    "0 \\elsewhere CREATE USER $guest@'127.0.0.1' IDENTIFIED BY 'right'",
+    ...AT_EACH_PORT,
+  ],
+  'a locked account is not passed over': [
+    "0 \\elsewhere CREATE USER $guest@'%' IDENTIFIED BY 'right'",
+    "0 \\elsewhere CREATE USER $guest@'127.0.0.2' IDENTIFIED BY 'right' ACCOUNT LOCK",
+    ...AT_EACH_PORT,
+  ],
+  'a blocked account is blocked on every port': [
+    "0 \\elsewhere CREATE USER $guest@'%' IDENTIFIED BY 'right' FAILED_LOGIN_ATTEMPTS 1 PASSWORD_LOCK_TIME 1",
+    '0 \\visit rw 1 127.0.0.2 plain wrong',
+    ...AT_EACH_PORT,
+  ],
+  "a reader's KILL through another node hits no bystander": [
+    '3 \\cancel ro 2 127.0.0.1 plain KILL QUERY',
+    '3 \\cancel ro 3 127.0.0.1 plain KILL QUERY',
+  ],
+  'a reader cannot commit an XA transaction': [
+    "0 \\elsewhere XA START '$xid'; INSERT INTO $other.t VALUES (50, 0); XA END '$xid'; XA PREPARE '$xid'",
+    "3 \\try XA COMMIT '$xid'",
   ],
   'a savepoint before the first table survives a switchover': [
     '1 SET autocommit = 0',

@@ -2,8 +2,8 @@
 
 import { fewest } from '../scenario.ts';
 import { Comparison, type Difference } from './comparison.ts';
-import type { Scenario } from './generator.ts';
 import type { ComparedServers } from './servers.ts';
+import { type Scenario, topicOf } from './step.ts';
 import { Workspace } from './workspace.ts';
 
 /** This many scenarios share one switchover. */
@@ -14,12 +14,13 @@ const EXAMPLES = 3;
 type Waiting = Readonly<{ scenario: Scenario; done: PromiseWithResolvers<Difference | null> }>;
 type Failure = Readonly<{ scenario: Scenario; difference: Difference }>;
 
-export const hasSwitchover = ({ steps }: Scenario): boolean => steps.some(([, text]) => text === '\\switchover');
+const hasSwitchover = (scenario: Scenario): boolean => topicOf(scenario) === 'across a switchover';
 
 /** Differences count as the same if the statements begin alike and the answers end alike. */
 function kindOf({ step, port, stock }: Difference): string {
   const [word] = /\\?[A-Za-z]+/.exec(step[1].replace(/^(\\during |\/\* .*?\*\/|#.*\n)/, '')) ?? [];
-  const ending = (answer: string): string => /error \d+|status=\w+ warnings=\d+|closed/.exec(answer)?.[0] ?? '';
+  const ending = (answer: string): string =>
+    /error \d+|status=\w+ warnings=\d+|closed|a replica|a bystander/.exec(answer)?.[0] ?? '';
   const [ours, theirs] = [ending(port), ending(stock)];
   if (ours === theirs) return `${word}: other values`;
   return `${word}: ${[ours, theirs].map((each) => (each.startsWith('status') ? 'ok' : each)).join(' for ')}`;
@@ -45,8 +46,9 @@ export class Search {
     this.#servers = servers;
   }
 
-  /** Returns a report, or '' if all answers agree. Shrinking ends after `shrinkMs`, with what it has reached. */
+  /** Returns a report, or '' if all answers agree. Shrinking ends after `shrinkMs`, and everything ends at a damaged replica. */
   async differences(scenarios: readonly Scenario[], shrinkMs: number): Promise<string> {
+    if (this.#servers.isDamaged) return 'An earlier scenario has damaged a replica.';
     const found = await Promise.all(scenarios.map((scenario) => this.#run(scenario)));
     const failures = found.flatMap((difference, i) => (difference ? [{ scenario: scenarios[i]!, difference }] : []));
     const deadline = performance.now() + shrinkMs;
@@ -98,11 +100,12 @@ export class Search {
 
   async #runGroup(scenarios: readonly Scenario[]): Promise<(Difference | null)[]> {
     const servers = this.#servers;
+    if (servers.isDamaged) return scenarios.map(() => null);
     using stack = new DisposableStack();
     const comparisons: Comparison[] = [];
     for (const [i, scenario] of scenarios.entries()) {
       const workspace = this.#workspaces[i] ?? (await this.#newWorkspace());
-      const renewal = workspace.renewal(scenario.steps.map(([, text]) => text));
+      const renewal = workspace.renewal(scenario.steps);
       await Promise.all([servers.root.query(renewal), servers.stockRoot.query(renewal)]);
       comparisons.push(stack.use(new Comparison(servers, workspace, scenario)));
     }
@@ -111,6 +114,7 @@ export class Search {
     const parked = comparisons.filter(({ awaitsSwitchover }) => awaitsSwitchover);
     if (parked.length > 0) await servers.switchOver(() => Promise.all(parked.map((each) => each.drain())));
     for (const comparison of parked) await comparison.proceed();
+    for (const comparison of comparisons) await comparison.tidyUp();
     for (const { answers } of comparisons) this.answers += answers;
     return comparisons.map(({ difference }) => difference);
   }
