@@ -1,6 +1,7 @@
 // The dump port as a complete source: SQL and the binlog at one address, with one account.
 
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { connect as connectTcp } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { CDC_ROLE, INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
@@ -70,6 +71,33 @@ describe.runIf(FULL)('the dump port as a source', () => {
     expect(await rowsOf(secure, 'SELECT CURRENT_USER() AS user, DATABASE() AS db')).toEqual([
       { user: 'cdc@%', db: 's' },
     ]);
+  });
+
+  test("no port gives an account to an address that it does not admit, and the node's log has that address", async () => {
+    await cluster.sql(
+      master.rw,
+      `CREATE USER near@'127.0.0.1' IDENTIFIED BY 'p'; GRANT ${CDC_ROLE} TO near@'127.0.0.1'`,
+    );
+    await cluster.converged();
+    const logIn = async (port: number, localAddress: string, user: string, password = 'p'): Promise<void> => {
+      const stream = connectTcp({ host: '127.0.0.1', port, localAddress });
+      await (await createConnection({ stream, user, password, ssl: { rejectUnauthorized: false } })).end();
+    };
+    const dir = join(cluster.nodeDir(replica.id), 'log');
+    const logged = (): string =>
+      readdirSync(dir)
+        .map((name) => readFileSync(join(dir, name), 'utf8'))
+        .join('');
+    for (const [i, at] of [replica.rw, replica.ro, replica.split!, replica.dump].entries()) {
+      const address = `127.0.1.${i + 1}`;
+      await logIn(at.port, '127.0.0.1', 'near');
+      await logIn(at.port, address, CDC.user, CDC.password);
+      await expect(logIn(at.port, address, 'near')).rejects.toThrow(`Access denied for user 'near'@'${address}'`);
+      await expect.poll(logged).toContain(`"address":"${address}","user":"near"`);
+    }
+    await expect(logIn(replica.dump.port, '127.0.1.9', repl.user)).rejects.toMatchObject({ errno: 1045 });
+    await expect.poll(logged).toContain(`"address":"127.0.1.9","user":"${repl.user}"`);
+    await cluster.sql(master.rw, "DROP USER near@'127.0.0.1'");
   });
 
   test("statements run with the account's own privileges, and see every acknowledged write", async () => {

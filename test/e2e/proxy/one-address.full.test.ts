@@ -52,6 +52,7 @@ describe.skipIf(!FULL || obstacle !== null)(
       await server.query('SET GLOBAL rpl_semi_sync_source_enabled=OFF');
       await server.query('SET GLOBAL super_read_only=0; SET GLOBAL read_only=0; SET GLOBAL offline_mode=0');
       await server.query(`CREATE USER app@'%' IDENTIFIED BY '${account.password}'`);
+      await server.query("CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON mysql.user TO phxsql_proxy");
       return server;
     }
 
@@ -62,7 +63,7 @@ describe.skipIf(!FULL || obstacle !== null)(
     }
 
     async function proxyBefore(server: TestMysqld): Promise<AsyncDisposable & { rw: number; split: number }> {
-      const [file, ...args] = network.running(process.execPath, WORKER, network.address);
+      const [file, ...args] = network.running(process.execPath, WORKER, network.address, 'own');
       const child: ChildProcess = spawn(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
       const [ports] = (await once(child, 'message')) as [{ rw: number; split: number }];
       const master = { node: 1, host: network.here[0] as string, port: server.port };
