@@ -12,8 +12,9 @@ const MANIFESTS_AT_ONCE = 8;
 /**
  * One backup's folder. It is `unfinished` while it has no manifest, and `damaged` if the manifest or the size of the
  * files is wrong. Only `phxsql backup verify` finds other damage. A later release has written one of `newer-format`.
+ * `objects` is null, and the size is not checked, if listing the files would take more than one request.
  */
-export type BackupEntry = Readonly<{ id: string; objects: readonly StoredObject[] }> &
+export type BackupEntry = Readonly<{ id: string; objects: readonly StoredObject[] | null }> &
   (
     | Readonly<{ state: 'complete'; manifest: Manifest; problem: null }>
     | Readonly<{ state: 'unfinished' | 'damaged' | 'newer-format'; manifest: Manifest | null; problem: string }>
@@ -22,13 +23,20 @@ export type BackupEntry = Readonly<{ id: string; objects: readonly StoredObject[
 /** Both lists begin with the backup that holds the least of the log. */
 export type Catalog = Readonly<{ entries: readonly BackupEntry[]; complete: readonly Manifest[] }>;
 
-export async function listBackups(target: Target, signal?: AbortSignal): Promise<Catalog> {
-  const byId = Map.groupBy(await target.list(BACKUPS, signal), ({ name }) => name.split('/')[1] ?? '');
-  const folders = [...byId].filter(([id]) => isBackupId(id));
-  const byDate: BackupEntry[] = [];
-  await inParallel(folders, MANIFESTS_AT_ONCE, async ([id, objects], index) => {
-    byDate[index] = await entryOf(target, id, objects, signal);
+/** This takes two requests for each backup, whatever its size. Those in `wholly` have all their files listed. */
+export async function listBackups(
+  target: Target,
+  signal?: AbortSignal,
+  wholly: ReadonlySet<string> = new Set(),
+): Promise<Catalog> {
+  const ids = (await target.folders(BACKUPS, signal)).filter(isBackupId);
+  const found: BackupEntry[] = [];
+  await inParallel(ids, MANIFESTS_AT_ONCE, async (id, index) => {
+    const folder = folderOf(id);
+    const objects = await (wholly.has(id) ? target.list(folder, signal) : target.listFew(folder, signal));
+    found[index] = await entryOf(target, id, objects, signal);
   });
+  const byDate = found.filter(({ objects }) => objects?.length !== 0);
   const entries = inLogOrder(byDate, systemClock.wall());
   return { entries, complete: entries.flatMap((entry) => (entry.state === 'complete' ? [entry.manifest] : [])) };
 }
@@ -51,19 +59,20 @@ function inLogOrder(byDate: readonly BackupEntry[], wallMs: number): readonly Ba
 async function entryOf(
   target: Target,
   id: string,
-  objects: readonly StoredObject[],
+  objects: readonly StoredObject[] | null,
   signal: AbortSignal | undefined,
 ): Promise<BackupEntry> {
   const name = folderOf(id) + MANIFEST;
-  const text = objects.some((object) => object.name === name) ? await readIfThere(target, name, signal) : null;
+  const mayExist = objects?.some((object) => object.name === name) ?? true;
+  const text = mayExist ? await readIfThere(target, name, signal) : null;
   if (text === null) {
     const problem = `Backup ${id} has no manifest. It is still running, or it was interrupted.`;
     return { id, objects, state: 'unfinished', manifest: null, problem };
   }
   try {
     const manifest = parseManifest(text.toString(), id, `${target.url}/${name}`);
-    const packed = objects.filter((object) => /\.zst(\.enc)?$/.test(object.name));
-    const bytes = packed.reduce((sum, object) => sum + object.bytes, 0);
+    const packed = objects?.filter((object) => /\.zst(\.enc)?$/.test(object.name));
+    const bytes = packed?.reduce((sum, object) => sum + object.bytes, 0) ?? manifest.storedBytes;
     if (bytes === manifest.storedBytes) return { id, objects, state: 'complete', manifest, problem: null };
     const problem = `The files of backup ${id} have ${bytes} bytes instead of ${manifest.storedBytes}.`;
     return { id, objects, state: 'damaged', manifest, problem };

@@ -5,7 +5,7 @@ import { systemClock } from '../base/system/system-clock.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import { ARCHIVE_FOLDER, type Archive, listFiles, withoutDuplicates } from './archive/files.ts';
 import { startingFile } from './archive/read-files.ts';
-import { listBackups } from './catalog.ts';
+import { type Catalog, listBackups } from './catalog.ts';
 import { BACKUPS, folderOf, MANIFEST } from './manifest.ts';
 import { requireOneHistory } from './prune-guard.ts';
 import { ABANDONED_AFTER_MS, expiredBackups, type Retention } from './retention.ts';
@@ -32,7 +32,8 @@ export async function pruneBackups(
   options: Retention & Readonly<{ dryRun?: boolean | undefined; signal?: AbortSignal }>,
 ): Promise<Pruned> {
   const { dryRun = false, signal } = options;
-  const { entries, complete } = await listBackups(target);
+  const now = systemClock.wall();
+  const { entries, complete } = await listForPruning(target, options, now);
   const newer = entries.find(({ state }) => state === 'newer-format');
   if (newer !== undefined) {
     throw new PhxError('STORE_FORMAT', `${newer.problem} Nothing was removed.`, {
@@ -42,14 +43,13 @@ export async function pruneBackups(
   const newest = complete.at(-1);
   if (newest?.keyId != null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
   await requireOneHistory({ target, key }, complete);
-  const now = systemClock.wall();
   const expired = expiredBackups(entries, options, now);
   const kept = complete.filter(({ id }) => !expired.some((entry) => entry.id === id));
   if (!dryRun) {
     for (const { id, objects } of expired) {
       signal?.throwIfAborted();
       await target.remove([folderOf(id) + MANIFEST]);
-      await target.remove(objects.map(({ name }) => name));
+      await target.remove((objects ?? []).map(({ name }) => name));
     }
     // Other programs may use the same bucket or directory.
     for (const folder of [BACKUPS, ARCHIVE_FOLDER]) await target.removeUnfinished(folder, now - ABANDONED_AFTER_MS);
@@ -62,9 +62,27 @@ export async function pruneBackups(
     removed: expired.map(({ id }) => id),
     kept: kept.map(({ id }) => id),
     archiveFiles: archive.files,
-    bytes: expired.flatMap(({ objects }) => objects).reduce((sum, { bytes }) => sum + bytes, archive.bytes),
+    bytes: expired.flatMap(({ objects }) => objects ?? []).reduce((sum, { bytes }) => sum + bytes, archive.bytes),
     warnings: clockWarnings(complete, now),
   };
+}
+
+/**
+ * Lists all files only of the backups that go, of the unfinished ones, and of the newest before any other goes. If that
+ * one lacks files, it no longer counts, and the next takes its place.
+ */
+async function listForPruning(target: Target, retention: Retention, wallMs: number): Promise<Catalog> {
+  const wholly = new Set<string>();
+  for (;;) {
+    const catalog = await listBackups(target, undefined, wholly);
+    const { entries } = catalog;
+    const expired = expiredBackups(entries, retention, wallMs);
+    const newest = expired.length === 0 ? [] : entries.filter(({ state }) => state === 'complete').slice(-1);
+    const needed = [...expired, ...newest, ...entries.filter(({ state }) => state === 'unfinished')];
+    const unlisted = needed.filter(({ objects }) => objects === null);
+    if (unlisted.length === 0) return catalog;
+    for (const { id } of unlisted) wholly.add(id);
+  }
 }
 
 /**

@@ -40,7 +40,7 @@ export function expiredBackups(
   const oldestKept = entries.findIndex(({ id }) => id === counted[first]?.id);
   return entries.filter(({ state, objects }, index) =>
     state === 'unfinished'
-      ? objects.every(({ modifiedMs }) => modifiedMs < wallMs - ABANDONED_AFTER_MS)
+      ? objects?.every(({ modifiedMs }) => modifiedMs < wallMs - ABANDONED_AFTER_MS)
       : index < oldestKept,
   );
 }

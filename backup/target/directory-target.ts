@@ -10,6 +10,8 @@ import { type Bytes, byName, chunksOf, MissingObjectError, type StoredObject, ty
 const READ_BYTES = 1024 * 1024;
 /** A file has this suffix until it is complete. */
 const UNFINISHED = '.unfinished';
+/** A page of a listing in S3 has this many. */
+const FEW_FILES = 1000;
 
 /** Tries a write in the directory, or in its nearest parent that exists, and leaves nothing behind. @throws PhxError */
 export async function requireWritable(path: string): Promise<void> {
@@ -67,7 +69,21 @@ export class DirectoryTarget implements Target {
   }
 
   async list(prefix: string): Promise<readonly StoredObject[]> {
-    return (await this.#files(prefix)).filter(({ name }) => !name.endsWith(UNFINISHED)).sort(byName);
+    return finished(await this.#files(prefix));
+  }
+
+  async listFew(prefix: string): Promise<readonly StoredObject[] | null> {
+    const files = await this.#files(prefix, FEW_FILES + 1);
+    return files.length > FEW_FILES ? null : finished(files);
+  }
+
+  async folders(folder: string): Promise<readonly string[]> {
+    try {
+      const entries = await readdir(join(this.url, folder), { withFileTypes: true }).catch(unlessMissing);
+      return (entries ?? []).flatMap((entry) => (entry.isFile() ? [] : entry.name)).sort();
+    } catch (error) {
+      throw failure('list', this.url, error);
+    }
   }
 
   async remove(names: readonly string[]): Promise<void> {
@@ -91,11 +107,12 @@ export class DirectoryTarget implements Target {
 
   close(): void {}
 
-  async #files(prefix: string): Promise<StoredObject[]> {
+  async #files(prefix: string, filesMax = Number.POSITIVE_INFINITY): Promise<StoredObject[]> {
     const found: StoredObject[] = [];
     const visit = async (folder: string): Promise<void> => {
       const entries = await readdir(join(this.url, folder)).catch(unlessMissing);
       for (const name of (entries ?? []).map((entry) => folder + entry)) {
+        if (found.length >= filesMax) return;
         if (!name.startsWith(prefix)) continue;
         const facts = await stat(join(this.url, name)).catch(unlessMissing);
         if (facts?.isDirectory()) await visit(`${name}/`);
@@ -110,6 +127,9 @@ export class DirectoryTarget implements Target {
     return found;
   }
 }
+
+const finished = (files: readonly StoredObject[]): readonly StoredObject[] =>
+  files.filter(({ name }) => !name.endsWith(UNFINISHED)).sort(byName);
 
 /** Creates the folder and its parents, so that they survive a power cut. */
 async function makeFolder(path: string): Promise<void> {

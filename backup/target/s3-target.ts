@@ -9,6 +9,7 @@ import {
   GetObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
+  type ListObjectsV2Output,
   PutObjectCommand,
   S3Client,
   UploadPartCommand,
@@ -104,18 +105,36 @@ export class S3Target implements Target {
   }
 
   async list(prefix: string, signal?: AbortSignal): Promise<readonly StoredObject[]> {
-    const found: StoredObject[] = [];
+    return (await Array.fromAsync(this.#pages(prefix, signal))).flatMap((page) => this.#objectsIn(page)).sort(byName);
+  }
+
+  async listFew(prefix: string, signal?: AbortSignal): Promise<readonly StoredObject[] | null> {
+    const { value: page } = await this.#pages(prefix, signal).next();
+    return page === undefined || page.IsTruncated ? null : this.#objectsIn(page).sort(byName);
+  }
+
+  async folders(folder: string, signal?: AbortSignal): Promise<readonly string[]> {
+    const pages = await Array.fromAsync(this.#pages(folder, signal, '/'));
+    const prefixes = pages.flatMap(({ CommonPrefixes = [] }) => CommonPrefixes);
+    return prefixes.map(({ Prefix = '' }) => Prefix.slice(this.#prefix.length + folder.length, -1)).sort();
+  }
+
+  async *#pages(prefix: string, signal?: AbortSignal, Delimiter?: '/'): AsyncGenerator<ListObjectsV2Output, undefined> {
+    const request = { Bucket: this.#bucket, Prefix: this.#prefix + prefix, Delimiter };
     let ContinuationToken: string | undefined;
     do {
-      const list = new ListObjectsV2Command({ Bucket: this.#bucket, Prefix: this.#prefix + prefix, ContinuationToken });
+      const list = new ListObjectsV2Command({ ...request, ContinuationToken });
       const page = await this.#step('list', prefix, this.#client.send(list, abortedBy(signal)), signal);
-      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
-        const name = Key.slice(this.#prefix.length);
-        if (!Key.endsWith('/')) found.push({ name, bytes: Size, modifiedMs: LastModified?.getTime() ?? 0 });
-      }
+      yield page;
       ContinuationToken = page.IsTruncated ? page.NextContinuationToken : undefined;
     } while (ContinuationToken !== undefined);
-    return found.sort(byName);
+  }
+
+  #objectsIn({ Contents = [] }: ListObjectsV2Output): StoredObject[] {
+    return Contents.flatMap(({ Key = '', Size = 0, LastModified }) => {
+      const name = Key.slice(this.#prefix.length);
+      return Key.endsWith('/') ? [] : { name, bytes: Size, modifiedMs: LastModified?.getTime() ?? 0 };
+    });
   }
 
   /** DeleteObjects would need fewer requests, but servers disagree about the checksum that it must carry. */

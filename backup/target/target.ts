@@ -16,6 +16,10 @@ export type Target = Readonly<{
   get(name: string, signal?: AbortSignal): AsyncIterable<Buffer>;
   /** Lists the objects whose names begin with `prefix`, sorted by name. */
   list(prefix: string, signal?: AbortSignal): Promise<readonly StoredObject[]>;
+  /** Lists them if there are no more than one request returns, and otherwise returns null. */
+  listFew(prefix: string, signal?: AbortSignal): Promise<readonly StoredObject[] | null>;
+  /** Returns the sorted names of the folders directly in `folder`, which ends with a slash. They may be empty. */
+  folders(folder: string, signal?: AbortSignal): Promise<readonly string[]>;
   /** Names that do not exist are ignored. */
   remove(names: readonly string[]): Promise<void>;
   /** Removes what interrupted uploads under `prefix` have left, if they began before `beforeMs`. */

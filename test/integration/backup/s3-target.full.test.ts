@@ -45,6 +45,8 @@ describe.runIf(FULL)('an S3 target', () => {
     const names = Array.from({ length: 1010 }, (_, i) => `f/${String(i).padStart(4, '0')}`);
     await inParallel(names, 16, (name) => target.put(name, Buffer.alloc(0)));
     expect((await target.list('')).map(({ name }) => name)).toEqual(names);
+    expect([await target.listFew('f/'), (await target.listFew('f/100'))?.length]).toEqual([null, 10]);
+    expect([await target.folders(''), await target.folders('f/')]).toEqual([['f'], []]);
   });
 
   it('uploads a large object in parts, and shows nothing of an upload that fails', async () => {

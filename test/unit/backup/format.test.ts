@@ -228,6 +228,24 @@ it.each(['../outside', '/etc/outside', 'a/../../b', ''])('refuses the path "%s" 
   expect(contentsSchema.safeParse({ ...contents, files: [{ path, bytes: 0 }] }).success).toBe(false);
 });
 
+it('lists the files of a large backup only to remove it, or to prove the newest whole', async () => {
+  const target = new DirectoryTarget(fresh());
+  const ids = [SAMPLE_FACTS.id, LATER, '20260202T140000Z-0000', '20260203T140000Z-0000'];
+  for (const id of ids) {
+    await upload(target, id);
+    for (let i = 0; i < 1000; i += 1) writeFileSync(join(target.url, 'backups', id, `padding-${i}`), '');
+  }
+  const list = vi.spyOn(target, 'list');
+  const listed = () => ids.filter((id) => list.mock.calls.some(([prefix]) => `backups/${id}/`.startsWith(prefix)));
+  expect(await states(target)).toEqual(Array(4).fill('complete'));
+  expect(await pruneBackups(target, null, { keep: 4 })).toMatchObject({ removed: [] });
+  expect(listed()).toEqual([]);
+  expect(await pruneBackups(target, null, { keep: 3 })).toMatchObject({ removed: [ids[0]] });
+  expect([listed(), existsSync(join(target.url, FOLDER))]).toEqual([[ids[0], ids[3]], false]);
+  rmSync(join(target.url, 'backups', ids[3]!, 'data-000001.zst'));
+  expect(await pruneBackups(target, null, { keep: 1 })).toMatchObject({ removed: [ids[1]], kept: [ids[2]] });
+});
+
 it('prunes a backup with its folder', async () => {
   const target = copyOfFixture();
   await upload(target, LATER);
