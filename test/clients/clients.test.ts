@@ -17,7 +17,8 @@ type PortName = 'rw' | 'ro' | 'split';
 
 const SHORT = process.env['PHXSQL_CLIENTS'] === 'short';
 /** On a busy CI machine, even a short transaction can outlast the default drain. */
-const CONFIG = SHORT ? '[proxy]\ndrain_ms = 4000\n' : '';
+const DRAIN = SHORT ? '[proxy]\ndrain_ms = 4000\n' : '';
+const CONFIG = `${DRAIN}[split]\nreads = "replicas"\n`;
 const ACCOUNT = { DB_USER: 'app', DB_PASSWORD: 'app password' };
 const AWKWARD_TEXT = String.raw`it's "C:\dir", 100% größer 🐬`;
 const WHICH_SERVER = '/*phxsql:slave*/ SELECT @@server_id';
