@@ -3,6 +3,7 @@ import { closeSync, ftruncateSync, mkdtempSync, openSync, readFileSync, readSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { C_STANDARD } from '../support/c-standard.ts';
 import type { RigProcess } from './rigs/rig.ts';
 
 const SOURCE = fileURLToPath(new URL('slow-fsync.c', import.meta.url));
@@ -27,7 +28,7 @@ export class SlowFsync implements Disposable {
     this.#fd = openSync(this.#file, 'w+');
     this.env = { LD_PRELOAD: join(this.#dir, 'slow-fsync.so'), SLOW_FSYNC_FILE: this.#file };
     ftruncateSync(this.#fd, (PID_MAX + 1) * WORD_BYTES);
-    execFileSync('cc', ['-O2', '-shared', '-fPIC', SOURCE, '-o', this.env.LD_PRELOAD, '-ldl']);
+    execFileSync('cc', [C_STANDARD, '-O2', '-shared', '-fPIC', SOURCE, '-o', this.env.LD_PRELOAD, '-ldl']);
   }
 
   setDelay(ms: number): void {

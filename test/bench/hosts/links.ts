@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { C_STANDARD } from '../../support/c-standard.ts';
 import { type Host, linesOf } from './host.ts';
 
 const DELAY_LINE = fileURLToPath(new URL('delay-line.c', import.meta.url));
@@ -43,7 +44,7 @@ export function linkWithNetem(pairs: readonly Pair[], mtu: number): Shaper {
 /** This works without netem. It compiles delay-line.c, which needs `cc`, and runs it on `here`. */
 export async function linkWithDelayLine(pairs: readonly Pair[], mtu: number, here: Host): Promise<Shaper> {
   const program = join(here.dir, 'delay-line');
-  here.run('cc', '-O2', `-DMTU=${mtu}`, DELAY_LINE, '-o', program);
+  here.run('cc', C_STANDARD, '-O2', `-DMTU=${mtu}`, DELAY_LINE, '-o', program);
   const ends = pairs.flatMap(bothWays);
   const args = ends.flatMap(([from, to]) => [from.namespace!, deviceTo(to)]);
   const child = here.spawn([program, ...args], { stdio: ['pipe', 'pipe', 'inherit'] });

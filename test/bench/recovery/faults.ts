@@ -7,6 +7,7 @@ import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { BUSY } from '../../../chaos/run/busy-readers.ts';
 import { starve } from '../../../chaos/run/starver.ts';
 import type { NodeState } from '../../../node/status/status.ts';
+import { C_STANDARD } from '../../support/c-standard.ts';
 import { type HostPort, kill } from '../../support/cluster.ts';
 import { dedicateCpu, limitCpu } from '../../support/faults/cgroups.ts';
 import { eventually } from '../../support/wait.ts';
@@ -42,7 +43,7 @@ export async function loseHost(sites: Sites, { id }: NodeState, roundTripMs: num
 export async function hangMysqld(sites: Sites, { id, pids }: NodeState): Promise<AsyncDisposable> {
   const host = sites.hostOf(id);
   const program = join(host.dir, 'hang-threads');
-  if (!existsSync(program)) host.run('cc', HANG_THREADS, '-o', program);
+  if (!existsSync(program)) host.run('cc', C_STANDARD, HANG_THREADS, '-o', program);
   const tracer = host.spawn([program, String(pids.mysqld)], { stdio: ['ignore', 'pipe', 'inherit'] });
   await linesOf(tracer, 'hang-threads')();
   return endedBy(async () => void tracer.kill('SIGKILL'));

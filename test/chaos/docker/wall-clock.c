@@ -7,7 +7,7 @@
  * The deadlines of timed waits on the wall clock are converted back to true time. Deadlines on other clocks are
  * recognized by their small values and passed through.
  *
- *     cc -shared -fPIC -O2 -o wall-clock.so wall-clock.c -ldl
+ *     cc -std=c23 -shared -fPIC -O2 -o wall-clock.so wall-clock.c -ldl
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

@@ -4,15 +4,15 @@ import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { C_STANDARD } from '../../support/c-standard.ts';
 
 const SOURCE = fileURLToPath(new URL('./wall-clock.c', import.meta.url));
 
 /** Compiles the library into `dir` and returns its path, or null if that fails, as it does without a C compiler. */
 export function compileWallClock(dir: string): string | null {
   const library = join(dir, 'wall-clock.so');
-  const { status } = spawnSync('cc', ['-shared', '-fPIC', '-O2', '-Wall', '-Werror', '-o', library, SOURCE, '-ldl'], {
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
+  const args = [C_STANDARD, '-shared', '-fPIC', '-O2', '-Wall', '-Werror', '-o', library, SOURCE, '-ldl'];
+  const { status } = spawnSync('cc', args, { stdio: ['ignore', 'ignore', 'inherit'] });
   return status === 0 ? library : null;
 }
 

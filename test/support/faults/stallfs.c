@@ -4,7 +4,7 @@
  *
  *   STALLFS_ROOT=/real STALLFS_STALL=/switch stallfs -f /mountpoint
  *
- * Build it with: cc -O2 -o stallfs stallfs.c $(pkg-config --cflags --libs fuse3)
+ * Build it with: cc -std=c23 -O2 -o stallfs stallfs.c $(pkg-config --cflags --libs fuse3)
  */
 #define FUSE_USE_VERSION 31
 #define _GNU_SOURCE

@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { C_STANDARD } from '../c-standard.ts';
 import { eventually } from '../wait.ts';
 
 const SOURCE = fileURLToPath(new URL('./stallfs.c', import.meta.url));
@@ -77,7 +78,7 @@ function fuseFlags(): readonly string[] | null {
 function build(): string {
   const program = join(tmpdir(), `phx-stallfs-${process.pid}`);
   if (existsSync(program)) return program;
-  const { status, stderr } = spawnSync('cc', ['-O2', '-o', program, SOURCE, ...(fuseFlags() ?? [])], {
+  const { status, stderr } = spawnSync('cc', [C_STANDARD, '-O2', '-o', program, SOURCE, ...(fuseFlags() ?? [])], {
     encoding: 'utf8',
   });
   if (status !== 0) throw new Error(`build stallfs: ${stderr}`);

@@ -23,6 +23,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Prng } from '../../../base/prng.ts';
+import { C_STANDARD } from '../c-standard.ts';
 import { type NameChange, readJournals, readPayload } from './journal.ts';
 import { type FileLoss, type Losses, lossesOf, type Mercy } from './losses.ts';
 
@@ -40,7 +41,7 @@ export const REDO_FILES = /\/(#ib_redo|ib_logfile)\d+$/;
 
 /** Says why power cuts cannot be simulated here. It is null if they can. */
 export const powerCutUnavailable: string | null =
-  compiler() === null ? `no C compiler (${COMPILERS.join(', ')}): install gcc and libc6-dev` : null;
+  compiler() === null ? `no C compiler (${COMPILERS.join(', ')}): install GCC 16 and libc6-dev` : null;
 
 /**
  * A directory whose disk can lose power. For processes started with `env`, power-cut.c passes each write below the
@@ -203,6 +204,7 @@ function shim(): string {
   if (existsSync(path)) return path;
   const fresh = `${path}.${process.pid}`;
   const args = [
+    C_STANDARD,
     '-O2',
     '-Wall',
     '-Wextra',

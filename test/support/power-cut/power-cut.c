@@ -70,7 +70,7 @@ static int groups_used;
 enum { UNKNOWN = 0, NOT_OURS, FILE_OF_OURS, FOLDER_OF_OURS };
 static struct { int state, side, group, stdio, append, dsync; uint64_t ino; } fds[FDS];
 
-#define REAL(name) ((__typeof__(&name))real(&name##_real, #name))
+#define REAL(name) ((typeof(&name))real(&name##_real, #name))
 static void *real(void **slot, const char *name) {
   void *found = __atomic_load_n(slot, __ATOMIC_ACQUIRE);
   if (found == NULL) {
@@ -328,7 +328,7 @@ static size_t total(const struct iovec *parts, int count) {
   do {                                                            \
     if (kind(fd) != FILE_OF_OURS) return call;                    \
     uint64_t seq_ = put_change(fd, type, off, len);               \
-    __typeof__(call) result_ = call;                              \
+    typeof(call) result_ = call;                                  \
     put_changed(fd, type, seq_, result_ < 0);                     \
     return result_;                                               \
   } while (0)
