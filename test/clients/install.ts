@@ -107,8 +107,10 @@ async function php(extension: 'mysqli' | 'pdo', program = 'client.php'): Promise
 
 /** Downloads the dependencies that `pom` names, and returns their class path. */
 export async function jars(name: string, pom: string): Promise<string> {
+  // Some libraries name further repositories, which Maven would ask too.
+  const flags = ['-B', '-q', '--ignore-transitive-repositories', '-f', source(pom)];
   const dir = await cached(name, [pom], (dir) =>
-    run(dir, 'mvn', '-B', '-q', '-f', source(pom), 'dependency:copy-dependencies', `-DoutputDirectory=${dir}`),
+    run(dir, 'mvn', ...flags, 'dependency:copy-dependencies', `-DoutputDirectory=${dir}`),
   );
   return join(dir, '*');
 }

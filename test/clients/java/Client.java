@@ -16,7 +16,7 @@ import java.util.StringJoiner;
 
 /**
  * Answers the requests of driver.ts with Connector/J behind HikariCP. MySQL's driver uses TLS by default. With the
- * argument `mariadb` it is MariaDB's driver, which by default neither does that nor prepares on the server.
+ * argument `mariadb` it is MariaDB's driver, without TLS. By default that one does not prepare on the server.
  */
 public class Client {
   private static final Map<String, HikariDataSource> pools = new HashMap<>();
@@ -40,7 +40,7 @@ public class Client {
     var pool = new HikariDataSource();
     String place = "://127.0.0.1:" + port + "/" + System.getenv("DB_NAME");
     pool.setJdbcUrl(mariadb
-        ? "jdbc:mariadb" + place + "?allowPublicKeyRetrieval=true"
+        ? "jdbc:mariadb" + place + "?sslMode=disable&allowPublicKeyRetrieval=true"
         : "jdbc:mysql" + place + "?useServerPrepStmts=true");
     pool.setUsername(System.getenv("DB_USER"));
     pool.setPassword(System.getenv("DB_PASSWORD"));

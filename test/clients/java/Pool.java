@@ -1,6 +1,4 @@
 import com.zaxxer.hikari.HikariDataSource;
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
@@ -8,13 +6,12 @@ import java.util.HashMap;
 
 /** Serves the requests of application.ts with Connector/J behind HikariCP. */
 public class Pool {
-  public static void main(String[] args) throws Exception {
+  public static void main(String[] args) {
     var pools = new HashMap<String, HikariDataSource>();
-    var in = new BufferedReader(new InputStreamReader(System.in));
-    for (String line = in.readLine(); line != null; line = in.readLine()) {
+    for (String line = IO.readln(); line != null; line = IO.readln()) {
       String[] request = line.split(" ");
-      var pool = pools.computeIfAbsent(request[2] + request[3], key -> newPool(request[2], request[3]));
-      new Thread(() -> System.out.println(request[0] + " " + serve(pool, request[0], request[1]))).start();
+      var pool = pools.computeIfAbsent(request[2] + request[3], _ -> newPool(request[2], request[3]));
+      new Thread(() -> IO.println(request[0] + " " + serve(pool, request[0], request[1]))).start();
     }
   }
 

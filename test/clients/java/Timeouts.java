@@ -19,11 +19,8 @@ public class Timeouts {
     String url = "jdbc:mysql://127.0.0.1:" + args[0] + "/?useServerPrepStmts=true&allowPublicKeyRetrieval=true&sslMode=" + args[1];
     var sessions = new ArrayList<Callable<Void>>();
     for (int i = 0; i < SESSIONS; i++) sessions.add(() -> rounds(url));
-    var threads = Executors.newFixedThreadPool(SESSIONS);
-    try {
+    try (var threads = Executors.newVirtualThreadPerTaskExecutor()) {
       for (var session : threads.invokeAll(sessions)) session.get();
-    } finally {
-      threads.shutdown();
     }
   }
 

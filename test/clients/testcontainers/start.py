@@ -2,7 +2,7 @@
 import sys
 
 import sqlalchemy
-from testcontainers.mysql import MySqlContainer
+from testcontainers.community.mysql import MySqlContainer
 
 with MySqlContainer(sys.argv[1], dialect="pymysql") as mysql:
     with sqlalchemy.create_engine(mysql.get_connection_url()).connect() as connection:

@@ -19,7 +19,7 @@
     <dependency>
       <groupId>io.debezium</groupId>
       <artifactId>mysql-binlog-connector-java</artifactId>
-      <version>0.41.5</version>
+      <version>0.42.1</version>
     </dependency>
   </dependencies>
 </project>
