@@ -38,6 +38,8 @@ describe('a refusal', () => {
     ['ro', 'SET GLOBAL max_connections = 9', 1227, /phxsql config set/],
     ['split', 'PURGE BINARY LOGS BEFORE NOW()', 1227, /phxsql disk free/],
     ['ro', 'CREATE TABLE x (a INT)', 1290, /read-write port/],
+    ['ro', 'REPAIR TABLE missing', 1290, /does not run REPAIR/],
+    ['ro', "CALL sys.execute_prepared_stmt('FLUSH STATUS')", 1290, /the procedure execute_prepared_stmt contains/],
     ['rw', 'CREATE TABLE x (a INT) ENGINE=MyISAM', 3161, /statement-aware/],
     ['rw', 'CREATE TABLE x (a INT) ENGINE=MERGE', 3161, /ENGINE=InnoDB/],
     ['rw', 'CREATE TABLE x (a INT) ENGINE=FEDERATED', 1286, /FEDERATED/],
