@@ -6,9 +6,10 @@
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
+import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../support/cluster.ts';
-import { type Connection, createConnection } from '../support/mysql-client.ts';
+import { createConnection } from '../support/mysql-client.ts';
 import { Driver, type Reply } from './driver.ts';
 import { CLIENTS, FRAMEWORKS, installWordPress, java } from './install.ts';
 import { describeMaintenance } from './maintenance.ts';

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import type { Connection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import type { Aspect } from '../../base/check/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -23,7 +24,7 @@ import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.
 import { createWithCachedTemplate } from './cached-template.ts';
 import { nodeLogs, TEST_ROOT_PASSWORD } from './evidence/node-logs.ts';
 import { snapshots } from './evidence/snapshots.ts';
-import { type Connection, createConnection } from './mysql-client.ts';
+import { createConnection } from './mysql-client.ts';
 import { isFrozen } from './process-stat.ts';
 import { eventually, WAIT_MS_MAX } from './wait.ts';
 

@@ -15,6 +15,7 @@ import {
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Pool, PoolOptions, RowDataPacket } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { atLeast, type MysqlInstall, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { silentLogger } from '../../base/ports.ts';
@@ -26,7 +27,7 @@ import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 import { findMysqld } from '../../node/install/mysql-provision.ts';
 import { nodeLogs } from './evidence/node-logs.ts';
 import { snapshots } from './evidence/snapshots.ts';
-import { createPool, type Pool, type PoolOptions, type RowDataPacket } from './mysql-client.ts';
+import { createPool } from './mysql-client.ts';
 import { eventually } from './wait.ts';
 
 export const TEST_AGENT_PASSWORD = 'test agent password';

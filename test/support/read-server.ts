@@ -1,5 +1,6 @@
 // A single mysqld with the accounts that a comparison needs, for tests of the comparison's statements.
 
+import type { Connection } from 'mysql2/promise';
 import { nodeId } from '../../base/brands.ts';
 import type { Subject } from '../../base/check/check-state.ts';
 import { type Clock, silentLogger } from '../../base/ports.ts';
@@ -10,7 +11,7 @@ import type { Snapshot } from '../../compare/snapshot.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { makeAccounts, missingAccounts } from '../../mysqld/accounts/accounts.ts';
 import type { MysqldServer } from '../../mysqld/mysqld-server.ts';
-import { type Connection, createConnection } from './mysql-client.ts';
+import { createConnection } from './mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from './mysqld.ts';
 
 export const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };

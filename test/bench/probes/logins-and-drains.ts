@@ -11,9 +11,10 @@
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import type { HostPort, TestCluster } from '../../support/cluster.ts';
 import { TEST_ROOT_PASSWORD } from '../../support/evidence/node-logs.ts';
-import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 import { machine } from '../machine.ts';
 import { median } from '../matrix.ts';

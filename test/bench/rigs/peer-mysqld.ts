@@ -1,13 +1,14 @@
 import type { ChildProcess } from 'node:child_process';
 import { closeSync, cpSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Connection } from 'mysql2/promise';
 import { type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import { FileLock } from '../../../base/system/file-lock.ts';
 import { dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
 import { DEFAULTS, knownBy } from '../../../mysql/restrictions/mysql-settings.ts';
 import { mysqldCommand, mysqldEnv } from '../../../mysqld/mysqld-command.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { freePort, testMysqlInstall } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 import { Host } from '../hosts/host.ts';

@@ -2,7 +2,8 @@
 
 import { randomInt } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import type { Connection } from 'mysql2/promise';
+import { createConnection } from '../../support/mysql-client.ts';
 
 const { DB_PASSWORD: password = '', PAUSE_MS } = process.env;
 const AFTER_ERROR_MS = 200;

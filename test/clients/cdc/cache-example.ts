@@ -4,11 +4,12 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { ConnectionOptions, Pool } from 'mysql2/promise';
 import { createClient, type RedisClientType } from 'redis';
 import { CacheStore } from '../../../examples/redis-cache/cache-store.ts';
 import { runInvalidator } from '../../../examples/redis-cache/invalidator.ts';
 import { getProduct, type Product } from '../../../examples/redis-cache/products.ts';
-import { type ConnectionOptions, createPool, type Pool } from '../../support/mysql-client.ts';
+import { createPool } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 
 export type CachePorts = Readonly<{ rw: ConnectionOptions; ro: ConnectionOptions; dump: readonly ConnectionOptions[] }>;

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Connection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { readRecord, writeRecord } from '../../../agent/events/scheduler-record.ts';
 import { Prng } from '../../../base/prng.ts';
@@ -11,7 +12,7 @@ import { eventKey, identityOf } from '../../../mysql/binlog/event-statement.ts';
 import { quotedName } from '../../../mysql/sql/quoted-name.ts';
 import type { Row } from '../../../mysqld/mysqld-admin.ts';
 import { dueAfter, SCHEDULES_SQL, timestampFor } from '../../../mysqld/objects/event-schedule.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { count } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Connection } from 'mysql2/promise';
 import { startAgent } from '../../../agent/agent.ts';
 import { LocalMysqld } from '../../../agent/host/local-mysqld.ts';
 import type { Agent } from '../../../agent/shared/context.ts';
@@ -20,7 +21,7 @@ import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { nodeLogs } from '../../support/evidence/node-logs.ts';
 import { snapshots } from '../../support/evidence/snapshots.ts';
 import { QUIET_HOST } from '../../support/fakes/agent-defaults.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
 import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
 import { isFrozen } from '../../support/process-stat.ts';

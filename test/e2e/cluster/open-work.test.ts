@@ -2,13 +2,14 @@
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { CDC_ROLE } from '../../../base/accounts.ts';
 import { FEW_SESSIONS_MAX } from '../../../binlogsvr/drain/drainer.ts';
 import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 
 type Path = Readonly<{ port: 'rw' | 'split' | 'dump' | 'mysql'; tls: boolean }>;

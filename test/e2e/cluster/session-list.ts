@@ -2,12 +2,13 @@
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import type { Connection } from 'mysql2/promise';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { CDC_ROLE } from '../../../base/accounts.ts';
 import { clusterAt } from '../../../cli/cluster-client.ts';
 import { type ClusterSession, listClusterSessions, type SessionList } from '../../../cli/sessions/cluster-sessions.ts';
 import { type HostPort, kill, type TestCluster } from '../../support/cluster.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 
 /** The cluster must have this address in `proxy_protocol_from`. */

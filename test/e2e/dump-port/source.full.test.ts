@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { connect as connectTcp } from 'node:net';
 import { join } from 'node:path';
+import type { Connection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { CDC_ROLE, INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { EVENT_TYPE } from '../../../mysql/binlog/binlog-event.ts';
@@ -10,7 +11,7 @@ import { parseErr } from '../../../mysql/protocol/result.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { encodeBinlogDump } from '../../support/fakes/other-side.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

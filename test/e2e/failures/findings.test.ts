@@ -13,6 +13,7 @@ import {
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { nodePaths } from '../../../mysqld/host/files/node-paths.ts';
@@ -21,7 +22,7 @@ import type { NodeState } from '../../../node/status/status.ts';
 import { BIN, kill, TestCluster } from '../../support/cluster.ts';
 import { WAIT_FOR_ONE_ACK } from '../../support/faults/diverge.ts';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';

@@ -4,12 +4,13 @@ import { spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { RowDataPacket } from 'mysql2/promise';
 import { expect, test } from 'vitest';
 import { readLivePids } from '../../../node/pids/pids-file.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { bestNetworkKind, Network, networkObstacle } from '../../bench/hosts/network.ts';
 import { kill, program } from '../../support/cluster.ts';
-import { createConnection, type RowDataPacket } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 
 const IDS = [1, 2, 3];

@@ -6,6 +6,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { Prng } from '../../../base/prng.ts';
@@ -18,7 +19,7 @@ import { cannotFollow } from '../../../mysqld/host/offline/copy-source.ts';
 import { probeFolder } from '../../../node/install/mysqld-probe.ts';
 import { contentsOf, differenceOf, type Query } from '../../support/differential/contents.ts';
 import { runSetup, runTransactions, scenarioOf } from '../../support/differential/scenario.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { count } from '../../support/tier.ts';

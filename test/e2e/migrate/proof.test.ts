@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { ConnectionOptions } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { PhxError } from '../../../base/errors.ts';
 import { copyTables } from '../../../migrate/copy/table-copy.ts';
@@ -13,7 +14,7 @@ import { pairSnapshot, proveTable } from '../../../migrate/proof/table-proof.ts'
 import { ByteSession } from '../../../migrate/shared/byte-session.ts';
 import { parseTableChoice } from '../../../migrate/shared/table-choice.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { WORDINGS } from './wordings.ts';
 

@@ -1,3 +1,4 @@
+import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { TaskContext } from '../../../agent/shared/context.ts';
 import { AccountGuard } from '../../../agent/tasks/guards/account-guard.ts';
@@ -13,7 +14,7 @@ import type { MysqldServer } from '../../../mysqld/mysqld-server.ts';
 import { APPLIER_SETTINGS } from '../../../mysqld/settings/applier-settings.ts';
 import { sqlText } from '../../../mysqld/sql-text.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 
 const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { ConnectionOptions } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
@@ -16,7 +17,7 @@ import {
 import { initialiseDatadir } from '../../../mysqld/host/offline/datadir.ts';
 import { PinnedProbe } from '../../../mysqld/settings/pinned-probe.ts';
 import { UNLOGGED_SETTINGS_SQL } from '../../../mysqld/settings/statement-settings.ts';
-import { type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import {
   startTestMysqld,
   TEST_AGENT_PASSWORD,

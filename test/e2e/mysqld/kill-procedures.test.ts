@@ -1,8 +1,9 @@
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { silentLogger } from '../../../base/ports.ts';
 import { makeAccounts, missingAccounts } from '../../../mysqld/accounts/accounts.ts';
 import type { MysqldServer } from '../../../mysqld/mysqld-server.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 
 const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };

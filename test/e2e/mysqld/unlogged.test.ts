@@ -1,10 +1,11 @@
+import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import {
   FORMERLY_PRIVILEGED_SQL,
   type Occasion,
   UnloggedWrites,
 } from '../../../agent/tasks/watches/unlogged-writes.ts';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 

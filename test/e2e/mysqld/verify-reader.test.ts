@@ -1,3 +1,4 @@
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { differingParts } from '../../../compare/definition.ts';
@@ -5,7 +6,7 @@ import type { NodeReader } from '../../../compare/node-reader.ts';
 import type { KeyRange, KeyValue, Table } from '../../../compare/table.ts';
 import { OBJECT_KINDS } from '../../../mysqld/accounts/describe-procedure.ts';
 import { HandClock } from '../../support/fakes/hand-clock.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { ReadServer, SECURITY } from '../../support/read-server.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';

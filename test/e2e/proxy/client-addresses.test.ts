@@ -3,12 +3,13 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
+import type { Connection, ConnectionOptions } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import type { ProxyWorkerOptions } from '../../../proxy/worker.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
-import { type Connection, type ConnectionOptions, createConnection } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';
 import { account, TwoServers, who } from './two-servers.ts';

@@ -3,17 +3,13 @@
 import { execFile } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
+import type { Connection, ConnectionOptions, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { encodeLenencBytes, u32le } from '../../../mysql/lenenc.ts';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { encodeQueryFor, encodeStatementCommand, parsePrepared } from '../../../mysql/protocol/statement.ts';
-import {
-  type Connection,
-  type ConnectionOptions,
-  createConnection,
-  type RowDataPacket,
-} from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';

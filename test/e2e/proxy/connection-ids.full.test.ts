@@ -1,10 +1,11 @@
 /** Checks that a KILL which arrives at another server than its statement hits nobody there. */
 
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';

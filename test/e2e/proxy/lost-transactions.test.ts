@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
@@ -9,7 +10,7 @@ import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encodeStatementCommand, parsePrepared } from '../../../mysql/protocol/statement.ts';
 import type { NodeState } from '../../../node/status/status.ts';
 import { freeze, kill, TestCluster } from '../../support/cluster.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { eventually } from '../../support/wait.ts';
 import { RawSession } from './raw-session.ts';
 

@@ -1,5 +1,6 @@
 // Tests what sessions of the statement-aware port see of a switchover and of a node that stops, with two real mysqlds.
 
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
 import { MysqldSessions } from '../../../mysql/mysqld-sessions.ts';
@@ -11,7 +12,7 @@ import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import type { SplitSettings } from '../../../proxy/split/split-port.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import type { TestMysqld } from '../../support/mysqld.ts';
 import { leaseFor, TestWorker, until } from '../../unit/proxy/fakes.ts';
 import { RawSession } from './raw-session.ts';

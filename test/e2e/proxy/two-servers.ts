@@ -1,14 +1,10 @@
 // Starts two real mysqlds with a proxy in front of them.
 
+import type { Connection, ConnectionOptions, RowDataPacket } from 'mysql2/promise';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import type { SplitSettings } from '../../../proxy/split/split-port.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../support/fakes/split-settings.ts';
-import {
-  type Connection,
-  type ConnectionOptions,
-  createConnection,
-  type RowDataPacket,
-} from '../../support/mysql-client.ts';
+import { createConnection } from '../../support/mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';
 

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Connection, createConnection } from '../../support/mysql-client.ts';
+import type { Connection } from 'mysql2/promise';
+import { createConnection } from '../../support/mysql-client.ts';
 import { APP } from './site.ts';
 
 /** Clients that insert numbered rows, and turn to the next port after any error. */

@@ -1,8 +1,9 @@
 // A session with a drawn character set and sql_mode, which draws its names and values from all of Unicode.
 
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { Prng } from '../../../base/prng.ts';
 import { TEST_ROOT_PASSWORD } from '../evidence/node-logs.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../mysql-client.ts';
+import { createConnection } from '../mysql-client.ts';
 
 /** What the session declares, and what it really sends. The `mysql` client declares latin1 if it has no locale. */
 export const CHARSETS: readonly (readonly [declared: string, sent?: string])[] = [

@@ -1,9 +1,10 @@
 // Asks a running mysqld what its sessions are doing and waiting for, and takes the stacks of its threads.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import type { ConnectionOptions } from 'mysql2/promise';
 import { reasonOf } from '../../../base/errors.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
-import { type ConnectionOptions, createConnection } from '../mysql-client.ts';
+import { createConnection } from '../mysql-client.ts';
 import type { Started } from '../run/file-processes.ts';
 
 const ANSWER_MS = 3000;

@@ -2,10 +2,11 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
+import type { Connection } from 'mysql2/promise';
 import { reasonOf } from '../../../base/errors.ts';
 import { inParallel } from '../../../base/parallel.ts';
 import type { HostPort } from '../cluster.ts';
-import { type Connection, createConnection } from '../mysql-client.ts';
+import { createConnection } from '../mysql-client.ts';
 import { withTimeout } from '../workloads/writers.ts';
 import type { PoolCommand, PoolOptions } from './pools.ts';
 import { ACCOUNT_PASSWORD, accountOf, countOf, PER_TENANT, range } from './shape.ts';

@@ -6,7 +6,8 @@
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
-import { createConnection, type RowDataPacket } from '../mysql-client.ts';
+import type { RowDataPacket } from 'mysql2/promise';
+import { createConnection } from '../mysql-client.ts';
 
 const PAUSE_MS = 100;
 const TIMEOUT_MS = 2000;

@@ -1,9 +1,10 @@
 // Runs short transactions without retries, and records those that fail after their first statement.
 
 import { setTimeout as pause } from 'node:timers/promises';
+import type { ConnectionOptions } from 'mysql2/promise';
 import type { HostPort, TestCluster } from '../cluster.ts';
 import { TEST_ROOT_PASSWORD } from '../evidence/node-logs.ts';
-import { type ConnectionOptions, createConnection } from '../mysql-client.ts';
+import { createConnection } from '../mysql-client.ts';
 import { eventually } from '../wait.ts';
 
 const TRANSPORTS: readonly ConnectionOptions[] = [{}, { ssl: { rejectUnauthorized: false } }, { compress: true }];

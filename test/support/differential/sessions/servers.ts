@@ -2,11 +2,12 @@
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { connectionIdInGreeting } from '../../../../mysql/protocol/handshake.ts';
 import type { NodeState } from '../../../../node/status/status.ts';
 import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
 import { TestCluster } from '../../cluster.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../mysql-client.ts';
+import { createConnection } from '../../mysql-client.ts';
 import { startTestMysqld, type TestMysqld } from '../../mysqld.ts';
 import { eventually } from '../../wait.ts';
 import type { Seat } from './seat.ts';

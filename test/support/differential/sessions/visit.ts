@@ -1,7 +1,8 @@
 // Tries one login of the guest on the cluster and on the single server, and compares the accounts that it gets.
 
 import { connect } from 'node:net';
-import { createConnection, type QueryError, type RowDataPacket } from '../../mysql-client.ts';
+import type { QueryError, RowDataPacket } from 'mysql2/promise';
+import { createConnection } from '../../mysql-client.ts';
 import { parseSeat, type Seat } from './seat.ts';
 import type { Answers, ComparedServers } from './servers.ts';
 import type { Workspace } from './workspace.ts';

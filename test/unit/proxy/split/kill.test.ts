@@ -1,12 +1,13 @@
 // Tests KILL on the statement-aware port with fake servers.
 
+import type { Connection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { u32le } from '../../../../mysql/lenenc.ts';
 import { COMMAND } from '../../../../mysql/protocol/command.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
-import { type Connection, createConnection } from '../../../support/mysql-client.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { TestWorker } from '../fakes.ts';
 import { FakeMysqld, FIRST_ID } from './fake-mysqld.ts';
 

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
+import type { Connection } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../../base/rules.ts';
 import { COMMAND } from '../../../../mysql/protocol/command.ts';
@@ -11,7 +12,7 @@ import { noAnswer } from '../../../../proxy/routing/commit-search.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { classify } from '../../../../proxy/split/sql/classify.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
-import { type Connection, createConnection } from '../../../support/mysql-client.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { leaseFor, TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, LOG, ok } from './fake-mysqld.ts';
 

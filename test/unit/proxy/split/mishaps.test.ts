@@ -1,5 +1,6 @@
 // Tests servers and clients that fail in the middle of a command.
 
+import type { Connection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { COMMAND } from '../../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
@@ -9,7 +10,7 @@ import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
-import { type Connection, createConnection } from '../../../support/mysql-client.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, ok } from './fake-mysqld.ts';
 

@@ -1,12 +1,13 @@
 // Tests that a session never reads older data than it has read.
 
+import type { RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../../base/rules.ts';
 import { noFloor } from '../../../../proxy/split/consistency/read-floor.ts';
 import { Watermark } from '../../../../proxy/split/consistency/watermark.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
-import { createConnection, type RowDataPacket } from '../../../support/mysql-client.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, LOG } from './fake-mysqld.ts';
 

@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
+import type { Connection, ConnectionOptions, RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import type { MonoMs } from '../../../../base/brands.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
@@ -15,12 +16,7 @@ import { LONG_READ_MS } from '../../../../proxy/split/statement/lost-servers.ts'
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
-import {
-  type Connection,
-  type ConnectionOptions,
-  createConnection,
-  type RowDataPacket,
-} from '../../../support/mysql-client.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { Client, leaseFor, TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, ok, type Script } from './fake-mysqld.ts';
 

@@ -1,5 +1,6 @@
 // Tests which server runs a statement.
 
+import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
@@ -10,7 +11,7 @@ import { TOKENS_MAX } from '../../../../proxy/split/sql/lexer.ts';
 import { STATEMENT_TEXT_BYTES_MAX } from '../../../../proxy/split/state/prepared.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../support/fakes/split-settings.ts';
-import { type Connection, createConnection, type RowDataPacket } from '../../../support/mysql-client.ts';
+import { createConnection } from '../../../support/mysql-client.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, type Script } from './fake-mysqld.ts';
 

@@ -1,12 +1,13 @@
 // Tests reads with consistency = "global".
 
+import type { RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { systemClock } from '../../../../../base/system/system-clock.ts';
 import { LogPosition } from '../../../../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../../../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../support/fakes/split-settings.ts';
-import { createConnection, type RowDataPacket } from '../../../../support/mysql-client.ts';
+import { createConnection } from '../../../../support/mysql-client.ts';
 import { TestWorker, until } from '../../fakes.ts';
 import { FakeMysqld } from '../fake-mysqld.ts';
 
