@@ -175,6 +175,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql account replica set --password-file - < new-password
     phxsql account replica show
     phxsql account replica show --json | jq -r .dump[0]
+    phxsql account http show
     phxsql secret rotate`),
   aside(`umask 077; openssl rand -hex 16 > shop.password; echo '${SHARDS}' > shards.toml`),
   ...plain(`
@@ -281,6 +282,7 @@ export const SEVERAL_HOSTS: Places = [
         phxsql maintenance on 3
         phxsql maintenance off 3
         systemctl reload phxsql@node
+        phxsql account http show --config /etc/phxsql/node.toml
         phxsql config check --config /etc/phxsql/node.toml
         phxsql config show --config /etc/phxsql/node.toml --json
         phxsql config set log.keep_hours=7d --config /etc/phxsql/node.toml
