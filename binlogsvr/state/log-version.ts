@@ -49,10 +49,6 @@ export const LOG_VERSION = Math.max(...Object.values(LOG_VERSION_OF));
 export const guardsHandOvers = ({ logVersion = 0 }: Readonly<{ logVersion?: number | undefined }>): boolean =>
   logVersion >= LOG_VERSION_OF.beginVersion5;
 
-/** From this version on, the state's `lastCommitAt` is the latest time at which any master has committed. */
-export const keepsLatestCommit = ({ logVersion = 0 }: Readonly<{ logVersion?: number | undefined }>): boolean =>
-  logVersion >= LOG_VERSION_OF.beginVersion5;
-
 type KnownVersion = Readonly<{ node: NodeId; storeId: string; logVersion?: number }>;
 
 /** Why a value of this log version could stop another node's binlogsvr, or null if it cannot. */

@@ -109,8 +109,9 @@ export const EXAMPLES: readonly Step[] = [
     phxsql disk drop shop.old_visits --yes
     phxsql config set server.refuse_writes_when_full=false
     phxsql config unset server.refuse_writes_when_full
-    phxsql config set split.lost_transactions=close`),
-  aside('phxsql config unset split.lost_transactions'),
+    phxsql config set split.reads=replicas
+    phxsql account http show`),
+  aside('phxsql config unset split.reads'),
   aside("phxsql sql -e 'DROP DATABASE shop'"),
   aside('umask 077 && openssl rand -hex 16 > debezium.password && openssl rand -hex 16 > cache.password'),
   ...plain(`
@@ -453,6 +454,7 @@ export const DEVELOPERS: readonly Step[] = [
   { command: 'npm run bench -- --report', codes: [2] },
   until('npm run bench -- --soak', /inserts\/s/),
   until('npm run bench:switchover', / 1: \d+ ms/),
+  until('npm run chaos -- --reads replicas', /\d+ s: \d+ ok/),
   until('npm run chaos -- --size usual', /Building|\d+ s: \d+ ok/),
   until('npm run bench:size', /empty: idle/),
   until('npm run bench:recovery', /run 1: \d/),
