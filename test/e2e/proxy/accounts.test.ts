@@ -13,8 +13,10 @@ import { matchAccounts } from '../../../mysql/account-match.ts';
 import { scrambleNative } from '../../../mysql/protocol/auth.ts';
 import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { ClientLogin, type ClientLoginOptions } from '../../../mysql/protocol/client-login.ts';
+import { COMMAND } from '../../../mysql/protocol/command.ts';
 import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
+import { encodeQueryFor } from '../../../mysql/protocol/statement.ts';
 import { encryptForServer } from '../../../proxy/split/connections/server-connection.ts';
 import { PASSED_THROUGH } from '../../support/fakes/split-settings.ts';
 import { createConnection } from '../../support/mysql-client.ts';
@@ -22,6 +24,7 @@ import type { TestMysqld } from '../../support/mysqld.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually, promisedWithin } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
+import { RawSession } from './raw-session.ts';
 import { account, dial, TwoServers, who } from './two-servers.ts';
 
 const TLS = { ssl: { rejectUnauthorized: false } };
@@ -123,7 +126,7 @@ async function rawLogin(
   throw new Error('the connection was closed without an answer');
 }
 
-const errnoOf = ({ payload }: RawLogin): number => (payload[0] === 0 ? 0 : payload.readUInt16LE(1));
+const errnoOf = ({ payload }: Pick<RawLogin, 'payload'>): number => (payload[0] === 0 ? 0 : payload.readUInt16LE(1));
 
 describe.each([false, true])('TLS requirements, with servers on other hosts: %s', (remote) => {
   it('applies REQUIRE SSL to the connection of the client', async () => {
@@ -309,16 +312,22 @@ describe('kinds of login', () => {
   it('an account that has used up its queries logs in, and works again when the limit is lifted', async () => {
     const user = await createUser('WITH MAX_QUERIES_PER_HOUR 6');
     await using proxy = await startProxy();
-    const first = await dial(proxy, user);
-    let error: unknown;
-    for (let i = 0; i < 7; i += 1) error = await first.query('SET NAMES latin1').catch((each: unknown) => each);
-    expect(error).toMatchObject({ errno: 1226 });
-    await first.ping();
-    const second = await dial(proxy, user);
-    await expect(who(second)).rejects.toMatchObject({ errno: 1226 });
-    await second.reset();
+    // mysql2 would close the connection, because it cannot ask for its character set.
+    const open = (): Promise<RawSession> =>
+      RawSession.open(proxy.worker.ports.split, { ...user, database: 'd' }, CAPABILITY.DEPRECATE_EOF);
+    const errnoAfter = async (session: RawSession, command: string | number): Promise<number> => {
+      const payload = typeof command === 'string' ? encodeQueryFor(command, false) : Buffer.of(command);
+      return errnoOf({ payload: (await session.ask(payload, 1))[0]! });
+    };
+    using first = await open();
+    let errno = 0;
+    for (let i = 0; i < 7; i += 1) errno = await errnoAfter(first, 'SET NAMES latin1');
+    expect([errno, await errnoAfter(first, COMMAND.PING)]).toEqual([1226, 0]);
+    using second = await open();
+    expect(await errnoAfter(second, 'SELECT name FROM who')).toBe(1226);
+    expect(await errnoAfter(second, COMMAND.RESET_CONNECTION)).toBe(0);
     await servers.master.query('FLUSH LOCAL USER_RESOURCES');
-    expect(await who(second, ON_MASTER)).toBe('master');
+    expect(String((await second.ask(encodeQueryFor(ON_MASTER, false), 3))[2])).toBe('\x06master');
   });
 
   it('an account with one connection can use COM_CHANGE_USER', async () => {
