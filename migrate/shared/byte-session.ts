@@ -45,6 +45,15 @@ const isRefusal = (error: unknown): boolean => {
   return sqlState !== undefined && fatal !== true;
 };
 
+/**
+ * Without session tracking, mysql2 asks for the character set after each statement that may change it, and switches to
+ * that. It has no option against this, so the flag that makes it ask is held down.
+ */
+export function keepSendingBytes(session: Connection): void {
+  const { connection } = session as unknown as { connection: CoreConnection };
+  Object.defineProperty(connection, '_clientCharsetUnknown', { get: () => false, set: () => {} });
+}
+
 /** Every method throws a Refusal, or PhxError UNAVAILABLE if the connection is lost. */
 export class ByteSession implements Disposable {
   /** With this, other sessions on the same server can be opened. */
@@ -63,6 +72,7 @@ export class ByteSession implements Disposable {
     const [login, ...others] = logins;
     try {
       const connection = await connectToMysql({ ...login, ...BYTES_AS_THEY_ARE });
+      keepSendingBytes(connection);
       await connection.query(`SET NAMES ${FIRST_CHARSET}`);
       // A dump's own settings are read with the same assumption.
       await connection.query("SET sql_mode = 'NO_ENGINE_SUBSTITUTION', autocommit = 1");
