@@ -13,7 +13,3 @@ export function standingIn(view: View): Standing {
   const { history, members = [] } = view;
   return standingOf(lineageIn(view), history?.awaits ?? null, storesOf(history?.storeId ?? '', members));
 }
-
-/** From log version 5 on, `lastCommitAt` is the latest time at which any master has committed. */
-export const keepsLatestCommit = ({ logVersion = 0 }: Readonly<{ logVersion?: number | undefined }>): boolean =>
-  logVersion >= 5;

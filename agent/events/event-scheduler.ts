@@ -5,10 +5,10 @@
  */
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { keepsLatestCommit } from '../../base/latest-commit.ts';
 import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { SCHEDULES_SQL } from '../../mysqld/objects/event-schedule.ts';
 import { isLockError, type RunStatements, runnableEvents } from '../../mysqld/objects/event-states.ts';
-import { keepsLatestCommit } from '../../proto/view-history.ts';
 import { type EventControl, openEpoch, type TaskContext } from '../shared/context.ts';
 import { EarlierMasters, type Gap } from './event-gap.ts';
 import { nameDoubtful, nameEvents } from './event-journal.ts';
