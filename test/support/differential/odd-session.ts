@@ -2,6 +2,7 @@
 
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { Prng } from '../../../base/prng.ts';
+import { keepSendingBytes } from '../../../migrate/shared/byte-session.ts';
 import { TEST_ROOT_PASSWORD } from '../evidence/node-logs.ts';
 import { createConnection } from '../mysql-client.ts';
 
@@ -46,6 +47,7 @@ export class OddSession implements Disposable {
       await createConnection({ ...login, charset: 'BINARY', flags: ['-SESSION_TRACK'] }),
       seed,
     );
+    keepSendingBytes(session.#connection);
     await session.run('SET NAMES utf8mb4');
     await session.#drawLetters();
     await session.run(session.settings);
