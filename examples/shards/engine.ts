@@ -25,7 +25,7 @@ export async function installEngine(): Promise<string> {
   console.error(`Downloading ShardingSphere-Proxy with Maven into ${dir}.`);
   const command = ['mvn', '-B', '-q', '-f', POM, 'dependency:copy-dependencies', `-DoutputDirectory=${dir}`];
   const { code, stdout } = await runCommand(command, { timeoutMs: DOWNLOAD_MS_MAX }).catch((error: Error) => {
-    throw new Error(`${error.message}\nThe example needs Maven and JDK 17: apt install maven openjdk-17-jdk-headless`);
+    throw new Error(`${error.message}\nThe example needs Java 25 and Maven 3.10.`);
   });
   if (code !== 0) throw new Error(`Maven could not download the engine:\n${stdout}`);
   writeFileSync(complete, '');
