@@ -18,7 +18,7 @@ import { licencesText, npmComponents } from './licences.ts';
 import { manPage } from './man-page.ts';
 import { provideNode } from './node-runtime.ts';
 
-const NFPM_MODULE = 'github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0';
+const NFPM_MODULE = 'github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1';
 const FORMATS = ['deb', 'rpm', 'tar'];
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' };
 /** What an operator needs of the checkout. The paths stay the same, so that the links between the pages work. */
