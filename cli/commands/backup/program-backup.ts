@@ -44,9 +44,7 @@ function addSchedulerCommand(program: Command): void {
     .command('scheduler')
     .description("control MySQL's scheduled events after a restore or in a copy");
   withWhere(
-    scheduler
-      .command('resume')
-      .description('enable the events that a restore to a stop point, or init --from-copy, has paused'),
+    scheduler.command('resume').description('enable the events that a restore to a stop point, or init, has paused'),
   )
     .addOption(new SetOption('--except <event>', 'leave SCHEMA.EVENT disabled'))
     .option('--json', 'print the result as JSON')
