@@ -266,7 +266,7 @@ describe.runIf(OLD_NODE !== undefined)('under an older Node', () => {
     const env = { PHXSQL_CACHE: arena.dir }; // this user's own cache may hold a newer Node.js
     const { status, stderr } = spawnSync(old, [join(installed, 'bin', 'phxsql.js')], { encoding: 'utf8', env });
     expect(status).toBe(1);
-    expect(stderr).toMatch(/Node\.js 24\.4 or newer is required, but this is /);
+    expect(stderr).toMatch(/Node\.js 26\.1 or newer is required, but this is /);
   });
 
   it('passes signals on to the newer Node, and exits as that process did', async () => {
