@@ -14,7 +14,8 @@ const leaves = (command: Command): readonly string[] =>
 const CHANGES_NOTHING = [
   ...['status', 'cluster status', 'events', 'logs', 'watch', 'master', 'gtid', 'sessions', 'doctor', 'report'],
   ...['log search', 'member list', 'members', 'config check', 'config show', 'config example', 'config list'],
-  ...['ca show', 'account replica show', 'account cdc list', 'disk show', 'backup list', 'shards status', 'completion'],
+  ...['ca show', 'account replica show', 'account http show', 'account cdc list', 'disk show', 'backup list'],
+  ...['shards status', 'completion'],
 ];
 
 describe('the table of interruptions', () => {
