@@ -14,7 +14,7 @@ export function entryText(entry: MergedEntry, paint: Paint): string {
   const more = Object.entries(facts)
     .filter(([key, value]) => isShown(key) && value !== null && value !== '')
     .map(([key, value]) => `${key}=${factText(typeof value === 'string' && WORDED.has(key) ? worded(value) : value)}`);
-  const colour = facts['state'] === 'resumed' || facts['state'] === 'unthrottled' ? 'green' : COLOURS[kind];
+  const colour = ['resumed', 'unthrottled', 'accepted'].includes(String(facts['state'])) ? 'green' : COLOURS[kind];
   const label = colour === undefined ? kind.padEnd(11) : paint(colour, kind.padEnd(11));
   return [paint('gray', time), who, label, ...[worded(headline(entry)), ...more].map(oneLine)].join('  ');
 }

@@ -51,9 +51,10 @@ type Term = {
   absence: Absence | null;
   writers: StallFacts['writers'];
   askedAt: number;
-  /** These two are undefined until the first poll, whose result replaces what the previous agent reported. */
+  /** These three are undefined until the first poll, whose result replaces what the previous agent reported. */
   told?: Stall | null;
   throttled?: boolean;
+  refuses?: boolean;
 };
 
 /**
@@ -135,6 +136,12 @@ export class StallWatch {
     if (throttled !== term.throttled) {
       term.throttled = throttled;
       this.#tell({ kind: 'throttle', epoch, at, delayMs: throttled ? facts.delayMs : 0 });
+    }
+    const { agent, fullDisks = [] } = this.#context.views.lastView ?? {};
+    const fullNodes = agent?.refusesWrites ? fullDisks : [];
+    if (fullNodes.length > 0 !== term.refuses) {
+      term.refuses = fullNodes.length > 0;
+      this.#tell({ kind: 'refusal', epoch, at, fullNodes });
     }
     const everyMs = term.writers?.list.length ? WRITERS_MS.busy : WRITERS_MS.idle;
     if (now - term.detector.progressAt >= QUIET_MS && now - term.askedAt >= everyMs) void this.#askForWriters(term);

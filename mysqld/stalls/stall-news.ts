@@ -24,6 +24,8 @@ export type StallNews = Readonly<{ epoch: number; at: number }> &
     | Readonly<{ kind: 'pause'; since: number }>
     /** Flow control has begun to hold commits for `delayMs` each. With 0 it has ended. */
     | Readonly<{ kind: 'throttle'; delayMs: number }>
+    /** The master refuses writes, because the disks of these nodes are nearly full. Without any, that has ended. */
+    | Readonly<{ kind: 'refusal'; fullNodes: readonly number[] }>
   );
 
 /** What the agent needs in order to watch for stalls. */
@@ -34,4 +36,4 @@ export type StallOptions = Readonly<{
 }>;
 
 export const isStallNews = (message: unknown): message is StallNews =>
-  ['stall', 'pause', 'throttle'].includes(String((message as { kind?: unknown } | null)?.kind));
+  ['stall', 'pause', 'throttle', 'refusal'].includes(String((message as { kind?: unknown } | null)?.kind));

@@ -8,8 +8,10 @@ import type { Clock } from '../../base/ports.ts';
 import { durationText } from '../../base/text/wording.ts';
 import type { Stall, StallNews } from '../../mysqld/stalls/stall-news.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
+import { tooLittleSpace } from '../status/disk-status.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import { decodeEntry } from './entry.ts';
+import { Hindrance } from './hindrance.ts';
 import { JournalFile, readJournal } from './journal-file.ts';
 import { causeOfOutage, type LastMaster, type OutageCause } from './outage-cause.ts';
 import { PauseMeter } from './pause-meter.ts';
@@ -70,7 +72,8 @@ export class OutageRecorder {
   /** The epoch in which the agent has reported a stall that still lasts, or 0. */
   #stalledIn = 0;
   #resumedAt = 0;
-  #throttle: Readonly<{ epoch: number; since: number }> | null = null;
+  readonly #throttle: Hindrance;
+  readonly #refusal: Hindrance;
   readonly #pauses: PauseMeter;
   /** Lookups and writes run one at a time, so that entries keep their order. */
   #work: Promise<void> = Promise.resolve();
@@ -82,6 +85,8 @@ export class OutageRecorder {
   constructor(options: OutageRecorderOptions) {
     this.#o = options;
     this.#journal = new JournalFile(options.dataDir, 'outages', options.self, options.clock);
+    this.#throttle = new Hindrance(this.#journal, 'throttled');
+    this.#refusal = new Hindrance(this.#journal, 'refused');
     this.#stateFile = join(options.dataDir, 'journal', 'writes.json');
     this.#saved = readSaved(this.#stateFile);
     this.#pauses = new PauseMeter(options.clock);
@@ -101,7 +106,8 @@ export class OutageRecorder {
     if (closed !== undefined || before?.epoch === this.#serving?.epoch) return;
     if (this.#serving?.node === this.#o.self) this.#pauses.start();
     else this.#pauses.stop();
-    if (this.#serving !== null && this.#throttle?.epoch !== epoch) this.#endThrottle(this.#outage?.since);
+    for (const each of [this.#throttle, this.#refusal])
+      if (this.#serving !== null && each.epoch !== epoch) each.end(this.#outage?.since ?? this.#o.clock.wall());
     if (before !== null && this.#outage === null) this.#stopped({ ...before, drains });
     if (this.#serving !== null && this.#stalledIn !== epoch) this.#resumed(this.#serving);
   }
@@ -111,8 +117,12 @@ export class OutageRecorder {
     const { epoch, at } = news;
     const master = this.#serving?.epoch === epoch ? this.#serving : null;
     if (news.kind === 'throttle') {
-      if (news.delayMs === 0) this.#endThrottle(at);
-      else this.#beginThrottle(news);
+      const { delayMs } = news;
+      if (delayMs === 0) this.#throttle.end(at);
+      else this.#throttle.begin(epoch, at, `commits wait up to ${durationText(delayMs)}`, THROTTLE_CAUSE, { delayMs });
+    } else if (news.kind === 'refusal') {
+      if (news.fullNodes.length === 0) this.#refusal.end(at);
+      else this.#refusal.begin(epoch, at, 'they get error 1290', tooLittleSpace(news.fullNodes));
     } else if (news.kind === 'pause') {
       // If only the agent stood still, commits went on. After a pause beyond the lease, the views tell what happened.
       if (master === null || at >= master.leaseEndsAt || this.#outage !== null || this.#resumedAt > news.since) return;
@@ -133,7 +143,7 @@ export class OutageRecorder {
     this.#cancelLook();
     this.#cancelTick();
     this.#pauses.stop();
-    this.#endThrottle();
+    for (const each of [this.#throttle, this.#refusal]) each.end(this.#o.clock.wall());
     const outage = this.#outage;
     if (outage?.cause === null) this.#queue(() => this.#explain(outage));
     await this.#work;
@@ -158,23 +168,6 @@ export class OutageRecorder {
     };
     this.#outage = outage;
     this.#queue(() => this.#explain(outage));
-  }
-
-  #beginThrottle({ epoch, at, delayMs }: Extract<StallNews, { kind: 'throttle' }>): void {
-    if (this.#throttle !== null) return;
-    this.#throttle = { epoch, since: at };
-    const what = `writes are throttled: commits wait up to ${durationText(delayMs)}, because ${THROTTLE_CAUSE}`;
-    this.#journal.record('writes', what, { state: 'throttled', epoch, delayMs, cause: THROTTLE_CAUSE }, at);
-  }
-
-  #endThrottle(at = this.#o.clock.wall()): void {
-    if (this.#throttle === null) return;
-    const { epoch, since } = this.#throttle;
-    this.#throttle = null;
-    const throttledMs = Math.max(0, Math.round(at - since));
-    const what = `writes are no longer throttled, after ${durationText(throttledMs)} (cause: ${THROTTLE_CAUSE})`;
-    const facts = { state: 'unthrottled', epoch, since, throttledMs, cause: THROTTLE_CAUSE };
-    this.#journal.record('writes', what, facts, Math.max(at, since));
   }
 
   #resumed(master: LastMaster, at = this.#o.clock.wall()): void {

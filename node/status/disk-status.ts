@@ -66,6 +66,9 @@ export function diskTable(nodes: readonly NodeDisks[], most?: number): readonly 
 export const tablesText = (tables: readonly TableSize[]): string =>
   `The largest tables: ${tables.map(({ name, bytes }) => `${name} (${sizeText(bytes)})`).join(', ')}.`;
 
+export const tooLittleSpace = (nodes: readonly number[]): string =>
+  `${nodeList(nodes)} ${nodes.length === 1 ? 'has' : 'have'} too little disk space`;
+
 export function refusalAdvice(
   status: SpaceStatus & Readonly<{ nodes: readonly NodeDisks[] }>,
   where: string,
@@ -76,7 +79,7 @@ export function refusalAdvice(
     full.includes(id) ? disks.flatMap((disk) => needText(id, disk)) : [],
   );
   return {
-    what: `writes are refused, because ${nodeList(full)} ${full.length === 1 ? 'has' : 'have'} too little disk space`,
+    what: `writes are refused, because ${tooLittleSpace(full)}`,
     next: [
       'Reads work, and writes resume by themselves when a majority of the voters has room.',
       ...needs,

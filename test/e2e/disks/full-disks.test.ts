@@ -67,6 +67,7 @@ describe.runIf(canRun(SmallDisk.obstacle))('disks of 1 GiB', () => {
     await expect.poll(() => fill(...replicas).then(small.tryWrite), SOON).toBe(1290);
     locker.destroy();
     expect(await cluster.status()).toMatchObject({ master: id, writesRefused: { nodes: replicas } });
+    await expect.poll(() => cluster.cli(['events', '--kind', 'writes'])).toMatch(/writes are refused: .* disk space/);
     await expect(cluster.cli(['disk', 'truncate', 'd.junk'])).rejects.toThrow('Add --yes');
     await expect(cluster.cli(['disk', 'truncate', 'mysql.db', '--yes'])).rejects.toThrow('belongs to MySQL');
     await expect(cluster.cli(['disk', 'truncate', 'd.junk', '--yes'])).rejects.toThrow('foreign key: d.child');

@@ -200,6 +200,19 @@ it('ends a period of flow control when its master is replaced', async () => {
   expect(entries[1]?.facts['throttledMs']).toBe(2000);
 });
 
+it('records a period in which full disks make the master refuse writes', async () => {
+  const node = startNode(1);
+  node.see(1);
+  for (const fullNodes of [[], [3], []]) {
+    node.recorder.heard({ kind: 'refusal', epoch: 4, at: clock.wall(), fullNodes });
+    await clock.pass(2000);
+  }
+  expect((await merged(node)).map(({ what }) => what)).toEqual([
+    'writes are refused: they get error 1290, because node 3 has too little disk space',
+    'writes are no longer refused, after 2.0 s (cause: node 3 has too little disk space)',
+  ]);
+});
+
 it('after a restart, only a newly elected master records that writes resumed', async () => {
   const before = [1, 2, 3].map(startNode);
   for (const node of before) node.see(1);
