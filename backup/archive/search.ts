@@ -8,6 +8,7 @@ import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { tableIdOf, tableNameOf } from '../../mysql/binlog/rows-event.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { dottedName } from '../../mysql/sql/quoted-name.ts';
 import type { LogOfNode } from './archive-log.ts';
 import { dumpEvents } from './dump-client.ts';
 import { type Archive, listFiles, withoutDuplicates } from './files.ts';
@@ -135,7 +136,7 @@ class Summary {
       statement: this.statement,
       schema: this.schema,
       changes: [...this.changes.values()].map(({ name, ...rest }) => ({
-        table: `${name.schema}.${name.table}`,
+        table: dottedName(name.schema, name.table),
         ...rest,
       })),
     };

@@ -19,7 +19,7 @@ export function parseTableName(text: string): TableName {
   const [, schema = '*', table] = SEARCHED.exec(text.trim()) ?? [];
   if (table !== undefined) return { schema: unquoted(schema), table: unquoted(table) };
   throw new PhxError('CONFIG_INVALID', `'${text}' is not the name of a table.`, {
-    hint: "Write it as shop.orders, as orders for any schema, or as 'shop.*' for a whole schema.",
+    hint: "Write it as shop.orders, as orders for any schema, or as 'shop.*' for a whole schema. Put a name with a dot in backticks, as in '`example.org`.posts'.",
   });
 }
 

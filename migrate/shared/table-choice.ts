@@ -22,7 +22,9 @@ function parseName(text: string): TableChoice['into'] {
   const [, quotedSchema, schema = quotedSchema?.replaceAll('``', '`'), quotedName, name] =
     NAME.exec(bytesOf(text.trim())) ?? [];
   if (schema === undefined)
-    throw new PhxError('CONFIG_INVALID', `'${text}' is not of the form SCHEMA.TABLE or SCHEMA.`);
+    throw new PhxError('CONFIG_INVALID', `'${text}' is not of the form SCHEMA.TABLE or SCHEMA.`, {
+      hint: "Put a name with a dot in backticks, as in '`example.org`.posts'.",
+    });
   return { schema, name: quotedName?.replaceAll('``', '`') ?? (name === undefined || name === '*' ? null : name) };
 }
 
