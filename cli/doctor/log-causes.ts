@@ -1,5 +1,6 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { LogLine, LogPage } from '../../node/log-reader.ts';
+import type { Reply } from '../../node/status/reply.ts';
 import type { LogsRequest } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault } from './finding.ts';
 
@@ -16,6 +17,12 @@ const RECENT_MS = 120_000;
 const MYSQLD_BEGINS = /\[MY-010116\]/;
 const MYSQLD_READY = /\[MY-010931\]/;
 const MYSQLD_ERROR = /\[ERROR\] \[MY-\d+\] \[\w+\] (.*)$/;
+
+/** The error that has made a node replace its data needs nothing from the operator. */
+export function isCloning(reply: Reply | undefined): boolean {
+  const agent = reply !== undefined && 'status' in reply ? reply.status.view.agent : null;
+  return Boolean(agent?.cloneBase) || agent?.reclone?.waitsFor === 'donor';
+}
 
 export async function judgeLogs(
   node: NodeId,

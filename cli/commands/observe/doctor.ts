@@ -21,7 +21,7 @@ import { askForJournals } from '../../doctor/journals.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeStatus, SEE_WARNING } from '../../doctor/judge-status.ts';
 import { judgeDisk, judgeFoundingRecord, judgeMysql, judgePrograms, judgeSetAside } from '../../doctor/local.ts';
-import { judgeLogs } from '../../doctor/log-causes.ts';
+import { isCloning, judgeLogs } from '../../doctor/log-causes.ts';
 import { judgeMysqlSeries } from '../../doctor/mysql-series.ts';
 import { judgePorts } from '../../doctor/ports.ts';
 import { judgeSessionSettings } from '../../doctor/session-settings.ts';
@@ -59,7 +59,7 @@ export async function doctor(cluster: ClusterClient, flags: DoctorOptions): Prom
   const where = whereFlag(flags);
   const serves = (id: number): boolean => status.nodes.some((node) => node.id === id && node.serving);
   const findings: Finding[] = [...judgeStatus(await withBlockerClients(status, clients), replies, where), ...hung];
-  for (const { id } of clients.nodes.filter((node) => !serves(node.id))) {
+  for (const { id } of clients.nodes.filter((node) => !serves(node.id) && !isCloning(replies.get(node.id)))) {
     findings.push(
       ...(await judgeLogs(id, (request) => logsOf(source, clients, id, request), cluster.clock.wall(), where)),
     );
