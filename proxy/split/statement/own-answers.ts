@@ -105,7 +105,13 @@ export class OwnAnswers {
     const servers = this.#servers;
     const { lastStatement } = servers.state;
     const last = lastStatement.serverFor(true);
-    const backend = typeof last === 'object' ? last : (servers.master.session ?? servers.replica.session);
+    let backend = typeof last === 'object' ? last : (servers.master.session ?? servers.replica.session);
+    // After a lost transaction, the session has no connection to the next master yet.
+    if (backend === null && err === TRANSACTION_LOST)
+      backend = await servers.master.ready().catch((error: unknown) => {
+        if (error instanceof PhxError) return null;
+        throw error;
+      });
     if (backend === null) return null;
     const { errno, sqlState, message } = parseErr(err);
     const text = literal(message.slice(0, SIGNAL_TEXT_MAX));

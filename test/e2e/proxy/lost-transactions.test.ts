@@ -252,6 +252,7 @@ describe('after a crash of the master', () => {
     expect(await answers.get(each)).toBe(each.answer);
     const session = each.answer === 'closed' ? await connect() : sessions.get(each)!;
     sessions.set(each, session);
+    if (each.answer === 1213) expect((await session.query('SHOW WARNINGS'))[0]).toMatchObject([{ Code: 1213 }]);
     // This would commit whatever the port had wrongly run on the next master.
     await session.query('COMMIT');
     expect(await rowsOf(session, each.name)).toBe(each.rows);
