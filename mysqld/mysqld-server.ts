@@ -235,6 +235,8 @@ export interface MysqldServer {
   diskWrites(): Promise<number | null>;
   /** Returns a digest of mysqld's certificate files, or '' if mysqld generates its own. */
   certificateStamp(): Promise<string>;
+  /** Brings the file that mysqld has as ssl_ca up to date with those files. */
+  writeAuthorities(): Promise<void>;
   /** Describes what was stored with SET PERSIST, which is never loaded (docs/SCHEDULES.md 9.15); '' if nothing was. */
   ignoredSettings(): Promise<string>;
   /** What root@'%' gets on the first master. Throws CONFIG_INVALID. */

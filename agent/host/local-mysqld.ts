@@ -64,6 +64,7 @@ import { unloggedNotes } from './datadir/unlogged-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
 import { sectorsWritten, writeNewBlock } from './disk-writes.ts';
 import { cachedUntilChanged } from './file-cache.ts';
+import { writeAuthorities } from './mysqld-authorities.ts';
 import { LocalStartup } from './mysqld-startup.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
@@ -256,13 +257,14 @@ export class LocalMysqld implements MysqldServer {
       bindAddress,
       admin,
       serverId: mysqldServerId(self.id),
-      tls: security.tls?.mysql ? { ca: security.tls.mysqlCa, certificate: security.tls.mysql } : null,
+      tls: security.tls?.mysql ? { ca: paths.authorities, certificate: security.tls.mysql } : null,
       reportHost: self.host,
       runAsRoot: process.getuid?.() === 0,
       logReplicaUpdates: logsReplicated,
       initFile: await this.startup.initFile(),
       settings: userMysqldSettings,
     });
+    await this.writeAuthorities();
     await writeDurably(paths.myCnf, myCnf);
     if (serverUuid === undefined) await claimServerUuid(paths.autoCnf, self.id, randomUUID);
     else await writeServerUuid(paths.autoCnf, serverUuid, self.id);
@@ -363,6 +365,11 @@ export class LocalMysqld implements MysqldServer {
 
   async certificateStamp(): Promise<string> {
     return (await Promise.all(this.#certificates.map((digest) => digest()))).join();
+  }
+
+  async writeAuthorities(): Promise<void> {
+    const { tls } = this.#options.security;
+    if (tls?.mysql) await writeAuthorities(this.#paths.authorities, tls.mysqlCa, tls.mysql);
   }
 
   async ignoredSettings(): Promise<string> {

@@ -42,6 +42,7 @@ export class CertificateReload implements Task {
   readonly #interval: Interval;
   /** Which mysqld has read which certificate. A new agent cannot know that, and has it read once more. */
   #read = '';
+  warnings: readonly string[] = [];
 
   constructor(context: TaskContext) {
     this.#context = context;
@@ -56,9 +57,16 @@ export class CertificateReload implements Task {
     const { admin, log, server } = this.#context;
     const stamp = await server.certificateStamp();
     const read = `${server.processes.current()?.pid} ${stamp}`;
-    if (stamp === '' || read === this.#read) return;
-    // mysqld refuses a bad certificate and keeps using the old one.
-    await admin.runInBackground(['ALTER INSTANCE RELOAD TLS'], STATEMENT_MS_MAX);
+    if (stamp === '' || (read === this.#read && this.warnings.length === 0)) return;
+    await server.writeAuthorities();
+    await admin.runInBackground(['ALTER INSTANCE RELOAD TLS'], STATEMENT_MS_MAX).catch(async (error: unknown) => {
+      // mysqld keeps its old certificate, whose end the status would no longer show.
+      const [rows] = await admin.runInBackground(["SHOW STATUS LIKE 'Ssl_server_not_after'"], STATEMENT_MS_MAX);
+      const kept = `still presents one that ends on ${rows?.[0]?.['Value']}`;
+      this.warnings = [`mysqld refuses the certificate on disk, and ${kept}; mend the files that [tls] names`];
+      throw error;
+    });
+    this.warnings = [];
     if (this.#read !== '') log.info('mysqld has read its certificate again');
     this.#read = read;
   }

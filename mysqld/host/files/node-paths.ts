@@ -11,6 +11,7 @@ export type NodePaths = Readonly<{
   /** Binlog tails that were truncated, kept for the operator. */
   truncatedDir: string;
   myCnf: string;
+  authorities: string;
   socket: string;
   pidFile: string;
   errorLog: string;
@@ -74,6 +75,7 @@ export function nodePaths(dataDir: string): NodePaths {
     tmpDir: join(dataDir, 'tmp'),
     truncatedDir: join(dataDir, 'cut'),
     myCnf: join(runDir, 'my.cnf'),
+    authorities: join(runDir, 'mysqld-ca.pem'),
     socket: socketPathFor(runDir),
     pidFile: join(runDir, 'mysqld.pid'),
     errorLog: join(logDir, 'mysqld.log'),

@@ -126,6 +126,7 @@ export class MortalLife {
       unwanted: this.#still(() => real.unwanted()),
       diskWrites: this.#still(() => real.diskWrites()),
       certificateStamp: this.#still(() => real.certificateStamp()),
+      writeAuthorities: this.#still(() => real.writeAuthorities()),
     };
   }
 

@@ -433,6 +433,23 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
     // The command also fails if a node could not be compared.
     await cluster.cliAt(['verify', '--config', configs[0]!]);
 
+    // mysqld refuses a renewal from an authority that it lacks, and takes it with its intermediate once it has that.
+    const [root, between] = [join(cluster.dir, 'root'), join(cluster.dir, 'between')];
+    const make = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
+    const files = (name: string) => ['-keyout', `${name}.key`, '-out', `${name}.pem`];
+    await run('openssl', [...make, ...files(root), '-subj', '/CN=root']);
+    await run('openssl', [...make, ...files(between), '-subj', '/CN=b', '-CA', `${root}.pem`, '-CAkey', `${root}.key`]);
+    const pair = { certificate: readFileSync(`${between}.pem`, 'utf8'), key: readFileSync(`${between}.key`, 'utf8') };
+    const request = mysqlRequest(slave!.id, ['db.example.com'], []);
+    const renewed = await issue(await loadAuthority(pair, 'the test'), request, Date.now());
+    writeFileSync(join(cluster.nodeDir(slave!.id), 'own.pem'), renewed + pair.certificate);
+    const isRefused = async () =>
+      (await cluster.status()).warnings.some((each) => /presents one that ends on \w/.test(each));
+    await eventually('the refusal', isRefused);
+    writeFileSync(companyFile, `${company.certificate}${readFileSync(`${root}.pem`, 'utf8')}`);
+    await eventually('the reload', async () => !(await isRefused()));
+    await verified(slave!.mysql, 'localhost', `${root}.pem`);
+
     for (const [i, file] of configs.entries()) writeFileSync(file, were[i]!);
     await cluster.cli(['node', 'restart', '--all'], 300_000);
     expect(await verified((await cluster.healthy()).nodes[0]!.rw)).toBeGreaterThan(0);

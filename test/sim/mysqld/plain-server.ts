@@ -129,6 +129,8 @@ export abstract class PlainServer {
     return null;
   }
 
+  async writeAuthorities(): Promise<void> {}
+
   async certificateStamp(): Promise<string> {
     return '';
   }
