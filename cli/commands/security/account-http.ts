@@ -3,7 +3,7 @@ import { readNodeConfig } from '../../../node/config/config.ts';
 import { parseSecret, readSecret } from '../../../node/config/secret-file.ts';
 import { derivedReadToken } from '../../../node/monitor/read-token.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
-import { report } from '../../output.ts';
+import { print, printJson } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
 
 export async function showReadToken(flags: Where & Readonly<{ json?: true }>): Promise<void> {
@@ -12,5 +12,5 @@ export async function showReadToken(flags: Where & Readonly<{ json?: true }>): P
   const file = http.readTokenFile;
   const token =
     file === null ? derivedReadToken(security.clusterSecret) : parseSecret(readSecret(file), file).clusterSecret;
-  await report(flags.json, { token }, token);
+  await (flags.json ? printJson({ token }) : print(token));
 }
