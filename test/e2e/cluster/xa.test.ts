@@ -255,11 +255,9 @@ describe('XA transactions that are prepared when the master changes', () => {
     await useXa(20);
     const { xid, id } = await prepare();
     const [replica] = await cluster.replicas();
-    const { ro, id: node } = replica as NodeState;
-    const app = await cluster.connect(ro, undefined, APP);
-    const port = (await cluster.node(node)).mysql.port;
-    const [rows] = await app.query('SELECT @@port AS port');
-    expect(rows).toEqual([{ port }]);
+    const { mysql, id: node } = replica as NodeState;
+    // The read-only port refuses the statement, but MySQL's own port does not.
+    const app = await cluster.connect(mysql, undefined, APP);
     await app.query(`XA COMMIT ${xid}`);
     app.destroy();
     await eventually('it is noticed', async () => {

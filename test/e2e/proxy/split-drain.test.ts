@@ -442,10 +442,11 @@ describe('[split] reads = "master"', () => {
     return read;
   }
 
-  it('sends no read to a replica, and its sessions survive', async () => {
+  it('sends only a read with the hint to a replica, and its sessions survive', async () => {
     const connection = await connect();
     expect(await who(connection)).toBe('master');
-    expect(await who(connection, '/*phxsql:slave*/ SELECT name FROM who')).toBe('master');
+    expect(await who(connection, '/*phxsql:slave*/ SELECT name FROM who')).toBe('slave');
+    expect(await who(connection)).toBe('master');
     await switchOver();
     expect(await who(connection)).toBe('slave');
   });
