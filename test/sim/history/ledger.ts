@@ -38,12 +38,18 @@ export function keysInUse({ node, mysqld }: Host, onlyKnown = false): readonly s
 }
 
 /** Returns the rows on all disks of a host, including what is set aside or not mounted. */
-export function keysOn(host: Host, onlyKnown = false): readonly string[] {
-  const { asideData, asideStores, unmounted } = host;
+export const keysOn = (host: Host, onlyKnown = false): readonly string[] => [
+  ...keysOfStore(host.node.disk.memory, onlyKnown),
+  ...keysBesideLog(host, onlyKnown),
+];
+
+/** Returns those that are not only in the log that the node runs with. */
+export function keysBesideLog(host: Host, onlyKnown = true): readonly string[] {
+  const { mysqld, asideData, asideStores, unmounted } = host;
   const stores = [...asideStores, ...(unmounted?.store ? [unmounted.store] : [])];
   const data = [...asideData, ...(unmounted?.data ? [unmounted.data] : [])];
   return [
-    ...keysInUse(host, onlyKnown),
+    ...(mysqld === null ? [] : keysOfData(mysqld.disk)),
     ...stores.flatMap((store) => keysOfStore(store, onlyKnown)),
     ...data.flatMap(keysOfData),
   ];

@@ -3,7 +3,7 @@
 import type { Prng } from '../../../base/prng.ts';
 import { votersOf } from '../../../binlogsvr/state/membership.ts';
 import { type Host, type Part, POISON, type Volume } from './host.ts';
-import { keysInUse, keysOn } from './ledger.ts';
+import { keysBesideLog, keysInUse, keysOn } from './ledger.ts';
 import { CALL_MS, type Stage } from './stage.ts';
 
 export const MISTAKES = [
@@ -226,7 +226,11 @@ export class Mistakes {
     destroy();
     this.stage.hurts += hosts.length;
     // With one host hurt, a store's tail is a copy too, because a majority still knows what it is worth.
-    ledger.keepOnly(originals().flatMap((host) => keysOn(host, this.stage.hurts > 1)));
+    const isMany = this.stage.hurts > 1;
+    // A node that waits for its clone purges what a majority has reported to hold, and cannot know that this is gone.
+    const copiesOn = (host: Host): readonly string[] =>
+      isMany && host.status?.view.needsClone ? keysBesideLog(host) : keysOn(host, isMany);
+    ledger.keepOnly(originals().flatMap(copiesOn));
     for (const host of hosts) host.bootSlowly();
   }
 
