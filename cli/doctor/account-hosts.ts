@@ -90,13 +90,17 @@ export function accountHostFindings(
   const both = `both their clients and all nodes (${addresses.join(', ')})`;
   const change = hasPlainServer
     ? `The old server has the same accounts and no proxy, so widen them no further than to ${both}.`
-    : `Use RENAME USER to give them a host that matches ${both}, such as '%'.`;
+    : `Use RENAME USER to give them a host that matches ${both}, such as '%'. If the user has such an account already, drop this one instead.`;
   const rename = `${EXPLANATION} ${change} Limit client networks with [proxy] allow_from.`;
   const cost = 'The read-write port also has to end the TLS of other clients, which rules out client certificates.';
   const cases = [
     [unusable, 'no client can log in to these accounts through a proxy', rename],
     [partial, 'these accounts work with only some nodes, and refuse clients outside their hosts', `${rename} ${cost}`],
-    [narrow, 'clients outside the hosts of these accounts are refused under their names', `${rename} ${cost}`],
+    [
+      narrow,
+      'clients outside the hosts of these accounts are refused under their names',
+      `If that is what you want, limit [proxy] allow_from to those hosts, which ends this warning. ${rename} ${cost}`,
+    ],
     [
       shadows,
       'these accounts allow no login, and keep clients from others of their names',
