@@ -34,7 +34,7 @@ export class PreparedTexts {
   /** Follows a variable back through its assignments, up to one that the procedure cannot skip. */
   #ofVariable(at: number): boolean {
     const isUsers = this.#keyAt(at) === '@';
-    const name = this.#keyAt(isUsers ? at + 1 : at);
+    const name = this.#nameAt(isUsers ? at + 1 : at);
     let isAssigned = false;
     let depth = 0;
     // The search begins before this statement, which may append to the variable itself.
@@ -43,8 +43,8 @@ export class PreparedTexts {
       if (BLOCK.test(key) && before === 'END') depth += 1;
       else if (BLOCK.test(key) && BEFORE_STATEMENT.test(before)) depth = Math.max(0, depth - 1);
       else if (/^(ELSE|ELSEIF|WHEN)$/.test(key) && before === ';') depth ||= 1;
-      if (key !== name || (before === '@') !== isUsers) continue;
-      const value = this.#valueAssignedAt(i, isUsers ? this.#keyAt(i - 2) : before);
+      if (key !== name[0] || (before === '@') !== isUsers || this.#nameAt(i).join() !== name.join()) continue;
+      const value = this.#valueAssignedAt(i + name.length - 1, isUsers ? this.#keyAt(i - 2) : before);
       if (value === 'none') continue;
       if (value === 'unknown' || !this.beginsHarmlessly(value)) return false;
       isAssigned = true;
@@ -53,7 +53,14 @@ export class PreparedTexts {
     return isAssigned;
   }
 
-  /** Returns where the value begins that the variable at this word gets there. `verb` is the word before it. */
+  /** Returns the words of a variable's name. That of a user variable may have dots, as those of the sys schema do. */
+  #nameAt(at: number): readonly string[] {
+    let end = at + 1;
+    while (this.#keyAt(end) === '.') end += 2;
+    return this.#words.slice(at, end).map(({ key }) => key);
+  }
+
+  /** Returns where the value begins that the variable ending at this word gets there. `verb` is the word before it. */
   #valueAssignedAt(at: number, verb: string): number | 'unknown' | 'none' {
     const next = this.#keyAt(at + 1);
     if (next === ':' && this.#keyAt(at + 2) === '=') return at + 3;
