@@ -2,12 +2,15 @@
 
 import { ByteReader } from '../byte-reader.ts';
 import { u32le } from '../lenenc.ts';
+import { SERVER_STATUS } from './capabilities.ts';
 import { COMMAND } from './command.ts';
 
 /** A flag of COM_STMT_EXECUTE: a parameter count follows, even if all parameters are query attributes. */
 const PARAMETER_COUNT_AVAILABLE = 0x08;
 /** This is MySQL's limit. */
 const PARAMETERS_MAX = 65_535;
+
+const CURSOR_TYPES = 0x07;
 
 export type ExecuteLayout = Readonly<{
   statementId: number;
@@ -32,7 +35,7 @@ export function parseExecute(payload: Uint8Array, parameters: number, attributes
   if (reader.u8() !== COMMAND.STMT_EXECUTE) throw reader.bad('it is another command');
   const statementId = reader.u32();
   const flags = reader.u8();
-  const cursor = (flags & 0x07) !== 0;
+  const cursor = (flags & CURSOR_TYPES) !== 0;
   reader.skip(4);
   let count = parameters;
   if (attributes && (parameters > 0 || (flags & PARAMETER_COUNT_AVAILABLE) !== 0)) count = reader.lenenc();
@@ -160,3 +163,14 @@ export function queryTextAt(payload: Uint8Array, attributes: boolean): number {
 export function encodeQueryFor(sql: string, attributes: boolean): Buffer {
   return Buffer.concat([Buffer.from(attributes ? [COMMAND.QUERY, 0, 1] : [COMMAND.QUERY]), Buffer.from(sql)]);
 }
+
+/** Takes the beginning of any command. */
+export const asksForCursor = (payload: Uint8Array): boolean =>
+  payload[0] === COMMAND.STMT_EXECUTE && ((payload[5] ?? 0) & CURSOR_TYPES) !== 0;
+
+/**
+ * Whether the status behind the columns says that a command which asked for a cursor has got one. A stored program
+ * that opens a cursor of its own sets the same flag, but a CALL has more results.
+ */
+export const showsCursor = (status: number): boolean =>
+  (status & (SERVER_STATUS.CURSOR_EXISTS | SERVER_STATUS.MORE_RESULTS)) === SERVER_STATUS.CURSOR_EXISTS;

@@ -4,6 +4,7 @@ import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeOk } from '../../mysql/protocol/result.ts';
 import { parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
+import { asksForCursor } from '../../mysql/protocol/statement.ts';
 import type { BackendSession } from '../split/connections/backend-session.ts';
 import type { ClientChannel, Command } from '../split/connections/client-channel.ts';
 import { Reply, type ReplyOptions, type ReplyShape } from '../split/connections/reply.ts';
@@ -74,6 +75,7 @@ export class Exchange {
     const tracks = this.#tracks;
     const reply = new Reply({
       shape,
+      cursor: asksForCursor(command.payload),
       eofPackets,
       optionalMetadata,
       tracks,

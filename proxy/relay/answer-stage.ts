@@ -3,6 +3,7 @@
 import type { TransactionState } from '../../base/messages/drain.ts';
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
+import { showsCursor } from '../../mysql/protocol/statement.ts';
 
 /** How much of a packet's payload must be seen. The status of an OK packet ends here at the latest. */
 export const SEEN_BYTES = 1 + 9 + 9 + 2;
@@ -53,6 +54,7 @@ export class AnswerStage {
   #status: number | null = 0;
   /** The client has sent long data, and not yet the execution that uses it. */
   #hasLongData = false;
+  #isExecution = false;
 
   /** Null if only mysqld knows the state. An open cursor and long data count as open work. */
   get state(): TransactionState | null {
@@ -88,6 +90,7 @@ export class AnswerStage {
     if (type !== COMMAND.PING) this.#hasLongData = type === COMMAND.STMT_SEND_LONG_DATA;
     if (type === COMMAND.STMT_CLOSE && this.#status !== null) this.#status &= ~SERVER_STATUS.CURSOR_EXISTS;
     if (type === COMMAND.STMT_CLOSE || type === COMMAND.STMT_SEND_LONG_DATA) return; // These get no answer.
+    this.#isExecution = type === COMMAND.STMT_EXECUTE;
     this.#stage = this.idle ? (BEGINS[type] ?? 'unclear') : 'unclear';
   }
 
@@ -127,7 +130,7 @@ export class AnswerStage {
 
   #columnsEnd(bytes: Buffer, at: number): void {
     // The rows of a cursor do not follow the columns. The client fetches them.
-    const cursor = this.eofPackets && (eofStatus(bytes, at) & SERVER_STATUS.CURSOR_EXISTS) !== 0;
+    const cursor = this.eofPackets && this.#isExecution && showsCursor(eofStatus(bytes, at));
     if (cursor) this.#status = eofStatus(bytes, at);
     this.#stage = this.#rowsFollow && !cursor ? 'rows' : 'idle';
   }

@@ -6,11 +6,13 @@ import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodeErr } from '../../mysql/protocol/result.ts';
 import {
+  asksForCursor,
   type ExecuteLayout,
   encodeStatementCommand,
   firstParameter,
   parseExecute,
   rewriteExecute,
+  showsCursor,
   statementIdOf,
   withStatementId,
 } from '../../mysql/protocol/statement.ts';
@@ -193,7 +195,7 @@ export class PreparedCommands {
         return this.#prepared.homeOn(backend, statement, this.#servers.state.textContext).then(outgoingTo);
       },
       onOk: (ok, backend) => {
-        statement.cursor = (ok.status & SERVER_STATUS.CURSOR_EXISTS) !== 0 ? backend : null;
+        statement.cursor = asksForCursor(command.payload) && showsCursor(ok.status) ? backend : null;
       },
     };
     if (kill !== null && killId !== null) {

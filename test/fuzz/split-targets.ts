@@ -98,7 +98,7 @@ const TEXTS = [
 function reply(shape: ReplyShape, { eofPackets = false, optionalMetadata = false }: Framing): Reply {
   const followUp = eofPackets && shape !== 'prepared' ? { sent: true, send: () => {}, onUnused: () => {} } : undefined;
   const hooks = { shown: <T>(ok: T): T => ok, onOk: () => {}, statementId: () => 1 };
-  return new Reply({ shape, eofPackets, optionalMetadata, followUp, tracks: true, ...hooks });
+  return new Reply({ shape, eofPackets, optionalMetadata, followUp, cursor: true, tracks: true, ...hooks });
 }
 
 type Framing = Readonly<{ eofPackets?: boolean; optionalMetadata?: boolean }>;

@@ -10,7 +10,7 @@ import {
   parseTrackedOk,
   type TrackedOk,
 } from '../../../mysql/protocol/session-track.ts';
-import { parsePrepared } from '../../../mysql/protocol/statement.ts';
+import { parsePrepared, showsCursor } from '../../../mysql/protocol/statement.ts';
 import { REMEDY_MARK } from '../../../mysql/restrictions/privileges.ts';
 
 /** The form of an answer. 'rows' is for COM_STMT_FETCH and COM_FIELD_LIST, and 'text' is any single packet. */
@@ -22,6 +22,8 @@ export type ReplyOptions = Readonly<{
   eofPackets: boolean;
   /** Both have negotiated OPTIONAL_RESULTSET_METADATA. */
   optionalMetadata?: boolean;
+  /** The command has asked for a cursor. */
+  cursor?: boolean;
   /** Without this, an answer that ends with an EOF packet reports no session changes. */
   followUp?: FollowUp | undefined;
   /** The client negotiated SESSION_TRACK, and gets the session changes that `shown` selects. */
@@ -304,9 +306,7 @@ export class Reply {
 
   #columnsEof(eof: TrackedOk, sequence: number): Forwarded {
     // The columns of a cursor end with a single EOF packet.
-    if (this.#options.shape === 'results' && (eof.status & SERVER_STATUS.CURSOR_EXISTS) !== 0) {
-      return this.#endEof(eof, sequence);
-    }
+    if (this.#options.cursor === true && showsCursor(eof.status)) return this.#endEof(eof, sequence);
     this.#outParameters = (eof.status & SERVER_STATUS.PS_OUT_PARAMS) !== 0;
     this.#listEnded();
     return this.#forwardEof(eof, sequence);

@@ -2,7 +2,7 @@
 
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import type { TrackedOk } from '../../../mysql/protocol/session-track.ts';
-import { type Prepared, withStatementId } from '../../../mysql/protocol/statement.ts';
+import { asksForCursor, type Prepared, withStatementId } from '../../../mysql/protocol/statement.ts';
 import type { BackendSession } from '../connections/backend-session.ts';
 import type { ClientChannel, Command } from '../connections/client-channel.ts';
 import { type FollowUp, Reply, type ReplyShape } from '../connections/reply.ts';
@@ -87,6 +87,7 @@ export class Relay {
         : undefined;
     const reply = new Reply({
       shape,
+      cursor: asksForCursor(command.payload),
       eofPackets: connection.eofPackets,
       optionalMetadata: connection.optionalMetadata,
       followUp,

@@ -4,7 +4,12 @@ import { ByteReader } from '../../../mysql/byte-reader.ts';
 import { encodeLenencBytes, u32le } from '../../../mysql/lenenc.ts';
 import { CAPABILITY, SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../../mysql/protocol/command.ts';
-import { encodeQueryFor, encodeStatementCommand, parsePrepared } from '../../../mysql/protocol/statement.ts';
+import {
+  encodeQueryFor,
+  encodeStatementCommand,
+  parsePrepared,
+  showsCursor,
+} from '../../../mysql/protocol/statement.ts';
 import type { RawSession } from './raw-session.ts';
 
 export class PacketClient {
@@ -81,7 +86,7 @@ export class PacketClient {
     for (let left = this.#optionalMetadata && first[1] === 0 ? 0 : first[0]!; left > 0; left -= 1) await this.#next();
     if (!this.#eofPackets) return this.#statusOf(await this.#untilEnd());
     const eof = await this.#next();
-    if (eof[0] === 0xff || (this.#statusOf(eof) & SERVER_STATUS.CURSOR_EXISTS) !== 0) return 0;
+    if (eof[0] === 0xff || showsCursor(this.#statusOf(eof))) return 0;
     const end = await this.#untilEnd();
     const outParameters = (this.#statusOf(eof) & SERVER_STATUS.PS_OUT_PARAMS) !== 0;
     return this.#statusOf(end) | (outParameters ? SERVER_STATUS.MORE_RESULTS : 0);

@@ -222,7 +222,11 @@ describe('the read-only port on a replica', () => {
         IF filter <> '' THEN SET @q = CONCAT(@q, ' WHERE ', filter); END IF;
         PREPARE s FROM @q; EXECUTE s;
         SELECT 'REPAIR TABLE t; it''s only text';
-      END`);
+      END;
+      CREATE FUNCTION d.first_id() RETURNS INT DETERMINISTIC BEGIN
+        DECLARE id INT; DECLARE c CURSOR FOR SELECT 1; OPEN c; FETCH c INTO id; CLOSE c; RETURN id;
+      END;
+      CREATE PROCEDURE d.with_cursor() BEGIN DECLARE c CURSOR FOR SELECT 1; OPEN c; CLOSE c; SELECT 'row'; END`);
     const proxy = await onReplica();
     const answersAt = async (port: number): Promise<unknown[]> => {
       const connection = await dial(proxy, { port, multipleStatements: true, compress: true });
@@ -235,6 +239,8 @@ describe('the read-only port on a replica', () => {
         'SET @a = 1; SELECT nothing; SET @a = 2',
         `${'SELECT @a; '.repeat(100)} SELECT REPEAT('x', 20000)`,
         'FLUSH /*!40101 LOCAL */ TABLES; FLUSH TABLES WITH READ LOCK; UNLOCK TABLES; XA RECOVER',
+        'CALL with_cursor(); SELECT COUNT(*) FROM t WHERE id = first_id(); SELECT 2',
+        "CALL sys.table_exists('d', 'made', @e); SELECT @e",
         'DELETE FROM who',
       ]) {
         answers.push(
@@ -244,6 +250,7 @@ describe('the read-only port on a replica', () => {
           ),
         );
       }
+      answers.push(JSON.stringify((await connection.execute('CALL with_cursor()'))[0]));
       return answers;
     };
     const wanted = await answersAt(servers.replica.port);

@@ -181,7 +181,7 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
       CREATE TABLE d.w (id INT, v VARCHAR(20)); CREATE TABLE d.watched (a INT); CREATE VIEW d.plain AS SELECT v FROM d.n;
       CREATE TRIGGER d.remember BEFORE INSERT ON d.watched FOR EACH ROW SET @a = NEW.a;
       CREATE FUNCTION e.twice(a INT) RETURNS INT DETERMINISTIC RETURN 2 * a;
-      CREATE PROCEDURE d.results() BEGIN SELECT 1 AS a; SELECT v FROM d.n; END;
+      CREATE PROCEDURE d.results() BEGIN DECLARE c CURSOR FOR SELECT 1; OPEN c; SELECT 1 AS a; SELECT v FROM d.n; END;
       CREATE PROCEDURE d.counted() SELECT ROW_COUNT();
       CREATE PROCEDURE d.echo(IN n INT, OUT v TEXT) SET v = REPEAT('x', n);
       CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON *.* TO phxsql_proxy`);

@@ -57,6 +57,14 @@ const ANSWERS: readonly (readonly [string, number, (eof: boolean) => readonly Bu
     ],
   ],
   ['a cursor', COMMAND.STMT_EXECUTE, (eof) => [Buffer.from([1]), COLUMN, end(eof, CURSOR_EXISTS)]],
+  [
+    'rows of a procedure that has opened a cursor',
+    COMMAND.STMT_EXECUTE,
+    (eof) => {
+      const more = end(eof, CURSOR_EXISTS | MORE_RESULTS);
+      return [Buffer.from([1]), COLUMN, ...(eof ? [more] : []), ROW, more, encodeOk()];
+    },
+  ],
   ['fetched rows', COMMAND.STMT_FETCH, (eof) => [ROW, EMPTY, end(eof, CURSOR_EXISTS)]],
   [
     'a prepared statement',

@@ -21,15 +21,25 @@ function framed(...payloads: readonly Uint8Array[]): Buffer {
   return Buffer.concat(payloads.map((payload, i) => encodePacket(payload, (i + 1) & 0xff)));
 }
 
-type Options = Readonly<{ shape?: ReplyShape; eofPackets?: boolean; piece?: number; ping?: 'ahead' | 'after' }>;
+type Options = Readonly<{
+  shape?: ReplyShape;
+  eofPackets?: boolean;
+  cursor?: boolean;
+  piece?: number;
+  ping?: 'ahead' | 'after';
+}>;
 
 /** What a client gets of `bytes`, given in pieces. */
-function relay(bytes: Buffer, { shape = 'results', eofPackets = false, piece = bytes.length, ping }: Options = {}) {
+function relay(
+  bytes: Buffer,
+  { shape = 'results', eofPackets = false, cursor = false, piece = bytes.length, ping }: Options = {},
+) {
   const pings = { sent: 0, unused: 0 };
   const oks: TrackedOk[] = [];
   const reply = new Reply({
     shape,
     eofPackets,
+    cursor,
     followUp: ping && { sent: ping === 'ahead', send: () => pings.sent++, onUnused: () => pings.unused++ },
     tracks: true,
     shown: (ok) => ok,
@@ -94,8 +104,16 @@ describe('an answer on its way to the client', () => {
       framed(...one, encodeEof(0x42)),
       framed(...one, encodeEof(0x100a), row('a'), EOF, OK),
     ]) {
-      expect(relay(answer, { eofPackets: true })).toMatchObject({ out: answer, reply: { done: true } });
+      expect(relay(answer, { eofPackets: true, cursor: true })).toMatchObject({ out: answer, reply: { done: true } });
     }
+  });
+
+  it.each([
+    ['a function', false, 0x42, []],
+    ['a procedure', true, 0x4a, [OK]],
+  ])('has its rows although %s has opened a cursor of its own', (_, cursor, status, rest) => {
+    const answer = framed(Buffer.from([1]), COLUMN, encodeEof(status), row('a'), encodeEof(status), ...rest);
+    expect(relay(answer, { eofPackets: true, cursor })).toMatchObject({ out: answer, reply: { done: true } });
   });
 
   it('a follow-up that was sent ahead is awaited after an error too', () => {
