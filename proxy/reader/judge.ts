@@ -187,6 +187,6 @@ export class Judge {
 function verdictOf(permission: Permission): Verdict {
   if (permission.kind !== 'refused') return permission;
   if (!ruleHolds('read-only-commands-are-listed')) return { kind: 'statement' };
-  const why = `this connection to the read-only port was opened without a healthy replica, and cannot run ${permission.what}`;
+  const why = `this connection to the read-only port was opened without a healthy replica, and cannot run ${permission.what}. Use the read-write port, or connect again when a replica is healthy.`;
   return { kind: 'refused', err: portError(READ_ONLY_ERRNO, 'HY000', why) };
 }
