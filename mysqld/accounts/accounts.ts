@@ -130,7 +130,11 @@ export async function makeAccounts(
     await oneByOne(query, ADMIN_PROCEDURE_STATEMENTS);
   }
   for (const { account, privilege } of missing.includes(LATER) ? LATER_GRANTS : []) {
-    await query(`GRANT ${privilege} ON *.* TO ${accountName(account)}`).catch(unlessRefused);
+    const has = `SELECT 1 FROM mysql.global_grants WHERE USER = ${sqlText(account.user)} AND PRIV = '${privilege}' LIMIT 1`;
+    if (missing.includes(account.user) || (await query(has)).length > 0) continue;
+    // The old server of a move lacks the account, and its applier would stop at the grant.
+    const grant = `GRANT ${privilege} ON *.* TO ${accountName(account)}`;
+    await oneByOne(query, [createLocked(account, security), grant]).catch(unlessRefused);
   }
   // The grant tables may be damaged, which would make CREATE USER fail. tasks/guards/account-guard.ts repairs them.
   if (marked && !missing.includes(FIRST_SETUP)) return;
@@ -192,12 +196,11 @@ function accountStatements(account: ServiceAccount, security: Security, wildcard
           VERIFY_MAY_CALL,
         ]
       : grantStatements(account);
-  return [
-    `CREATE USER IF NOT EXISTS ${name} ${identified(account, security)} PASSWORD EXPIRE NEVER ACCOUNT LOCK`,
-    ...grants,
-    `ALTER USER ${name} ACCOUNT UNLOCK`,
-  ];
+  return [createLocked(account, security), ...grants, `ALTER USER ${name} ACCOUNT UNLOCK`];
 }
+
+const createLocked = (account: ServiceAccount, security: Security): string =>
+  `CREATE USER IF NOT EXISTS ${accountName(account)} ${identified(account, security)} PASSWORD EXPIRE NEVER ACCOUNT LOCK`;
 
 /** The master runs these while the cluster's secret is replaced. An older cluster may lack one of the accounts. */
 export function passwordStatements(security: Security): readonly string[] {
