@@ -86,7 +86,9 @@ describe.runIf(FULL)('a backup in S3', () => {
     expect((await restoreWith({ nodes: [node, other] })).stderr).toContain('lists other nodes');
     expect((await restoreWith({})).stderr).toContain('Set lower_case_table_names = "1" for every node.');
     expect(existsSync(dataDir)).toBe(false);
-    const fitting = { mysqld: { lower_case_table_names: 1 } };
+    const names = { lower_case_table_names: 1 };
+    expect((await restoreWith({ mysqld: names })).stderr).toContain('div_precision_increment = "8"');
+    const fitting = { mysqld: { ...names, innodb_ft_min_token_size: 1, ...parse(EXPRESSION_SETTINGS) } };
     const { code, stderr } = await restoreWith(fitting);
     expect(code, stderr).toBe(0);
     expect(stderr).toContain('UTC');

@@ -25,7 +25,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', () => {
     const hooks = HOOK_NAMES.map((name) => `${name} = "${hook}"\n`).join('');
     // Sessions that block an applier are not killed, because a replica has to fall behind here.
     const flow = '[flow]\nkill_blockers_after_ms = 0\nmax_delay_ms = 0\n';
-    cluster = await TestCluster.start({ config: `${flow}\n[hooks]\n${hooks}` });
+    cluster = await TestCluster.start({ config: `${flow}\n[proxy]\nreads_without_majority = true\n[hooks]\n${hooks}` });
     const { nodes } = await cluster.converged();
     await cluster.sql(nodes[0]!.rw, 'CREATE DATABASE m; CREATE TABLE m.t (id INT AUTO_INCREMENT PRIMARY KEY)');
   });
@@ -116,7 +116,7 @@ describe.runIf(FULL)('the HTTP endpoints of the nodes', () => {
     await cluster.healthy();
   });
 
-  test.skipIf(HAPROXY === null)('the HAProxy example still serves reads without a majority', async () => {
+  test.skipIf(HAPROXY === null)('the HAProxy example serves reads without a majority if the nodes do', async () => {
     const { nodes, master } = await cluster.healthy();
     const ports = { rw: 3306 + cluster.offset, ro: 3307 + cluster.offset };
     await using _haproxy = Haproxy.start(nodes, ports);
