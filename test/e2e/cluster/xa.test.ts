@@ -234,8 +234,8 @@ describe('XA transactions that are prepared when the master changes', () => {
     'an XA transaction that is prepared on a replica without writes is not logged, and a restart rolls it back',
     async () => {
       const [replica] = await cluster.replicas();
-      const { ro, id, pids } = replica as NodeState;
-      const app = await cluster.connect(ro, undefined, APP);
+      const { mysql, id, pids } = replica as NodeState;
+      const app = await cluster.connect(mysql, undefined, APP);
       for (const statement of ["XA START 'read'", 'SELECT COUNT(*) FROM xa.t', "XA END 'read'", "XA PREPARE 'read'"]) {
         await app.query(statement);
       }

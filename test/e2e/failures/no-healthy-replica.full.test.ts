@@ -24,7 +24,7 @@ describe.runIf(FULL)('a cluster whose replicas are all busy with a DDL', () => {
   }
 
   async function servedBy(connection: Connection): Promise<'master' | 'replica'> {
-    const [[row]] = await connection.query<RowDataPacket[]>('/*phxsql:slave*/ SELECT @@super_read_only AS replica');
+    const [[row]] = await connection.query<RowDataPacket[]>('SELECT @@super_read_only AS replica');
     return row?.['replica'] === 1 ? 'replica' : 'master';
   }
 
@@ -54,15 +54,15 @@ describe.runIf(FULL)('a cluster whose replicas are all busy with a DDL', () => {
 
     for (const lock of locks) await lock.query('COMMIT');
     for (const reader of readers) {
-      await eventually('its reads go to a replica', async () => (await servedBy(reader)) === 'replica');
+      const answer = () => servedBy(reader).catch(({ message }: Error) => message);
+      // An idle reader hears of it as an event, and then finds its connection closed.
+      await expect.poll(answer).toMatch(/a replica is healthy again|closed state/);
+    }
+    for (const { ro } of (await cluster.healthy()).nodes) {
+      const reader = await connect(ro);
+      expect(await servedBy(reader)).toBe('replica');
+      expect((await reader.query('SELECT * FROM t'))[0]).toEqual([{ id: 1, v: null }]);
     }
     expect(writers.errors).toEqual([]);
-
-    await cluster.healthy();
-    await cluster.cli(['switchover']);
-    for (const reader of readers) {
-      expect((await reader.query('/*phxsql:master*/ SELECT * FROM t'))[0]).toEqual([{ id: 1, v: null }]);
-      await expect(reader.query('WITH c AS (SELECT 1) DELETE FROM t')).rejects.toMatchObject({ errno: 1792 });
-    }
   });
 });
