@@ -67,6 +67,7 @@ describe.runIf(FULL)('a hardened cluster', () => {
     const password = `--password-file ${file('password', 'A-long-password-1\n')}`;
     await type(
       ...['account admin set', 'account admin restore', 'account replica set', 'account replica show'],
+      'account http show',
       ...[`account cdc add reader ${password}`, 'account cdc list', 'account cdc hold reader'],
       ...['account cdc release reader', 'account cdc remove reader', 'account wildcards enable', 'scheduler resume'],
     );
