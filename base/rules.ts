@@ -136,6 +136,8 @@ export const RULES = {
     'a replica is taken out of service if its prepared XA transactions differ from those in the log',
   'holes-are-closed-before-attach':
     'before a mysqld is attached, every transaction before its last executed one is added to its gtid_executed',
+  'empty-transaction-closes-no-hole':
+    'a mysqld that lists only empty transactions behind a hole is sent the transactions of that hole',
   'only-resolved-xa-is-filled-in':
     'an XA PREPARE is marked as executed only on a MySQL that has executed its commit or rollback',
   'logged-is-flushed':

@@ -3,11 +3,13 @@
 import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { isEmptyTransaction } from '../../mysql/binlog/empty-transaction.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { apply } from '../state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { knowsAllXa } from '../state/unresolved-xa.ts';
+import type { LogValue } from '../state/values.ts';
 
 /** The number of bytes read from the log at a time. */
 const READ_BYTES = 4 * 1024 * 1024;
@@ -20,6 +22,10 @@ const READ_BYTES = 4 * 1024 * 1024;
  * - A statement that changes nothing in InnoDB has its GTID only in the binlog, which recovery may have removed.
  * - A replica keeps the GTID of an XA PREPARE in memory only (log_replica_updates=OFF; measured on 9.7.4).
  *
+ * An empty transaction does not count as that last one. If a standby's filter leaves nothing of a transaction, the
+ * applier stores its GTID in InnoDB at once, while the one before it may still wait for its ack, and logs an empty
+ * transaction afterwards (measured on 8.4.2 and 9.7.4). A CLONE or a crash in between keeps only the later GTID.
+ *
  * The exception is an XA PREPARE that is still unresolved at that last transaction. A restart or a CLONE has rolled it
  * back, so the log must send it again:
  *
@@ -31,11 +37,23 @@ const READ_BYTES = 4 * 1024 * 1024;
  * @throws PhxError PURGED if holes lie in the purged part of the log and its prepared XA transactions are unknown
  */
 export async function prefixHoles(source: LogSource, mysqldSet: GtidSet): Promise<GtidSet> {
-  const executed = mysqldSet.intersect(source.state.gtidSet);
+  let executed = mysqldSet.intersect(source.state.gtidSet);
   // The baseline is never replayed, so a mysqld that lacks part of it holds different data.
   if (!GtidSet.parse(source.state.baseline?.gtidSet ?? '').isSubsetOf(executed)) return GtidSet.EMPTY;
+  for (;;) {
+    const { holes, emptyTail } = await beforeLastOf(source, executed);
+    if (holes.isEmpty || emptyTail.isEmpty || !ruleHolds('empty-transaction-closes-no-hole')) return holes;
+    executed = executed.subtract(emptyTail);
+  }
+}
+
+/** `emptyTail` has the empty transactions with which the executed ones end, as far back as they were read. */
+type Found = Readonly<{ holes: GtidSet; emptyTail: GtidSet }>;
+
+async function beforeLastOf(source: LogSource, executed: GtidSet): Promise<Found> {
+  let emptyTail = GtidSet.EMPTY;
   let state = await startFor(source, executed);
-  if (executed.isSubsetOf(state.gtidSet)) return GtidSet.EMPTY;
+  if (executed.isSubsetOf(state.gtidSet)) return { holes: GtidSet.EMPTY, emptyTail };
   const unresolved = new UnresolvedPrepares(state);
   for (;;) {
     const { appliedIndex, xa } = state;
@@ -46,6 +64,7 @@ export async function prefixHoles(source: LogSource, mysqldSet: GtidSet): Promis
     if (skipped !== null && skipped.appliedIndex > appliedIndex) {
       unresolved.passed(state, skipped);
       state = skipped;
+      emptyTail = GtidSet.EMPTY;
     }
     const from = instanceId(state.appliedIndex + 1);
     const entries = await source.readLog(from, READ_BYTES);
@@ -57,13 +76,24 @@ export async function prefixHoles(source: LogSource, mysqldSet: GtidSet): Promis
       unresolved.passed(state, step.state);
       let prefix = state.gtidSet;
       state = step.state;
+      const empty = emptyTransactionsIn(value);
       for (const transaction of step.applied.transactions) {
+        const { gtid } = transaction;
         unresolved.follow(transaction);
-        prefix = prefix.add(transaction.gtid);
-        if (executed.isSubsetOf(prefix)) return prefix.subtract(executed).subtract(unresolved.gtids);
+        prefix = prefix.add(gtid);
+        if (executed.contains(gtid)) emptyTail = empty.has(gtid) ? emptyTail.add(gtid) : GtidSet.EMPTY;
+        if (executed.isSubsetOf(prefix))
+          return { holes: prefix.subtract(executed).subtract(unresolved.gtids), emptyTail };
       }
     }
   }
+}
+
+function emptyTransactionsIn(value: LogValue): ReadonlySet<string> {
+  const parts = value.kind === 'append' ? value.items.filter((item) => item.kind === 'part') : [];
+  return new Set(
+    parts.filter(({ first, last, events }) => first && last && isEmptyTransaction(events)).map(({ gtid }) => gtid),
+  );
 }
 
 /** Returns a state of the log before the first hole, or the state that the log begins with if that hole is purged. */

@@ -1,33 +1,38 @@
 import { crc32 } from 'node:zlib';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { epochOf } from '../../../../base/brands.ts';
 import { PhxError } from '../../../../base/errors.ts';
 import { Prng } from '../../../../base/prng.ts';
+import { switchOff } from '../../../../base/rules.ts';
 import { prefixHoles } from '../../../../binlogsvr/api/prefix-holes.ts';
+import { emptyTransaction } from '../../../../binlogsvr/dump/skipped-transactions.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
+import { EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 
 const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';
 const gtid = (n: number): string => `${UUID}:${n}`;
+const head = encodeEvent({ type: EVENT_TYPE.GTID, serverId: 1, timestamp: 1, logPos: 0, body: Buffer.alloc(0) });
+const EMPTY = Buffer.concat(emptyTransaction(head));
 
 /** A log that counts its reads and can keep its samples far apart, as a real store does. */
 class CountingLog extends MemoryLog {
   reads = 0;
   #every = 1;
 
-  static with(steps: readonly (XaStep | null)[], sampleEvery = 1): CountingLog {
+  static with(steps: readonly (XaStep | null | 'empty')[], sampleEvery = 1): CountingLog {
     const log = new CountingLog();
     log.#every = sampleEvery;
     log.apply({ kind: 'baseline', node: MEMBER.node, gtidSet: '', members: [MEMBER] });
     log.apply({ kind: 'elect', node: MEMBER.node, basedOnEpoch: epochOf(0), executedUpTo: log.state.appliedIndex });
     const items: AppendItem[] = steps.map((xa, i) => {
-      const events = Uint8Array.of(i % 256);
+      const events = xa === 'empty' ? EMPTY : Uint8Array.of(i % 256);
       const part = { kind: 'part', gtid: gtid(i + 1), first: true, last: true, crc: crc32(events), events } as const;
-      return xa === null ? part : { ...part, xa };
+      return xa === null || xa === 'empty' ? part : { ...part, xa };
     });
     const file: AppendItem = { kind: 'file', name: 'binlog.1', formatDescription: new Uint8Array(1), tellsXa: true };
     [file, ...items].forEach((item, follows) => {
@@ -169,6 +174,36 @@ describe('the holes before the last transaction that a mysqld has executed', () 
     const log = CountingLog.with(plain(5));
     log.state = { ...log.state, baseline: { node: MEMBER.node, gtidSet: `${UUID}:1` } };
     expect(await found(log, `${UUID}:5`)).toBe('');
+  });
+});
+
+describe('a hole behind which a mysqld lists only empty transactions', () => {
+  const log = CountingLog.with([null, null, null, null, 'empty', null]);
+
+  test('stays open, because those may have been listed before it was committed', async () => {
+    expect(await found(log, `${UUID}:1:3:5`)).toBe(`${UUID}:2`);
+  });
+
+  test('without empty-transaction-closes-no-hole it is closed, and its rows are lost', async () => {
+    onTestFinished(switchOff('empty-transaction-closes-no-hole'));
+    expect(await found(log, `${UUID}:1:3:5`)).toBe(`${UUID}:2:4`);
+  });
+
+  test('is told from the others in any log, wherever its samples are', async () => {
+    for (let seed = 1; seed <= 500; seed += 1) {
+      const random = new Prng(seed);
+      const emptyShare = 1 + random.below(9);
+      const steps = Array.from({ length: 1 + random.below(60) }, () =>
+        random.below(10) < emptyShare ? ('empty' as const) : null,
+      );
+      const numbers = steps.map((_, i) => i + 1).slice(0, 1 + random.below(steps.length));
+      const listed = new Set(numbers.filter(() => random.below(4) > 0));
+      const last = numbers.findLast((n) => listed.has(n) && steps[n - 1] === null) ?? 0;
+      const held = new Set(numbers.filter((n) => n < last && !listed.has(n)));
+      expect(await found(CountingLog.with(steps, 1 + random.below(8)), setOf(listed)), `seed ${seed}`).toBe(
+        setOf(held),
+      );
+    }
   });
 });
 
