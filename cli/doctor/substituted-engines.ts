@@ -19,7 +19,7 @@ export async function judgeSubstitutions(journals: readonly Journal[], query: Qu
   const found: string[] = [];
   for (const [name, { at, facts }] of newest) {
     const [row] = await query(`SELECT UNIX_TIMESTAMP(CREATE_TIME) AS seconds FROM information_schema.TABLES
-      WHERE TABLE_SCHEMA = ${literal(String(facts['schema']))} AND TABLE_NAME = ${literal(String(facts['table']))} AND TABLE_TYPE = 'BASE TABLE'`);
+      WHERE TABLE_SCHEMA = ${literal(String(facts['schema']))} AND TABLE_NAME = ${literal(String(facts['table']))} AND ENGINE = 'InnoDB'`);
     if (row !== undefined && (now - at < DAY_MS || Number(row['seconds']) <= Number(facts['seconds'])))
       found.push(`${name} (${facts['engine']})`);
   }

@@ -156,6 +156,7 @@ describe.runIf(FULL)('a new cluster', () => {
     ]);
     expect(warnings).toMatchObject([{ table: 'j.words', what: 'its definition differs: stopwords of index `f`' }]);
     await cluster.sql(rw, 'DROP DATABASE j');
+    expect(await cluster.cli(['verify'])).toContain('no difference');
   });
 
   test("a stock server's dump of schema mysql brings its accounts, and the cluster keeps its own", async () => {
@@ -182,6 +183,9 @@ describe.runIf(FULL)('a new cluster', () => {
     await expect(cluster.sql(rw, 'SET sql_log_bin = 0')).rejects.toMatchObject({ errno: 1227 });
     await expectAppToRead('my_db.t');
     expect((await cluster.status()).epoch).toBe(before.epoch);
+    // The dump declares the log tables as CSV, which they still are.
+    const report = await cluster.cli(['doctor']).catch(({ stdout }: { stdout: string }) => stdout);
+    expect(report).toContain('no table has got InnoDB');
     await cluster.cli(['switchover']);
     expect(await cluster.cli(['verify'])).toContain('no difference');
   });
