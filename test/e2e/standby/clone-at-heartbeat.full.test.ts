@@ -21,7 +21,7 @@ test.runIf(FULL)('the new node has every row', async () => {
   await standby.resume();
   await untilItHas(standby, await source.executed());
 
-  // With slow commits and a backlog, a heartbeat has nearly always overtaken a transaction that is waiting.
+  // With slow commits and a backlog, a heartbeat has often overtaken a transaction that is waiting.
   await standby.adminQuery(1, 'SET GLOBAL binlog_group_commit_sync_delay = 400000');
   const application = new Application(source.port, 1);
   onTestFinished(() => application.stop());
