@@ -184,7 +184,7 @@ describe.runIf(FULL)('a new cluster', () => {
     await expectAppToRead('my_db.t');
     expect((await cluster.status()).epoch).toBe(before.epoch);
     // The dump declares the log tables as CSV, which they still are.
-    const report = await cluster.cli(['doctor']).catch(({ stdout }: { stdout: string }) => stdout);
+    const report = await cluster.cli(['doctor', '--json']).catch(({ stdout }: { stdout: string }) => stdout);
     expect(report).toContain('no table has got InnoDB');
     await cluster.cli(['switchover']);
     expect(await cluster.cli(['verify'])).toContain('no difference');
