@@ -3,12 +3,12 @@ import { type Subject, subjectText } from '../../base/check/check-state.ts';
 import { systemClock as clock } from '../../base/system/system-clock.ts';
 import { countOf } from '../../base/text/wording.ts';
 import { subjectIn, USER_TABLES } from '../../compare/dictionary.ts';
+import { riskyTablesAt, withChildren } from '../../compare/risky-tables.ts';
 import { fullName, signatureOf } from '../../compare/table.ts';
 import type { Fault } from '../../mysqld/datadir/adoption.ts';
 import { isPassing, lastingDifferences, readBoth, type Unequal, unequalEntries } from './lasting-differences.ts';
 import { hasPassed } from './proof.ts';
 import { onBoth, type ProofReader } from './proof-reader.ts';
-import { riskyTablesAt, withChildren } from './risky-tables.ts';
 import { proveRunning } from './standby-proof.ts';
 import type { StandbySnapshots } from './standby-snapshots.ts';
 

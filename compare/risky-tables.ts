@@ -1,10 +1,10 @@
 /** Lists the tables whose rows MySQL can replicate wrongly without an error (docs/LIMITS.md). */
-import { subjectText } from '../../base/check/check-state.ts';
-import { subjectIn, USER_TABLES } from '../../compare/dictionary.ts';
-import { logsCascades } from '../../mysql/restrictions/mysql-settings.ts';
-import { KEYLESS_TABLES_SQL } from '../../mysqld/objects/keyless-tables.ts';
-import { findDependent } from '../../mysqld/objects/session-dependence.ts';
-import type { ProofReader } from './proof-reader.ts';
+import { subjectText } from '../base/check/check-state.ts';
+import { logsCascades } from '../mysql/restrictions/mysql-settings.ts';
+import { KEYLESS_TABLES_SQL } from '../mysqld/objects/keyless-tables.ts';
+import { findDependent } from '../mysqld/objects/session-dependence.ts';
+import { subjectIn, USER_TABLES } from './dictionary.ts';
+import type { NodeReader } from './node-reader.ts';
 
 /** Any stored expression can depend on sql_mode. information_schema shows an emoji in an ENUM or SET as `?`. */
 const OF_COLUMNS_SQL = `SELECT DISTINCT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information_schema.COLUMNS
@@ -17,7 +17,7 @@ const CASCADES_SQL = `SELECT CONSTRAINT_SCHEMA AS s, TABLE_NAME AS t,
 const VARIABLES_SQL = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version', 'innodb_native_foreign_keys')";
 
 /** Returns names as `subjectText` gives them. */
-export async function riskyTablesAt(reader: ProofReader): Promise<readonly string[]> {
+export async function riskyTablesAt(reader: NodeReader): Promise<readonly string[]> {
   const variables = (await reader.ask(VARIABLES_SQL)).map((row) => [row['Variable_name'], row['Value']]);
   const lists = [
     OF_COLUMNS_SQL,
@@ -31,7 +31,7 @@ export async function riskyTablesAt(reader: ProofReader): Promise<readonly strin
 }
 
 /** Adds the tables into which these cascade, because each side runs its cascades by itself. */
-export async function withChildren(reader: ProofReader, names: readonly string[]): Promise<ReadonlySet<string>> {
+export async function withChildren(reader: NodeReader, names: readonly string[]): Promise<ReadonlySet<string>> {
   const children = Map.groupBy(await reader.ask(CASCADES_SQL), ({ parent }) => String(parent));
   const all = new Set(names);
   for (const name of all) for (const child of children.get(name) ?? []) all.add(subjectText(subjectIn(child)));
