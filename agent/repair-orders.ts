@@ -1,10 +1,15 @@
 // Carries out the orders of `phxsql repair` and of `repair = "auto"`.
 
 import { PhxError, reasonOf } from '../base/errors.ts';
+import { sizeText } from '../base/text/wording.ts';
 import type { RecloneOptions } from '../mysqld/clone/clone-host.ts';
+import { COPY_BYTES_MORE } from '../mysqld/clone/reclone-plan.ts';
 import type { RecloneReport, RepairOrder, View } from '../proto/binlogsvr-types.ts';
 import { Recloner } from './recovery/reclone.ts';
 import type { AgentContext } from './shared/context.ts';
+
+/** A repair that nobody has asked for must leave room for the data to grow, and its copies must not fill the disk. */
+const ROOM_FACTOR = { first: 1.25, later: 2 };
 
 /**
  * A repair is a re-clone that may copy a node whose data is known to differ. An order allows one attempt to begin it.
@@ -35,7 +40,7 @@ export class RepairOrders {
   async carryOut(order: RepairOrder): Promise<void> {
     this.#last = { orderId: order.id, refusal: '' };
     const reason = order.automatic
-      ? "its data differs from the master's, and check.repair is auto"
+      ? 'its data differs from that of the master which wrote it'
       : `an operator asked for the data of node ${order.from} (phxsql repair)`;
     try {
       await this.#requireAllowed(order);
@@ -53,9 +58,12 @@ export class RepairOrders {
     if (policy.mode === 'off') throw refused('reprovision is off in [recovery] of its configuration');
     if (!automatic) return;
     if (this.recloner.base !== '') throw refused('a re-clone is in progress');
-    // A difference that keeps coming back would fill the disk with copies.
-    if ((await host.measure()).asides.length > 0) {
-      throw refused('it still has data that was set aside earlier, so remove mysql.set-aside-* first');
-    }
+    const { bytes, freeBytes, asides } = await host.measure();
+    const neededBytes = bytes * (asides.length === 0 ? ROOM_FACTOR.first : ROOM_FACTOR.later) + COPY_BYTES_MORE;
+    if (freeBytes >= neededBytes) return;
+    const how = asides.length === 0 ? 'free some space' : 'delete mysql.set-aside-* if you need none of its rows';
+    throw refused(
+      `it needs ${sizeText(neededBytes)} to keep its data beside a new copy, and has ${sizeText(freeBytes)} free; ${how}`,
+    );
   }
 }

@@ -53,6 +53,7 @@ export class Reporter {
       mysqlVersion: data.recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
       reclone: data.orders?.report ?? null,
+      attached: watch.attached,
       damage: copyBase === '' ? data.damageWatch.damage : [],
       unlogged: copyBase === '' ? tasks.housekeeping.unlogged.mark : null,
       damageKept: data.damagedData.refusal,

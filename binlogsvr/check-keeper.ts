@@ -1,28 +1,30 @@
 // Stores the state of the background check for the master's monitor, and passes orders for a repair to the agent.
 
 import { checkStateOf } from '../base/check/check-state.ts';
-import { mayRepairItself } from '../base/check/trust.ts';
+import { type RepairVerdict, repairVerdict } from '../base/check/repair-verdict.ts';
 import { PhxError } from '../base/errors.ts';
-import type { Clock } from '../base/ports.ts';
 import type { AgentReport, CheckReport, RepairOrder } from '../proto/binlogsvr-types.ts';
 import type { ReplicatedLog } from './replicated-log.ts';
+import { Retreat, type RetreatPort } from './retreat.ts';
 import { judgeCheck, loggedCheck } from './state/check-rule.ts';
 import { LOG_VERSION_OF, logVersionObjection } from './state/log-version.ts';
 import { pauseAt } from './state/pause.ts';
 
 /** An order that the agent has not taken up by then is dropped, so that it cannot surprise anybody later. */
 const ORDER_MS = 10_000;
-/** An automatic repair that was refused is tried again after this time. */
-const AUTOMATIC_EVERY_MS = 60_000;
+/** Wrong nodes begin their repairs this far apart, so that each sees whether another has begun. */
+const TURN_MS = 3_000;
+/** An automatic repair that was refused is tried again after a quarter of the time that it has waited, within these limits. */
+const AGAIN_MS = { min: 3_000, max: 60_000 };
 
-export type CheckKeeperPort = Readonly<{
-  replicatedLog: Pick<ReplicatedLog, 'self' | 'state' | 'membership' | 'propose'>;
-  clock: Clock;
-  /** `[check] repair` is "auto" on this node. */
-  repairsItself: () => boolean;
-  /** This node's view has changed. */
-  changed: () => void;
-}>;
+export type CheckKeeperPort = RetreatPort &
+  Readonly<{
+    replicatedLog: Pick<ReplicatedLog, 'self' | 'state' | 'membership' | 'propose'>;
+    /** `[check] repair` is "auto" on this node. */
+    repairsItself: () => boolean;
+    /** This node's view has changed. */
+    changed: () => void;
+  }>;
 
 /**
  * The first such value moves the log to version 3, after which no node can go back to an older build. Progress alone is
@@ -36,15 +38,33 @@ export class CheckKeeper {
   #unlogged = { epoch: 0, json: '' };
   #order: Readonly<{ order: RepairOrder; until: number }> | null = null;
   #lastId = 0;
-  #automaticDue = Number.NEGATIVE_INFINITY;
+  /** Since when this node's data has been due for an automatic repair, and when the next attempt is. */
+  #automatic: { readonly since: number; due: number } | null = null;
+  readonly #retreat: Retreat;
 
   constructor(port: CheckKeeperPort) {
     this.#port = port;
+    this.#retreat = new Retreat(port);
   }
 
   get report(): CheckReport {
     const { check, epoch } = this.#port.replicatedLog.state;
-    return { json: check.json || (this.#unlogged.epoch === epoch ? this.#unlogged.json : '') };
+    const json = check.json || (this.#unlogged.epoch === epoch ? this.#unlogged.json : '');
+    return { json, repairsItself: this.#port.repairsItself() };
+  }
+
+  /** Says what the cluster does about the nodes that differ. Under a pause, or with `repair = "off"`, it does nothing. */
+  get verdict(): RepairVerdict {
+    const { replicatedLog, clock, repairsItself } = this.#port;
+    const { state, membership } = replicatedLog;
+    const check = loggedCheck(state);
+    if (check.findings.length === 0) return { kind: 'equal' };
+    const verdict = repairVerdict(check, { ...state, hasUnlogged: membership.hasUnlogged });
+    if (verdict.kind === 'equal' || verdict.kind === 'operator') return verdict;
+    const why = repairsItself()
+      ? pauseAt(state, clock.wall()) && 'automatic failover is paused'
+      : 'check.repair is off';
+    return why ? { kind: 'operator', why, hasReturned: false } : verdict;
   }
 
   /** @throws PhxError WRONG_EPOCH unless this node is the master of `epoch`, or whatever the log answers */
@@ -88,18 +108,27 @@ export class CheckKeeper {
   }
 
   /** Takes each report of this node's agent. */
-  reported({ reclone, servingReads }: AgentReport): void {
-    const { replicatedLog, clock, repairsItself } = this.#port;
-    if (reclone?.orderId === this.#order?.order.id) this.#order = null;
-    const takesOrders = servingReads || reclone?.waitsFor === 'operator';
-    if (!takesOrders || this.order !== null || clock.now() < this.#automaticDue || !repairsItself()) return;
+  reported(report: AgentReport): void {
+    const { reclone, servingReads } = report;
+    const { replicatedLog, clock } = this.#port;
     const { state, self } = replicatedLog;
-    if (pauseAt(state, clock.wall()) !== null) return;
-    const check = loggedCheck(state);
-    // The findings may be about a master that is gone, or about data that a clone has replaced since.
-    const isCurrent = check.epoch === state.epoch && (!reclone?.cloneId || reclone.cloneId === check.clones[self.node]);
-    if (!state.open || !isCurrent || !mayRepairItself(check, self.node, state.master)) return;
-    this.#automaticDue = clock.now() + AUTOMATIC_EVERY_MS;
+    if (reclone?.orderId === this.#order?.order.id) this.#order = null;
+    const { verdict } = this;
+    // The findings may be about data that a clone has replaced since.
+    const isCurrent = !reclone?.cloneId || reclone.cloneId === loggedCheck(state).clones[self.node];
+    if (verdict.kind !== 'repair' || !verdict.wrong.includes(self.node) || !isCurrent || !state.open) {
+      this.#automatic = null;
+      return;
+    }
+    // A wrong master goes first, because clients use its data.
+    this.#retreat.consider(report, 'its data differs from that of the master which wrote it');
+    if (!verdict.right.includes(state.master)) return;
+    const now = clock.now();
+    this.#automatic ??= { since: now, due: now + TURN_MS * verdict.wrong.indexOf(self.node) };
+    const takesOrders = servingReads || reclone?.waitsFor === 'operator';
+    if (!takesOrders || this.order !== null || now < this.#automatic.due) return;
+    const pauseMs = Math.min(AGAIN_MS.max, Math.max(AGAIN_MS.min, (now - this.#automatic.since) / 4));
+    this.#automatic.due = now + pauseMs + TURN_MS * verdict.wrong.indexOf(self.node);
     this.orderRepair(0, true);
   }
 }

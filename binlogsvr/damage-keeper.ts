@@ -2,9 +2,8 @@
 
 import { cannotRead } from '../base/check/damage.ts';
 import { type Suspect, suspicionOf } from '../base/check/trust.ts';
-import { reasonOf } from '../base/errors.ts';
-import type { Clock, Logger } from '../base/ports.ts';
-import type { AgentReport, SwitchoverOutcome } from '../proto/binlogsvr-types.ts';
+import type { AgentReport } from '../proto/binlogsvr-types.ts';
+import { Retreat, type RetreatPort } from './retreat.ts';
 import { loggedCheck } from './state/check-rule.ts';
 import { pauseAt } from './state/pause.ts';
 import type { ReplicatedState } from './state/state-types.ts';
@@ -14,21 +13,15 @@ import type { ReplicatedState } from './state/state-types.ts';
  * check has read the table on another node, but at most this long, because a large table takes hours.
  */
 export const CONFIRM_MS_MAX = 300_000;
-const SWITCHOVER_MS = 30_000;
-/** The pause between attempts doubles, because a switchover that is undone has interrupted the clients. */
-const AGAIN_MS = { first: 5_000, max: 600_000 };
 
-export type DamageKeeperPort = Readonly<{
-  self: number;
-  state: () => ReplicatedState;
-  suspects: () => readonly Suspect[];
-  /** The other nodes that are connected and have a MySQL. */
-  peers: () => readonly number[];
-  /** Switches over to a trusted node. */
-  switchover: (timeoutMs: number) => Promise<Pick<SwitchoverOutcome, 'accepted' | 'reason'>>;
-  clock: Clock;
-  log: Logger;
-}>;
+export type DamageKeeperPort = RetreatPort &
+  Readonly<{
+    self: number;
+    state: () => ReplicatedState;
+    suspects: () => readonly Suspect[];
+    /** The other nodes that are connected and have a MySQL. */
+    peers: () => readonly number[];
+  }>;
 
 /** It acts only while this node is suspect and another is trusted. A single node, or nodes that are all damaged, run on. */
 export class DamageKeeper {
@@ -36,14 +29,16 @@ export class DamageKeeper {
   replaceReason = '';
   readonly #port: DamageKeeperPort;
   #damagedSince: number | null = null;
-  #switchover = { due: Number.NEGATIVE_INFINITY, pauseMs: AGAIN_MS.first };
+  readonly #retreat: Retreat;
 
   constructor(port: DamageKeeperPort) {
     this.#port = port;
+    this.#retreat = new Retreat(port);
   }
 
   /** Takes each report of this node's agent. */
-  reported({ damage = [], reclone, servingWrites, stopping }: AgentReport): void {
+  reported(report: AgentReport): void {
+    const { damage = [], reclone } = report;
     const { self, state, clock } = this.#port;
     const check = loggedCheck(state());
     // The findings may be about data that a clone has replaced since.
@@ -59,27 +54,12 @@ export class DamageKeeper {
     const reason = `it ${cannotRead(subject)}`;
     const awaitsCheck = confirmed === undefined && check.off === '' && damage.some(({ schema }) => schema !== '');
     if (!awaitsCheck || clock.now() - this.#damagedSince >= CONFIRM_MS_MAX) this.replaceReason = reason;
-    const mayLeave = servingWrites && !stopping && pauseAt(state(), clock.wall()) === null;
-    if (mayLeave && clock.now() >= this.#switchover.due) void this.#switchOver(reason);
+    if (pauseAt(state(), clock.wall()) === null) this.#retreat.consider(report, reason);
   }
 
   get #hasBetterPeer(): boolean {
     const { self, peers, suspects } = this.#port;
     const isTrusted = (node: number): boolean => suspicionOf(suspects(), node) === '';
     return !isTrusted(self) && peers().some(isTrusted);
-  }
-
-  async #switchOver(why: string): Promise<void> {
-    const { switchover, clock, log } = this.#port;
-    const { pauseMs } = this.#switchover;
-    this.#switchover.due = Number.POSITIVE_INFINITY;
-    const { accepted, reason } = await switchover(SWITCHOVER_MS).catch((error: unknown) => ({
-      accepted: false,
-      reason: reasonOf(error),
-    }));
-    if (accepted) log.event('check', `the master has switched over, because ${why}`, {});
-    else log.warn('the damaged master cannot switch over', { why, reason });
-    const nextMs = accepted ? AGAIN_MS.first : Math.min(AGAIN_MS.max, pauseMs * 2);
-    this.#switchover = { due: clock.now() + pauseMs, pauseMs: nextMs };
   }
 }

@@ -38,12 +38,14 @@ import { HeadStart } from './election/head-start.ts';
 import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
-import { Switchover } from './election/switchover.ts';
+import { Switchover, type SwitchoverTerms } from './election/switchover.ts';
+import { EngineWatch } from './engine-watch.ts';
 import { GivingUp } from './history/giving-up.ts';
 import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
 import { OperationKeeper } from './operation-keeper.ts';
-import { RecentDdl } from './recent-ddl.ts';
+import { DefinitionSearch } from './proof/definition-search.ts';
+import { ProofDesk } from './proof/proof-desk.ts';
 import type { ReplicatedLogOptions } from './replicated-log.ts';
 import { ReplicatedLog } from './replicated-log.ts';
 import { logEvent } from './state/log-events.ts';
@@ -54,6 +56,9 @@ import { type StoreName, sameStore } from './state/store-name.ts';
 
 /** A replica that lags more than this serves its readers best by catching up, which is fastest with batches. */
 const READERS_LAG_MS_MAX = 700;
+
+/** Clients get errors while a master with a full disk or damaged data waits for the proof. */
+const URGENT: SwitchoverTerms = { isUrgent: true, proofMs: 2_000 };
 
 const CATCH_UP_MS = 60_000;
 /** The lease's renewals alone add this many values in ten seconds. */
@@ -86,7 +91,8 @@ export class NodeServices {
   readonly check: CheckKeeper;
   readonly operations: OperationKeeper;
   readonly drainer: Drainer;
-  readonly recentDdl = new RecentDdl();
+  readonly proofDesk: ProofDesk;
+  readonly definitions: DefinitionSearch;
   readonly repairedTables = new RepairedTables();
   readonly meters: LogMeters;
   readonly #node: ReplicatedLogOptions['self'];
@@ -128,7 +134,7 @@ export class NodeServices {
     this.lease = new LeaseService(replicatedLog, self, clock, () => this.#candidacy.wantedMs);
     this.#progress = new MysqldProgress(replicatedLog, clock, log);
     this.#headStart = new HeadStart(self);
-    this.#candidacy = new Candidacy(clock);
+    this.#candidacy = new Candidacy(clock, this.#takeoverMs);
     const state = (): ReplicatedState => replicatedLog.state;
     const suspects = (): readonly Suspect[] => replicatedLog.membership.trust.suspects;
     const agent = (): AgentReport | null => (this.#isAgentAlive ? this.agentReport : null);
@@ -148,6 +154,12 @@ export class NodeServices {
       isUp: (node) => node === self || replicatedLog.peers().some((peer) => peer.node === node && peer.connected),
       changed: () => this.feed.touch(),
     });
+    this.definitions = new DefinitionSearch(replicatedLog);
+    this.proofDesk = new ProofDesk({
+      clock,
+      definedAt: () => state().definedAt,
+      unproved: () => replicatedLog.membership.trust.unproved,
+    });
     this.#switchover = new Switchover({
       self,
       clock,
@@ -161,6 +173,11 @@ export class NodeServices {
         return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
       },
       suspects,
+      proof: {
+        desk: this.proofDesk,
+        provedUpTo: (node) => replicatedLog.membership.provedUpTo(node),
+        verdict: () => this.check.verdict,
+      },
       isFuller: (node) => this.#fullDisks.isFuller(node),
       succession: this.#succession,
       drainer: this.drainer,
@@ -199,14 +216,21 @@ export class NodeServices {
       state,
       peers: () => replicatedLog.membership.connected.map(({ node }) => node),
       isTrusted: (node) => suspicionOf(suspects(), node) === '',
-      switchover: (to, timeoutMs) => this.switchover(to, timeoutMs),
+      switchover: (to, timeoutMs) => this.switchover(to, timeoutMs, URGENT),
     });
     replicatedLog.events.onProgress((from, message) => {
       this.#candidates.heard(from, message);
       this.#fullDisks.heard(from, message.room);
     });
     const { repairsItself = () => false } = process;
-    this.check = new CheckKeeper({ replicatedLog, clock, repairsItself, changed: () => this.feed.touch() });
+    this.check = new CheckKeeper({
+      replicatedLog,
+      clock,
+      log,
+      repairsItself,
+      changed: () => this.feed.touch(),
+      switchover: (timeoutMs) => this.switchover(0, timeoutMs),
+    });
     this.operations = new OperationKeeper({ replicatedLog, clock, switchesOver: () => this.#switchover.isBusy });
     this.#damage = new DamageKeeper({
       self,
@@ -215,7 +239,7 @@ export class NodeServices {
       state,
       suspects,
       peers: () => replicatedLog.membership.connected.filter(({ runs }) => runs?.mysql).map(({ node }) => node),
-      switchover: (timeoutMs) => this.switchover(0, timeoutMs),
+      switchover: (timeoutMs) => this.switchover(0, timeoutMs, URGENT),
     });
     this.#givingUp = new GivingUp({
       log,
@@ -224,13 +248,17 @@ export class NodeServices {
       changed: () => this.feed.touch(),
     });
     this.feed = new ViewFeed(clock, () => this.view());
+    const engines = new EngineWatch();
     let writtenEpoch = 0;
+    let { definedAt } = state();
     replicatedLog.onApplied((applied, state) => {
       meters.applied(applied);
       const event = logEvent(applied, state);
       if (event !== null && !this.#isOld(applied.instance)) log.event(event.kind, event.what, event.facts);
       this.#candidates.applied(applied);
-      this.recentDdl.applied(applied, log);
+      engines.applied(applied, log);
+      if (state.definedAt !== definedAt) this.proofDesk.poke();
+      definedAt = state.definedAt;
       if (applied.accepted && applied.value.kind === 'transfer') {
         if (this.#headStart.transferred(state, this.agentReport)) this.#tellReport();
       }
@@ -280,6 +308,7 @@ export class NodeServices {
         removed: replicatedLog.removal.self,
         takesOver: this.#succession.takesOver,
         suspects: trust.suspects,
+        unproved: trust.unproved,
         quorum: replicatedLog.quorum,
         seriesObjection: seriesObjection(
           ...([this.#runs, replicatedLog.state, replicatedLog.membership.connected, this.#candidacy.wantedMs] as const),
@@ -344,14 +373,8 @@ export class NodeServices {
   }
 
   /** @throws PhxError TIMEOUT if the outcome is unknown. The status then shows what happened. */
-  switchover(
-    to: number,
-    timeoutMs: number,
-    drainMs?: number,
-    force?: boolean,
-    isCancelled?: () => boolean,
-  ): Promise<SwitchoverOutcome> {
-    return this.#switchover.switchover(to, timeoutMs, drainMs, force, isCancelled);
+  switchover(to: number, timeoutMs: number, terms?: SwitchoverTerms): Promise<SwitchoverOutcome> {
+    return this.#switchover.switchover(to, timeoutMs, terms);
   }
 
   /** Waits until the node `to` has executed the whole log, and then calls LeaseService.transfer. */
@@ -515,17 +538,19 @@ export class NodeServices {
     this.repairedTables.reported(report);
     // A node that is stopping need not be able to follow the next master, so newer nodes do not wait for it.
     const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
-    const { unreadable = [], damage = [] } = report;
+    const { unreadable = [], damage = [], attached } = report;
     this.replicatedLog.describeMysql({
       mysql,
       unreadable: unreadable.length > 0,
       damaged: damage.length > 0,
       unlogged: Boolean(report.unlogged),
+      replays: attached && attached.position < this.replicatedLog.state.definedAt ? attached : null,
     });
     this.#tellReport();
     this.#succession.reported();
     this.#preparedXa.poll();
     this.check.reported(report);
+    this.proofDesk.poke();
     this.#damage.reported(report);
     this.#fullDisks.reported(report);
     this.#candidates.reported(hasNews);
@@ -566,6 +591,7 @@ export class NodeServices {
   async close(): Promise<void> {
     this.feed.close();
     this.#succession.close();
+    this.proofDesk.close();
     await this.replicatedLog.close().finally(() => this.operations.close());
   }
 

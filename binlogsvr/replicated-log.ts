@@ -496,7 +496,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const hasSameFlags = (['unreadable', 'damaged', 'unlogged'] as const).every(
       (flag) => !before[flag] === !change[flag],
     );
-    if (before.mysql === change.mysql && hasSameFlags) return;
+    if (before.mysql === change.mysql && hasSameFlags && before.replays?.id === change.replays?.id) return;
     this.#runs = { ...before, ...change };
     this.#options.transport.announce();
   }

@@ -23,6 +23,8 @@ import { say } from './output.ts';
 import { sourceOf, type Where } from './status-source.ts';
 
 const POLL_MS = 200;
+/** Unless it is forced, a command waits this long for the proof of a successor, which is enough for thousands of tables. */
+const PROOF_MS = 120_000;
 /** How long a command waits for a failover. That of a standby includes a restart of mysqld. */
 export const FAILOVER_MS_MAX = 60_000;
 /** A command waits this long for another operation, or for its --timeout if that is longer. */
@@ -219,7 +221,8 @@ export class ClusterClient implements AsyncDisposable {
       say('No switchover was begun.');
       throw error;
     });
-    const result = await requestSwitchover(source, collector, to, timeoutMs, say, terms, caller);
+    const patient = { proofMs: terms.force ? 0 : PROOF_MS, ...terms };
+    const result = await requestSwitchover(source, collector, to, timeoutMs, say, patient, caller);
     if (signal.aborted) say(switchoverText(result));
     signal.throwIfAborted();
     return result;

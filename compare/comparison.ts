@@ -33,6 +33,8 @@ const NO_PROCEDURE: ReadonlySet<number> = new Set([1305, 1370]);
 /** A difference that two snapshots have shown. Nodes with the same one of `values` have the same data. */
 export type Mismatch = Readonly<{
   aspect: Aspect;
+  /** See Finding. */
+  isExact?: boolean;
   values: ReadonlyMap<number, string>;
   /** Says how the node `wrong` differs from the node `right`, without any of the users' data. */
   what: (right: number, wrong: number) => string;
@@ -80,6 +82,8 @@ export class Comparison {
   unsearched: string | null = null;
   /** The nodes whose definitions and indexes were not compared, because they run another series than the master. */
   readonly otherSeries = new Set<number>();
+  /** No node has the table. */
+  isAbsent = false;
   /** The size of a table without a key that was too large to be read, or 0. */
   tooLargeBytes = 0;
   /** For each aspect that was compared completely: the nodes that took part throughout, grouped by their data. */
@@ -256,7 +260,8 @@ export class Comparison {
     await Promise.all(readers.map((reader) => reader.requireAccess()));
     this.#stage = 'done';
     for (const aspect of groups.length === 1 ? ASPECTS : ['definition' as const]) this.outcome.set(aspect, groups);
-    if (groups.length === 1) return {};
+    this.isAbsent = groups.length === 1;
+    if (this.isAbsent) return {};
     const what = (right: number, wrong: number): string => {
       if (values.get(wrong) === '') return 'it has no such table';
       return values.get(right) === '' ? 'only it has such a table' : 'its columns are others';
@@ -448,7 +453,10 @@ async function search(
       ? `its FULLTEXT index ${name} finds other rows`
       : `its FULLTEXT index ${name} finds ${got} rows where the others find ${expected}`;
   };
-  return { aspect: 'fulltext', values, what };
+  const stopwords = textsOf(found, ({ missed }) => String(missed.includes(STOPWORDS)));
+  return groupsOf(stopwords).length > 1
+    ? { aspect: 'fulltext', isExact: true, values: stopwords, what }
+    : { aspect: 'fulltext', values, what };
 }
 
 type Searches = readonly (readonly string[])[];

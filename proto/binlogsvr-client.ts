@@ -10,6 +10,7 @@ import type {
   AdminClient,
   AgentReport,
   BinlogsvrClient,
+  DefinitionsReply,
   Drained,
   LastCommitsReply,
   LastCommitsRequest,
@@ -17,12 +18,15 @@ import type {
   NodeStatus,
   NodeToolClient,
   Outcome,
-  RecentDdlReply,
+  ProofNews,
+  ProofNewsRequest,
   SiteRecordChange,
   SwitchoverOutcome,
   TailReply,
   TailTransaction,
   View,
+  WritersReply,
+  WritersRequest,
 } from './binlogsvr-types.ts';
 import { serviceClass } from './loader.ts';
 import { type Answered, type AskCall, type Asked, RequestStream } from './request-stream.ts';
@@ -162,8 +166,16 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, NodeToolClient {
     await this.#call(this.#binlogsvr, 'keepCheck', { epoch, json }, timeoutMs);
   }
 
-  recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply> {
-    return this.#call(this.#binlogsvr, 'recentDdl', { after }, timeoutMs);
+  awaitProofNews(request: ProofNewsRequest, timeoutMs: number, signal?: AbortSignal): Promise<ProofNews> {
+    return this.#call(this.#binlogsvr, 'awaitProofNews', request, timeoutMs, signal);
+  }
+
+  definitions(after: number, timeoutMs: number): Promise<DefinitionsReply> {
+    return this.#call(this.#binlogsvr, 'definitions', { after }, timeoutMs);
+  }
+
+  writers(request: WritersRequest, timeoutMs: number): Promise<WritersReply> {
+    return this.#call(this.#binlogsvr, 'writers', request, timeoutMs);
   }
 
   async drained(report: Drained, timeoutMs: number): Promise<void> {
@@ -180,12 +192,13 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, NodeToolClient {
     drainMs?: number,
     force?: boolean,
     signal?: AbortSignal,
+    proofMs = 0,
   ): Promise<SwitchoverOutcome> {
     return this.#call(
       this.#admin,
       'switchover',
-      { to, timeoutMs, drainMs, force },
-      timeoutMs + (drainMs ?? 0) + SWITCHOVER_END_MS,
+      { to, timeoutMs, drainMs, force, proofMs },
+      timeoutMs + proofMs + (drainMs ?? 0) + SWITCHOVER_END_MS,
       signal,
     );
   }

@@ -1,6 +1,7 @@
 /** The messages of binlogsvr.proto, which describes their fields, and the interfaces of binlogsvr's client. */
 
 import type { Damage } from '../base/check/damage.ts';
+import type { Fault } from '../base/check/fault.ts';
 import type { Trust } from '../base/check/trust.ts';
 import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
 import type { DiskUse, Room } from '../base/disk-budget.ts';
@@ -24,7 +25,13 @@ type Message<Generated, Optional extends keyof Generated = never, Narrowed = unk
 export type Outcome = Message<Wire.Outcome>;
 export type LastCommitsRequest = Message<Wire.LastCommitsRequest>;
 export type LastCommitsReply = Message<Wire.LastCommitsReply>;
-export type RecentDdlReply = Message<Wire.RecentDdlReply>;
+export type ProofNews = Message<Wire.ProofNews>;
+export type ProofNewsRequest = Message<Wire.ProofNewsRequest, never, { known: ProofNews | null }>;
+export type LoggedStatement = Message<Wire.LoggedStatement>;
+export type DefinitionsReply = Message<Wire.DefinitionsReply, never, { statements: readonly LoggedStatement[] }>;
+export type WritersRequest = Message<Wire.WritersRequest>;
+export type WritersReply = Message<Wire.WritersReply>;
+export type Faults = Message<Wire.Faults, never, { list: readonly Fault[] }>;
 
 /** What the agent needs to know about this node's membership. */
 export type MembershipView = Message<
@@ -148,6 +155,7 @@ export type AgentReport = Message<
     applierError?: ApplierError | null;
     unlogged?: UnloggedMark | null;
     reclone?: RecloneReport | null;
+    attached?: Message<Wire.Attached> | null;
     repairs?: Readonly<{ tables: readonly TableRepair[] }> | null;
     troubles?: Readonly<{ list: readonly SentTrouble[] }> | null;
   }
@@ -160,7 +168,7 @@ export type MysqlSession = Message<Wire.MysqlSession>;
 export type TableRepair = Message<Wire.TableRepair>;
 export type RepairOrder = Message<Wire.RepairOrder>;
 export type RecloneReport = Message<Wire.RecloneReport, 'waitsFor'>;
-export type CheckReport = Message<Wire.CheckReport>;
+export type CheckReport = Message<Wire.CheckReport, 'repairsItself'>;
 export type Following = Message<
   Wire.Following,
   'stoppedAt' | 'behindMs' | 'sourceId',
@@ -218,6 +226,7 @@ export type View = Message<
   {
     membership?: MembershipView | null;
     trust?: Trust | null;
+    faults?: Faults | null;
     history?: HistoryView | null;
     sites?: Message<Wire.Sites, 'lastDefinition'> | null;
     staleness?: Staleness | null;
@@ -371,8 +380,9 @@ export type AdminClient = {
 export interface NodeToolClient {
   /** Stores the state of the background check, as the master of `epoch`. @throws PhxError */
   keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void>;
-  /** Names the tables that were created or altered behind the instance `after`. */
-  recentDdl(after: number, timeoutMs: number): Promise<RecentDdlReply>;
+  awaitProofNews(request: ProofNewsRequest, timeoutMs: number, signal?: AbortSignal): Promise<ProofNews>;
+  definitions(after: number, timeoutMs: number): Promise<DefinitionsReply>;
+  writers(request: WritersRequest, timeoutMs: number): Promise<WritersReply>;
   /** Replaces the source of a standby cluster, for the agent. */
   keepSource(from: string, to: string, timeoutMs: number, epoch?: number): Promise<Outcome>;
   keepSiteRecord(change: SiteRecordChange, timeoutMs: number): Promise<Outcome>;
@@ -387,6 +397,7 @@ export interface NodeToolClient {
     drainMs?: number,
     force?: boolean,
     signal?: AbortSignal,
+    proofMs?: number,
   ): Promise<SwitchoverOutcome>;
 }
 

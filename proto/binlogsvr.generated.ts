@@ -168,6 +168,10 @@ export interface AgentReport {
    */
   'troubles': (Troubles | null);
   /**
+   * It is absent until the running mysqld has been attached to the log.
+   */
+  'attached': (Attached | null);
+  /**
    * Only a master has this, once it has asked the old server that the cluster keeps as a way back.
    */
   'wayBack': (WayBack | null);
@@ -202,6 +206,11 @@ export interface ApplierError {
    * The agent has given up retrying.
    */
   'permanent': (boolean);
+}
+
+export interface Attached {
+  'id': (number);
+  'position': (number);
 }
 
 export interface BarrierRequest {
@@ -276,6 +285,7 @@ export interface CheckChange {
 
 export interface CheckReport {
   'json': (string);
+  'repairsItself': (boolean);
 }
 
 export interface ClusterSetting {
@@ -332,9 +342,14 @@ export interface Damage {
   'why': (string);
 }
 
-export interface DefinedTable {
-  'schema': (string);
-  'name': (string);
+export interface DefinitionsReply {
+  'statements': (LoggedStatement)[];
+  'upTo': (number);
+  'isPurged': (boolean);
+}
+
+export interface DefinitionsRequest {
+  'after': (number);
 }
 
 export interface DemoteRequest {
@@ -447,6 +462,19 @@ export interface EventsRequest {
 export interface FailingTask {
   'task': (string);
   'reason': (string);
+}
+
+export interface Fault {
+  'tables': (string)[];
+  'after': (number);
+  'upTo': (number);
+  'wrong': (WrongData)[];
+  'isActive': (boolean);
+}
+
+export interface Faults {
+  'list': (Fault)[];
+  'cloneId': (number);
 }
 
 export interface FenceRequest {
@@ -671,6 +699,17 @@ export interface LogLevelRequest {
    * '' = all
    */
   'process': (string);
+}
+
+export interface LoggedStatement {
+  /**
+   * It is empty if they are not known.
+   */
+  'subjects': (Subject)[];
+  'rewrittenBytes': (number);
+  'position': (number);
+  'master': (number);
+  'epoch': (number);
 }
 
 export interface LogsReply {
@@ -1073,6 +1112,23 @@ export interface Progress {
   'sync': (SyncStatus | null);
 }
 
+export interface ProofNews {
+  /**
+   * The position of the last statement that may have changed a definition or an account.
+   */
+  'definedAt': (number);
+  'unproved': (number)[];
+  /**
+   * It identifies the switchover that waits for the proof, or is 0.
+   */
+  'demand': (number);
+}
+
+export interface ProofNewsRequest {
+  'known': (ProofNews | null);
+  'answered': (number);
+}
+
 export interface ProxySession {
   'port': (string);
   'client': (string);
@@ -1124,15 +1180,6 @@ export interface Question {
   'sessionStates'?: (SessionStatesRequest | null);
   'alive'?: (SignOfLife | null);
   'what'?: "report"|"renew"|"lease"|"position"|"drained"|"sessionStates"|"alive";
-}
-
-export interface RecentDdlReply {
-  'tables': (DefinedTable)[];
-  'upTo': (number);
-}
-
-export interface RecentDdlRequest {
-  'after': (number);
 }
 
 export interface RecloneReport {
@@ -1300,6 +1347,11 @@ export interface StoreName {
   'storeId': (string);
 }
 
+export interface Subject {
+  'schema': (string);
+  'name': (string);
+}
+
 export interface SubscribeRequest {
   'proxiesOf': (number);
   'takesProgress': (boolean);
@@ -1343,9 +1395,13 @@ export interface SwitchoverRequest {
    */
   'drainMs'?: (number);
   /**
-   * The master switches over even if it may hold writes that are not in the log.
+   * The master switches over even if it may hold writes that are not in the log, or if the proof takes too long.
    */
   'force': (boolean);
+  /**
+   * How long it may wait for the proof, on top of `timeout_ms`. With 0, it waits for at most half of `timeout_ms`.
+   */
+  'proofMs': (number);
   '_drainMs'?: "drainMs";
 }
 
@@ -1429,6 +1485,7 @@ export interface Troubles {
 export interface Trust {
   'suspects': (Suspect)[];
   'unlike': (number)[];
+  'unproved': (number)[];
 }
 
 export interface Turn {
@@ -1580,6 +1637,10 @@ export interface View {
    */
   'trust': (Trust | null);
   /**
+   * Where the nodes have differed, as far as a backup is concerned.
+   */
+  'faults': (Faults | null);
+  /**
    * Why this replica should now replace its damaged data with a clone, or ''.
    */
   'replaceDamaged': (string);
@@ -1625,6 +1686,29 @@ export interface View {
 export interface WayBack {
   'fault': (string);
   'lagMs': (number);
+}
+
+export interface Writer {
+  'node': (number);
+  'position': (number);
+}
+
+export interface WritersReply {
+  'writers': (Writer)[];
+  'upTo': (number);
+  'isPurged': (boolean);
+  'hasMore': (boolean);
+}
+
+export interface WritersRequest {
+  'after': (number);
+  'subjects': (Subject)[];
+}
+
+export interface WrongData {
+  'node': (number);
+  'cloneId': (number);
+  'until': (number);
 }
 
 export interface Xa {

@@ -288,6 +288,11 @@ export interface Recalled {
   'crc': (number);
 }
 
+export interface Replay {
+  'id': (number);
+  'position': (number);
+}
+
 export interface Snapshot {
   'index': (number);
   'crc': (number);
@@ -309,6 +314,7 @@ export interface Software {
   'unreadable': (boolean);
   'damaged': (boolean);
   'unlogged': (boolean);
+  'replays': (Replay | null);
 }
 
 export interface SuccessorAsk {

@@ -1,6 +1,7 @@
 // Probes the running mysqld periodically, and remembers what the probes have shown.
 
 import type { MonoMs } from '../../base/brands.ts';
+import type { Attached } from '../../base/check/proof.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { atNextBeat } from '../../base/heartbeat.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -116,6 +117,7 @@ type Watched = {
   refused: Readonly<{ at: string; times: number }>;
   /** What it had executed when it was first attached; null before. A hole that opens after that comes from a batch. */
   attachedWith: GtidSet | null;
+  attached?: Attached;
   readonly xa: XaJudge;
 };
 
@@ -222,7 +224,14 @@ export class MysqldWatch {
 
   /** The log has judged the holes in this set. Those that are left are XA PREPAREs that it will send again. */
   holesJudged(gtidExecuted: string): void {
-    if (this.#watched !== null) this.#watched.attachedWith ??= GtidSet.parse(gtidExecuted);
+    const watched = this.#watched;
+    if (watched === null) return;
+    watched.attachedWith ??= GtidSet.parse(gtidExecuted);
+    watched.attached ??= { id: Math.floor(this.#clock.wall()), position: watched.attachedWith.count() };
+  }
+
+  get attached(): Attached | null {
+    return this.#watched?.attached ?? null;
   }
 
   /** The mysqld that runs had executed nothing when it was first attached. */

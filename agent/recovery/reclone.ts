@@ -129,7 +129,7 @@ export class Recloner {
    */
   async take(context: AgentContext, order: RepairOrder, reason: string): Promise<void> {
     this.#blockedAt = '';
-    const terms = { from: order.from, mayDiffer: true };
+    const terms = { from: order.from, mayDiffer: true, isAutomatic: order.automatic };
     const state = this.#state;
     const { donor, refusal } = await this.#findDonor(context, terms, true);
     if (donor === null) throw new RetryLaterError(`it has no donor: ${refusal}`);
@@ -408,10 +408,7 @@ export class Recloner {
     this.#waitsSince ??= now;
     // The other node may never finish, for example because its disk is too small.
     if (now - this.#waitsSince > TURN_MS_MAX) return;
-    throw refused(
-      reason,
-      `its data is kept until node ${other} has finished cloning, because only one node has all the data`,
-    );
+    throw refused(reason, `its data is kept until node ${other} has finished cloning`);
   }
 
   async #clear(context: AgentContext, journal: RecloneJournal): Promise<void> {

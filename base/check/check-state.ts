@@ -1,7 +1,10 @@
 /**
  * What the background check (node/check/) has found, and how far it has come. The master's monitor writes it into the
  * replicated log as JSON. It names tables and accounts, and never holds a readable value of a row.
+ *
+ * A *position* is a number of transactions. Every mysqld commits in the order of the log, so it names one state of the data.
  */
+import type { Fault } from './fault.ts';
 
 /** A table, or a kind of stored object. For the latter `schema` is '' and `name` is the kind, such as `triggers`. */
 export type Subject = Readonly<{ schema: string; name: string }>;
@@ -30,6 +33,13 @@ export type Finding = Subject &
     unreadable?: readonly number[] | undefined;
     /** Those of them whose data is damaged, so that a clone would mend it. */
     damaged?: readonly number[] | undefined;
+    /** The FULLTEXT indexes have other stopwords, which no chance can cause. */
+    isExact?: boolean | undefined;
+    /** The masters that may have written the subject since the nodes were last equal in it. 0 is one whose data is gone. */
+    writers?: readonly number[] | undefined;
+    /** The position up to which the log was searched for them, and the epoch whose master has searched it to its end. */
+    tracedUpTo?: number | undefined;
+    tracedIn?: number | undefined;
     what: string;
     at: number;
   }>;
@@ -60,7 +70,38 @@ export type RunningPass = Tally &
     total: number;
     /** The members that have had their present data since the pass began. Older builds omit it. */
     nodes?: readonly number[] | undefined;
+    /** Where the log stood when the pass began. */
+    start?: Moment | undefined;
   }>;
+
+export type Moment = Readonly<{ position: number; epoch: number }>;
+
+/** These nodes were equal at that moment or later. */
+export type Equality = Moment & Readonly<{ nodes: readonly number[] }>;
+
+export type NodeProof = Readonly<{
+  /** What the statements up to this position have changed was compared on this node and on the master. */
+  upTo: number;
+  /** The last start of its mysqld that `upTo` takes into account (Attached in proof.ts), or 0. */
+  attachId: number;
+  /** What it wrote as master up to this position has been replaced by a clone since. */
+  clonedAt: number;
+}>;
+
+/** All rows have to be compared if the table has at most `rewrittenBytes` (mysql/binlog/defined-tables.ts). */
+export type Unproved = Subject & Readonly<{ rewrittenBytes: number }>;
+
+export type ProofState = Readonly<{
+  nodes: Readonly<Record<string, NodeProof>>;
+  /** A few of the subjects that some node has yet to be compared in, and the number of all of them. */
+  subjects: readonly Unproved[];
+  count: number;
+  /** The former masters that have yet to be compared in what they have defined themselves. */
+  authors: readonly number[];
+}>;
+
+/** These nodes differed in the subject, and were re-cloned. */
+export type Repaired = Subject & Readonly<{ nodes: readonly number[]; at: number }>;
 
 export type EndedPass = Tally & Readonly<{ endedAt: number; differences: number }>;
 
@@ -80,8 +121,13 @@ export type CheckState = Readonly<{
   wereEqual: readonly number[];
   /** The id of each node's last clone that `findings` takes into account. */
   clones: Readonly<Record<string, number>>;
-  /** The tables of all DDL up to this instance of the log have been compared. Older builds omit it. */
-  ddlUpTo?: number | undefined;
+  /** These four are absent until there is something to say. */
+  proof?: ProofState | undefined;
+  /** What the last pass that skipped nothing has shown. */
+  equal?: Equality | undefined;
+  repaired?: readonly Repaired[] | undefined;
+  /** The oldest comes first. */
+  faults?: readonly Fault[] | undefined;
 }>;
 
 export const NO_CHECK_STATE: CheckState = {
@@ -104,19 +150,25 @@ export const groupOf = (groups: Groups, node: number): readonly number[] | undef
   groups.find((group) => group.includes(node));
 
 /** A FULLTEXT search is not exact, so a difference in its result is only a warning. */
-export const isAlarm = ({ aspect }: Pick<Finding, 'aspect'>): boolean => aspect !== 'fulltext';
+export const isAlarm = ({ aspect, isExact }: Pick<Finding, 'aspect' | 'isExact'>): boolean =>
+  aspect !== 'fulltext' || isExact === true;
 
 /** Leaves out the findings that say only that a node cannot read a table. */
 export const differencesIn = (findings: readonly Finding[]): readonly Finding[] =>
   findings.filter(({ unreadable }) => unreadable === undefined);
 
-type Sides = Pick<Finding, 'aspect' | 'groups' | 'unreadable'>;
+type Sides = Pick<Finding, 'aspect' | 'isExact' | 'groups' | 'unreadable'>;
 
-/** The groups whose data a finding shows to differ. A FULLTEXT search is not exact, so it never counts against a node. */
-export function sidesOf({ aspect, groups, unreadable = [] }: Sides): Groups {
-  if (aspect === 'fulltext') return [];
+/** The groups whose data a finding shows to differ. A warning never counts against a node. */
+export function sidesOf(finding: Sides): Groups {
+  const { groups, unreadable = [] } = finding;
+  if (!isAlarm(finding)) return [];
   return groups.map((group) => group.filter((node) => !unreadable.includes(node))).filter(({ length }) => length > 0);
 }
+
+/** The findings that show other data on some nodes. */
+export const disputesIn = <T extends Sides>(findings: readonly T[]): readonly T[] =>
+  findings.filter((finding) => sidesOf(finding).length > 1);
 
 /** The nodes that are known to differ from `node`. Where it was not compared, the trusted node of that time stands in. */
 export function differingFrom(

@@ -2,7 +2,8 @@
  * Says whose data the cluster trusts (docs/SAFETY.md, I9). Elections, switchovers, clones, repairs, backups and the
  * read ports all ask `trustOf`, or read its result from a node's view. Every function here is pure.
  */
-import { type CheckState, differingFrom, type Finding, groupOf, sidesOf, subjectText } from './check-state.ts';
+import { differingFrom, type Finding, groupOf, sidesOf, subjectText } from './check-state.ts';
+import { rightNodes } from './repair-verdict.ts';
 
 /**
  * What a node with data says about itself. With `unreadable`, its MySQL cannot open some objects after an upgrade. With
@@ -18,21 +19,24 @@ export type TrustFacts = Readonly<{
   findings: readonly Finding[];
   /** The reports of this node and of the connected ones. */
   reports: readonly SelfReport[];
+  unproved?: readonly number[];
 }>;
 
-/** `why` is a clause about the node, such as "it cannot read shop.orders". */
-export type Suspect = Readonly<{ node: number; why: string }>;
+/** `why` is a clause about the node, such as "it cannot read shop.orders". With `differs`, it is known to have other data. */
+export type Suspect = Readonly<{ node: number; why: string; differs?: true }>;
 
 export type Trust = Readonly<{
   /** Every other node is trusted. A node is listed once for each reason. */
   suspects: readonly Suspect[];
   /** The nodes that are known to differ from this one. Nothing automatic replaces its data with theirs. */
   unlike: readonly number[];
+  /** The nodes that have yet to be compared with the master (proof.ts). That alone does not make them suspect. */
+  unproved: readonly number[];
 }>;
 
-export const FULL_TRUST: Trust = { suspects: [], unlike: [] };
+export const FULL_TRUST: Trust = { suspects: [], unlike: [], unproved: [] };
 
-export function trustOf({ self, members, master, findings, reports }: TrustFacts): Trust {
+export function trustOf({ self, members, master, findings, reports, unproved = [] }: TrustFacts): Trust {
   const reference = referenceOf(findings, master);
   const because = (why: string, nodes: readonly number[]): readonly Suspect[] => nodes.map((node) => ({ node, why }));
   const upgraded = reports.filter(({ unreadable }) => unreadable).map(({ node }) => node);
@@ -42,7 +46,9 @@ export function trustOf({ self, members, master, findings, reports }: TrustFacts
   return {
     suspects: [
       ...findings.flatMap((finding) => because(`it cannot read ${subjectText(finding)}`, finding.unreadable ?? [])),
-      ...because(`its data differs from that of node ${reference}`, differingFrom(findings, reference)),
+      ...differingFrom(findings, reference).map(
+        (node): Suspect => ({ node, why: `its data differs from that of node ${reference}`, differs: true }),
+      ),
       // If no node can read them, none is worse than another.
       ...because('its MySQL cannot read some objects', upgraded.length < reports.length ? upgraded : []),
       ...because('its data is damaged', damaged.length < reports.length ? damaged : []),
@@ -52,14 +58,18 @@ export function trustOf({ self, members, master, findings, reports }: TrustFacts
     unlike: members.filter(
       (node) => differingFrom(findings, self).includes(node) || differingFrom(findings, node).includes(self),
     ),
+    unproved,
   };
 }
 
 /**
- * Returns the node whose data counts as right. That is the master, because clients have written and read its data. A
- * suspect does not become right by becoming master, unless most nodes have its data.
+ * Returns the node whose data counts as right, which is that of the master that wrote it. If that is not certain, it is
+ * the present master, whose data clients use. But a suspect does not become right by becoming master, unless most nodes
+ * have its data.
  */
 export function referenceOf(findings: readonly Finding[], master: number): number {
+  const right = rightNodes(findings);
+  if (right[0] !== undefined) return right.includes(master) ? master : right[0];
   for (const finding of findings) {
     const { reference = finding.master } = finding;
     const sides = sidesOf(finding);
@@ -79,22 +89,4 @@ type TrustView = Readonly<{ node: number; trust?: Trust | null; differing?: read
 export function ownSuspicion({ node, trust, differing }: TrustView): string {
   if (trust) return suspicionOf(trust.suspects, node);
   return differing?.includes(node) ? "its data differs from the master's" : '';
-}
-
-/**
- * Whether `repair = "auto"` lets a replica replace its data. A former master may have the only right copy. So may a
- * node that was never found equal, because it may have been master before the check began. If most nodes differ from
- * the master, or the master is itself suspect, nobody can tell which side is right.
- */
-export function mayRepairItself({ findings, masters, wereEqual }: CheckState, node: number, master: number): boolean {
-  if (masters.includes(node) || !wereEqual.includes(node) || referenceOf(findings, master) !== master) return false;
-  const isDisputed = findings
-    .map(sidesOf)
-    .filter(({ length }) => length > 1)
-    .some(
-      (sides) =>
-        groupOf(sides, master) === undefined ||
-        sides.some((side) => !side.includes(master) && side.length * 2 > sides.flat().length),
-    );
-  return differingFrom(findings, master).includes(node) && !isDisputed;
 }

@@ -27,9 +27,11 @@ import type {
   LeaseReply,
   LogsRequest,
   MysqlSession,
+  ProofNewsRequest,
   SiteRecordChange,
   SnapshotHoldRequest,
   TailTransaction,
+  WritersRequest,
 } from '../../proto/binlogsvr-types.ts';
 import type { Answer, Answered, Asked, Question } from '../../proto/request-stream.ts';
 import { type Callers, type IncomingCall, objectionTo } from '../../proto/rpc-channel.ts';
@@ -37,6 +39,7 @@ import { toServiceError } from '../../proto/rpc-errors.ts';
 import { serverDefinition } from '../../proto/server-definition.ts';
 import type { ViewUpdate } from '../../proto/view-progress.ts';
 import type { NodeServices } from '../node-services.ts';
+import { writersOf } from '../proof/writer-search.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
 import type { StoreName } from '../state/store-name.ts';
 import { lastCommits } from './last-commits.ts';
@@ -205,7 +208,9 @@ export function registerRpc(
       await services.check.write(epoch, json, ms);
       return {};
     }),
-    recentDdl: unary('own node', ({ after }: { after: number }) => services.recentDdl.after(after)),
+    awaitProofNews: unary('own node', (request: ProofNewsRequest, ms) => services.proofDesk.news(request, ms)),
+    definitions: unary('own node', ({ after }: { after: number }) => services.definitions.after(after)),
+    writers: unary('own node', (request: WritersRequest) => writersOf(replicatedLog, request)),
     barrier: unary('members', ({ timeoutMs }: { timeoutMs: number }, ms) =>
       services.barrier(timeoutMs > 0 ? Math.min(timeoutMs, ms) : ms),
     ),
@@ -333,8 +338,8 @@ export function registerRpc(
     finalizeUpgrade: unary('administrators', (_, ms) => services.finalizeUpgrade(ms)),
     busySessions: unary('administrators', () => services.drainer.busySessions()),
     switchover: (call, done) =>
-      unary('administrators', ({ to, timeoutMs, drainMs, force }: typeof call.request) =>
-        services.switchover(to, timeoutMs, drainMs, force, () => call.cancelled),
+      unary('administrators', ({ to, timeoutMs, ...terms }: typeof call.request) =>
+        services.switchover(to, timeoutMs, { ...terms, isCancelled: () => call.cancelled }),
       )(call, done),
     changeMember: unary('administrators', (change, ms) => services.changeMember(change, ms)),
   };

@@ -5,6 +5,7 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   Drain,
+  Faults,
   HistoryView,
   MemberStatus,
   MembershipView,
@@ -16,7 +17,7 @@ import type {
   XaView,
 } from '../../proto/binlogsvr-types.ts';
 import { isSameData } from '../../proto/view-progress.ts';
-import { differingNodes } from '../state/check-rule.ts';
+import { differingNodes, loggedCheck } from '../state/check-rule.ts';
 import { memberStatus } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { knowsAllXa } from '../state/unresolved-xa.ts';
@@ -24,6 +25,8 @@ import type { Member } from '../state/values.ts';
 
 /** The agent reports every 200 ms. If its last report is older than this, it counts as dead or stuck. */
 export const AGENT_REPORT_STALE_MS = 1000;
+
+const NO_FAULTS: Faults['list'] = [];
 
 /** The inputs of a view. Times are by this node's monotonic clock. */
 export type ViewFacts = Readonly<{
@@ -94,6 +97,7 @@ export function buildView(facts: ViewFacts): View {
     logVersion: state.logVersion,
     differing: differingNodes(state),
     trust: facts.trust ?? null,
+    faults: faultsOf(state, facts.node),
     history: facts.history ?? null,
     replaceDamaged: facts.replaceDamaged ?? '',
     spreadMark: facts.spreadMark ?? 0,
@@ -167,4 +171,9 @@ function membersOf(members: readonly Member[]): readonly MemberStatus[] {
 
 function xaOf(xa: ReplicatedState['xa']): XaView {
   return { prepared: xa.prepared, last: xa.last, complete: knowsAllXa(xa) };
+}
+
+function faultsOf(state: ReplicatedState, node: number): Faults {
+  const { faults = NO_FAULTS, clones } = loggedCheck(state);
+  return { list: faults, cloneId: clones[node] ?? 0 };
 }

@@ -16,6 +16,10 @@ import type { Member } from '../state/values.ts';
  * node to restart.
  */
 export const TRUSTED_FIRST_MS = 30_000;
+/** An unproved node gives a proved replica this head start. It exceeds the turns of all candidates. */
+export const PROVED_FIRST_MS = 300;
+/** When a whole cluster starts, the last master gets this long to start its mysqld, before an unproved node campaigns. */
+export const LAST_MASTER_FIRST_MS = 15_000;
 /** After it has begun a switchover, this node does not campaign for this long. */
 const LEAVE_MS = 10_000;
 
@@ -31,6 +35,7 @@ export type CandidacyFacts = Readonly<{
   /** Of mysql-series.ts. */
   seriesObjection?: string | null;
   suspects: readonly Suspect[];
+  unproved?: readonly number[];
   /** This node is connected to a majority. */
   quorum: boolean;
   /** Of succession.ts. */
@@ -46,8 +51,13 @@ export class Candidacy {
   #electingSince: number | null = null;
   #switchover: Readonly<{ to: NodeId; epoch: number; id: number; until: number }> | null = null;
 
-  constructor(clock: Clock) {
+  /** A process that starts takes an open epoch's lease to run until then. */
+  readonly #assumesLeaseUntil: number;
+  #hasSeenMaster = false;
+
+  constructor(clock: Clock, takeoverMs = 0) {
     this.#clock = clock;
+    this.#assumesLeaseUntil = clock.now() + takeoverMs + PREFER_MS;
   }
 
   /** For how long a new master has been wanted, as of the last view; 0: there is one. */
@@ -60,6 +70,7 @@ export class Candidacy {
     const now = this.#clock.now();
     const wanted = !state.open || facts.takeoverInMs <= 0;
     this.#wantedSince = wanted ? (this.#wantedSince ?? now) : null;
+    this.#hasSeenMaster ||= !wanted && now > this.#assumesLeaseUntil;
     const isElecting = wanted && pauseAt(state, this.#clock.wall()) === null;
     this.#electingSince = isElecting && facts.quorum ? (this.#electingSince ?? now) : null;
     const trustedGoFirst = isElecting && now - (this.#electingSince ?? now) < TRUSTED_FIRST_MS;
@@ -70,7 +81,7 @@ export class Candidacy {
       kind: facts.removed ? 'removed' : membership === undefined ? 'none' : kindOf(membership),
       election: membership === undefined ? 'neutral' : electionOf(membership),
       standRefusal: this.#refusal(facts, now) || (trustedGoFirst ? yieldsToTrusted(facts) : ''),
-      standInMs: this.#othersPreferred(facts) ? PREFER_MS - (now - (this.#wantedSince ?? now)) : 0,
+      standInMs: Math.max(0, this.#headStartMs(facts) - this.wantedMs),
       handOverTo: mine ? order.to : 0,
       handOverId: mine ? order.id : 0,
       takesOver: facts.takesOver ?? 0,
@@ -102,14 +113,20 @@ export class Candidacy {
     return lately ? `it is switching over to node ${leaving.to}` : '';
   }
 
-  /** A switchover to this node is no election, so it need not wait. */
-  #othersPreferred(facts: CandidacyFacts): boolean {
-    const membership = memberAt(facts.state, facts.self);
-    if (membership === undefined || electionOf(membership) === 'prefer' || facts.takesOver) return false;
-    const preferred = trustedRivals(facts).some(
-      (each) => electionOf(each) === 'prefer' && facts.isUp(each.node, each.storeId),
-    );
-    return preferred && (this.#wantedSince === null || this.#clock.now() - this.#wantedSince < PREFER_MS);
+  /** Returns how long other nodes may campaign first. A switchover to this node is no election, so it need not wait. */
+  #headStartMs(facts: CandidacyFacts): number {
+    const { self, state, unproved = [], takesOver, isUp } = facts;
+    const membership = memberAt(state, self);
+    if (membership === undefined || takesOver) return 0;
+    const isProved = (node: number): boolean => !unproved.includes(node) || !ruleHolds('proved-node-goes-first');
+    const rivals = trustedRivals(facts).filter(({ node, storeId }) => isUp(node, storeId));
+    const proved = rivals.filter(({ node }) => isProved(node));
+    const isPreferred = (each: Member): boolean => electionOf(each) === 'prefer';
+    const preferMs = !isPreferred(membership) && (isProved(self) ? proved : rivals).some(isPreferred) ? PREFER_MS : 0;
+    if (isProved(self)) return preferMs;
+    // A failover never waits for the master that has just failed.
+    if (!this.#hasSeenMaster && proved.some(({ node }) => node === state.master)) return LAST_MASTER_FIRST_MS;
+    return proved.some(({ node }) => node !== state.master) ? preferMs + PROVED_FIRST_MS : preferMs;
   }
 }
 

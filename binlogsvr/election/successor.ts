@@ -1,7 +1,7 @@
 // Chooses the next master for a switchover.
 
 import type { NodeId } from '../../base/brands.ts';
-import { type Suspect, suspicionOf } from '../../base/check/trust.ts';
+import type { Suspect } from '../../base/check/trust.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { SUCCESSOR_LAG_MS_MAX } from '../../base/timing.ts';
 import type { SuccessorSays } from '../peers/peer-transport.ts';
@@ -19,6 +19,8 @@ export type SuccessorFacts = Readonly<{
   word?: SuccessorSays | null;
   /** It would refuse writes, because its disk is nearly full. So it is chosen last. */
   isFull?: boolean;
+  /** It has yet to be compared with the master, so a proved node goes first. */
+  isUnproved?: boolean;
 }>;
 
 /** A successor may lack this many log entries when it is chosen. It gets them before it becomes master. */
@@ -26,14 +28,15 @@ export const SUCCESSOR_LAG_MAX = 64;
 
 /** Returns why the cluster may not choose that node as a successor by itself, or ''. */
 export function trustObjection(suspects: readonly Suspect[], node: number): string {
-  const why = suspicionOf(suspects, node);
-  if (why === '' || !ruleHolds('suspect-must-be-named')) return '';
-  return `node ${node} takes over only with phxsql switchover ${node}, because ${why}`;
+  const own = suspects.filter((each) => each.node === node);
+  const { why, differs } = own.find((each) => each.differs) ?? own[0] ?? {};
+  if (why === undefined || !ruleHolds('suspect-must-be-named')) return '';
+  return `node ${node} takes over only with phxsql switchover ${node}${differs ? ' --force' : ''}, because ${why}`;
 }
 
 /**
- * Chooses the successor: a trusted, electable and connected member that has the log and, if asked, agrees. Preferred
- * members come first, then the one that is furthest, then the lowest number. The apply rule ensures that its MySQL has
+ * Chooses the successor: a trusted, electable and connected member that has the log and, if asked, agrees. Proved
+ * members come first, then preferred ones, then the one that is furthest, then the lowest number. The apply rule ensures that its MySQL has
  * executed everything (I4).
  */
 export function chooseSuccessor(
@@ -60,7 +63,10 @@ export function chooseSuccessor(
       faults.push(`node ${member.node} is ${Math.round(word.lagMs)} ms behind`);
     else able.push({ member, has: word?.executed ?? has });
   }
-  const rank = (member: Member): number => (factsOf(member).isFull ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
+  const rank = (member: Member): number => {
+    const { isFull, isUnproved } = factsOf(member);
+    return (isFull ? 4 : 0) + (isUnproved ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
+  };
   able.sort((a, b) => rank(a.member) - rank(b.member) || b.has - a.has || a.member.node - b.member.node);
   const best = able[0];
   if (best !== undefined) return { node: best.member.node };

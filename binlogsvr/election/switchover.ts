@@ -12,6 +12,7 @@ import type { Drainer } from '../drain/drainer.ts';
 import { recordEnded } from '../drain/ended-sessions.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
+import { type Hopes, type ProofPort, ProofWait } from './proof-wait.ts';
 import type { Succession } from './succession.ts';
 import { chooseSuccessor, trustObjection } from './successor.ts';
 
@@ -31,8 +32,22 @@ const DISAGREES_MS_MAX = 2000;
 const SEES_XA_MS = 1000;
 /** After this long without a question, a successor takes the next one for a new switchover. */
 const FORGETS_MS = 1500;
+const NOBODY = { node: 0, mayDiffer: false };
 const CANCELLED = 'the command that asked for it was interrupted';
 const XA_ADVICE = 'Switch over again, and the successor will first restart its mysqld to take over the XA transactions';
+
+export type SwitchoverTerms = Readonly<{
+  /** The limit of the drain. By default it is the configured one, as far as the timeout allows. */
+  drainMs?: number | undefined;
+  /** Unlogged writes, a full disk and a missing proof are no obstacle, and neither is the data of a named successor. */
+  force?: boolean | undefined;
+  /** How long it may wait for the proof, on top of the timeout. Without this, it waits for a part of the timeout. */
+  proofMs?: number | undefined;
+  /** This master cannot serve properly, so a successor is better than none, even if the proof takes too long. */
+  isUrgent?: boolean;
+  /** Whoever asked has cancelled the call, or is gone. */
+  isCancelled?: () => boolean;
+}>;
 
 type Attempt = Readonly<{
   epoch: number;
@@ -62,6 +77,7 @@ export type SwitchoverPort = Readonly<{
   peer: (node: NodeId, storeId: string) => Readonly<{ connected: boolean; chosenUpTo: number }>;
   agent: () => AgentReport | null;
   suspects: () => readonly Suspect[];
+  proof: ProofPort;
   /** That node's disk is nearly full, and the master's is not. */
   isFuller: (node: number) => boolean;
   succession: Succession;
@@ -73,15 +89,17 @@ export type SwitchoverPort = Readonly<{
  * Runs a planned switchover on the master's node. Nothing is closed until the successor has nearly caught up and has
  * agreed. After the drain, the agent closes mysqld and asks for the transfer.
  *
- *   choose ─► agreed, close behind ─► notice ─► drain ─► order ──► agent: closes, Transfer ──► another epoch
- *                 └─ refused, late, cancelled: nothing was done            └─ undone: the master goes on
+ *   proof ─► choose ─► agreed, close behind ─► notice ─► drain ─► order ──► agent: closes, Transfer ──► another epoch
+ *                          └─ refused, late, cancelled: nothing was done            └─ undone: the master goes on
  */
 export class Switchover {
   readonly #p: SwitchoverPort;
   #busy = '';
   #lastId = 0;
-  /** The successor that an operator has named for the last switchover, or 0. */
-  #namedNode = 0;
+  /** The successor that was named for the last switchover, or 0. `mayDiffer` means that the operator knew and insisted. */
+  #named = NOBODY;
+  /** The proof that the last switchover needs, or null if it may go on without. */
+  #neededProof: ProofWait | null = null;
   /** The last switchover may leave unlogged writes behind. */
   #isForced = false;
   /** Whoever asked for the last switchover has cancelled the call, or is gone. */
@@ -96,15 +114,9 @@ export class Switchover {
   }
 
   /** If `to` is 0, the freshest replica is chosen. @throws PhxError TIMEOUT if the outcome is unknown */
-  async switchover(
-    to: number,
-    timeoutMs: number,
-    drainMs = this.#drainWithin(timeoutMs),
-    force = false,
-    isCancelled = (): boolean => false,
-  ): Promise<SwitchoverOutcome> {
-    const { clock, state, self } = this.#p;
-    const deadline = clock.now() + timeoutMs;
+  async switchover(to: number, timeoutMs: number, terms: SwitchoverTerms = {}): Promise<SwitchoverOutcome> {
+    const { state, self } = this.#p;
+    const { drainMs = this.#drainWithin(timeoutMs) } = terms;
     let drained: Pick<SwitchoverOutcome, 'drain'> = {};
     const onDrained = (drain: DrainResult): void => {
       drained = { drain };
@@ -116,14 +128,13 @@ export class Switchover {
         throw new PhxError('NOT_LEADER', `${who}: send the request to that node`);
       }
       if (drainMs > DRAIN_MS_MAX) throw refused(`a drain may take at most ${DRAIN_MS_MAX} ms`);
-      await this.#alone(to === 0 ? 'a switchover' : `a switchover to node ${to}`, async () => {
-        this.#namedNode = to;
-        this.#isForced = force;
-        this.#isCancelled = isCancelled;
+      const what = to === 0 ? 'a switchover' : `a switchover to node ${to}`;
+      await this.#alone(what, terms, async (proof) => {
         this.#requireAllLogged();
-        const readyBy = clock.now() + timeoutMs * READY_SHARE;
-        const successor = to === 0 ? await this.#choose(epoch, readyBy) : this.#named(to);
-        await this.#carryOut(successor, { epoch, readyBy, deadline, drainMs, onDrained });
+        const named = to === 0 ? null : this.#takeName(to);
+        const { readyBy, deadline } = await this.#awaitProof(proof, named, timeoutMs, terms.proofMs);
+        const successor = named ?? (await this.#choose(epoch, readyBy, proof));
+        await this.#carryOut(successor, { epoch, readyBy, deadline, drainMs, onDrained }, proof);
       });
       return { ...this.#outcome(true, '', ''), ...drained };
     } catch (error) {
@@ -138,28 +149,60 @@ export class Switchover {
    * @throws PhxError MEMBER_REFUSED or BUSY if it stays master, and TIMEOUT if the outcome is unknown
    */
   async leave(to: NodeId, timeoutMs: number, onDrained?: Attempt['onDrained']): Promise<void> {
-    const now = this.#p.clock.now();
     const { epoch } = this.#p.state();
     const drainMs = this.#drainWithin(timeoutMs);
-    await this.#alone(`switching over to node ${to}`, () =>
-      this.#carryOut(to, {
-        epoch,
-        readyBy: now + timeoutMs * READY_SHARE,
-        deadline: now + timeoutMs,
-        drainMs,
-        onDrained,
-      }),
-    );
+    await this.#alone(`switching over to node ${to}`, {}, async (proof) => {
+      const times = await this.#awaitProof(proof, to, timeoutMs);
+      await this.#carryOut(to, { epoch, ...times, drainMs, onDrained }, proof);
+    });
   }
 
   /**
-   * Since the switchover began, the successor may have become suspect, and this node may have found unlogged writes.
-   * @throws PhxError MEMBER_REFUSED
+   * Since the switchover began, the successor may have become suspect or unproved, and this node may have found unlogged
+   * writes. @throws PhxError MEMBER_REFUSED
    */
   requireTrusted(to: number): void {
     this.#requireAllLogged();
-    const objection = to === this.#namedNode ? '' : trustObjection(this.#p.suspects(), to);
-    if (objection !== '') throw refused(objection);
+    const objection = this.#trustObjection(to) || this.#neededProof?.lateObjection(to);
+    if (objection) throw refused(objection);
+  }
+
+  #trustObjection(to: number): string {
+    const { node, mayDiffer } = this.#named;
+    const counts = ({ differs }: Suspect): boolean => to !== node || (differs === true && !mayDiffer);
+    return trustObjection(this.#p.suspects().filter(counts), to);
+  }
+
+  /** Returns by when the successor has to be close behind, and by when the switchover has to end. */
+  async #awaitProof(
+    proof: ProofWait,
+    named: NodeId | null,
+    timeoutMs: number,
+    proofMs = 0,
+  ): Promise<Pick<Attempt, 'readyBy' | 'deadline'>> {
+    const { clock, state, self } = this.#p;
+    const { epoch } = state();
+    const began = clock.now();
+    const hopes = (): Hopes => {
+      const electable = state().members.filter((each) => each.node !== self && isElectable(each));
+      const nodes = electable.map(({ node }) => node).filter((id) => id === (named ?? id) && this.#isConnected(id));
+      const { trusted = [], suspect = [] } = Object.groupBy(nodes, (id) =>
+        this.#trustObjection(id) === '' ? 'trusted' : 'suspect',
+      );
+      return { trusted, suspect };
+    };
+    const isOver = (): boolean => !state().open || state().epoch !== epoch;
+    const readyMs = timeoutMs * READY_SHARE;
+    await proof.beforeDrain(hopes, began + (proofMs || readyMs), () => isOver() || this.#isCancelled());
+    if (isOver())
+      throw new PhxError('UNAVAILABLE', `node ${self} stopped being the master while it waited for the proof`);
+    if (this.#isCancelled()) throw refused(`it was called off before the drain: ${CANCELLED}`);
+    const deadline = (proofMs > 0 ? clock.now() : began) + timeoutMs;
+    // Replicas have been catching up all the while, but they need time to answer.
+    return {
+      readyBy: Math.max(deadline - timeoutMs + readyMs, clock.now() + Math.min(readyMs, 2 * CHOICE_MS)),
+      deadline,
+    };
   }
 
   #requireAllLogged(): void {
@@ -176,22 +219,27 @@ export class Switchover {
     return Math.min(this.#p.drainer.configuredMs, Math.round(timeoutMs * (1 - READY_SHARE)));
   }
 
-  async #alone(what: string, work: () => Promise<void>): Promise<void> {
+  async #alone(what: string, terms: SwitchoverTerms, work: (proof: ProofWait) => Promise<void>): Promise<void> {
     if (this.#busy !== '')
       throw new PhxError('BUSY', `${what}: ${this.#busy} is in progress, and only one can run at a time`);
+    const { clock, state, succession } = this.#p;
+    const until = (holds: () => boolean, deadline: number): Promise<boolean> =>
+      succession.until([], 0, holds, deadline);
+    using proof = new ProofWait({ ...this.#p.proof, clock, state, until });
     this.#busy = what;
-    this.#namedNode = 0;
-    this.#isForced = false;
-    this.#isCancelled = () => false;
+    this.#named = NOBODY;
+    this.#neededProof = terms.force || terms.isUrgent ? null : proof;
+    this.#isForced = terms.force === true;
+    this.#isCancelled = terms.isCancelled ?? (() => false);
     try {
-      await work();
+      await work(proof);
     } finally {
       this.#busy = '';
       this.#p.drainer.end();
     }
   }
 
-  #named(to: number): NodeId {
+  #takeName(to: number): NodeId {
     const { state, self } = this.#p;
     if (to === self) throw refused(`node ${to} is the master already`);
     const membership = memberAt(state(), to);
@@ -199,10 +247,12 @@ export class Switchover {
     if (!isElectable(membership)) throw refused(`node ${to} is ${unelectable(membership)}`);
     if (this.#p.isFuller(to) && !this.#isForced)
       throw refused(`node ${to} would refuse writes, because its disk is nearly full; free some space there first`);
+    const differs = this.#p.suspects().some((each) => each.node === to && each.differs);
+    this.#named = { node: to, mayDiffer: this.#isForced && differs };
     return nodeId(to);
   }
 
-  async #choose(epoch: number, readyBy: number): Promise<NodeId> {
+  async #choose(epoch: number, readyBy: number, proof: ProofWait): Promise<NodeId> {
     const { clock, state, self, succession, chosenUpTo, peer, suspects } = this.#p;
     const electable = state().members.filter((each) => each.node !== self && isElectable(each));
     const nodes = electable.map(({ node }) => node).filter((node) => trustObjection(suspects(), node) === '');
@@ -215,23 +265,27 @@ export class Switchover {
           ...peer(node, storeId),
           word: succession.wordOf(node, epoch),
           isFull: this.#p.isFuller(node),
+          isUnproved: !proof.isClose(node),
         }),
         suspects(),
       );
     const all = (): boolean => nodes.every((node) => succession.wordOf(node, epoch)?.refusal === '');
     await succession.until(nodes, epoch, all, Math.min(readyBy, clock.now() + CHOICE_MS));
+    // A proved node that is still catching up is better than one that would be refused.
+    const isGood = (node: NodeId | null): boolean =>
+      node !== null && (proof.isClose(node) || !nodes.some((id) => proof.isClose(id) && this.#isConnected(id)));
     await succession.until(
       nodes,
       epoch,
-      () => nodes.length === 0 || choose().node !== null || this.#isCancelled(),
+      () => nodes.length === 0 || isGood(choose().node) || this.#isCancelled(),
       readyBy,
     );
     const chosen = choose();
-    if (chosen.node === null) throw refused(`nobody can take over: ${chosen.reason}`);
+    if (chosen.node === null) throw refused(`nobody can take over: ${chosen.reason}${proof.outlook}`);
     return chosen.node;
   }
 
-  async #carryOut(to: NodeId, attempt: Attempt): Promise<void> {
+  async #carryOut(to: NodeId, attempt: Attempt, proof: ProofWait): Promise<void> {
     const { epoch, readyBy } = attempt;
     const { state, self, succession, orders, agent, clock, log } = this.#p;
     if (agent() === null)
@@ -239,13 +293,17 @@ export class Switchover {
     const over = (): boolean => !(state().open && state().master === self && state().epoch === epoch);
     // Until the agent has its order, no transaction has been ended and mysqld is open, so the master can simply go on.
     const isOff = (): boolean => over() || this.#isCancelled();
+    if (this.#trustObjection(to) !== '') throw refused(`${this.#trustObjection(to)}${proof.outlook}`);
     await this.#untilClose(to, epoch, readyBy, isOff, 'nothing was done');
     this.#requireAllLogged();
+    const unproved = this.#neededProof?.objection(to);
+    if (unproved) throw refused(`nothing was done: ${unproved}`);
     const leftMs = attempt.deadline - clock.now();
     if (!this.#isCancelled()) await this.#giveNotice(to, epoch, isOff);
     if (this.#isCancelled()) throw refused(`it was called off before the drain: ${CANCELLED}`);
     const id = this.#freshId();
     const drain = await this.#drain(id, to, attempt, isOff);
+    await this.#requireProved(to, epoch, proof, isOff);
     this.#requireWanted(to);
     const deadline = clock.now() + leftMs;
     recordEnded(log, drain);
@@ -335,6 +393,16 @@ export class Switchover {
     const hasAll = (): boolean => (succession.wordOf(to, epoch)?.executed ?? 0) >= lastTransactionIndex;
     if (await succession.until([to], epoch, () => over() || hasAll(), clock.now() + CATCH_UP_MS_MAX)) return;
     throw refused(`${this.#calledOff(to, succession.objection(to, epoch))}. Try again when phxsql status shows no lag`);
+  }
+
+  /** DDL may have committed since the proof. The transfer would be refused after sessions were ended. */
+  async #requireProved(to: NodeId, epoch: number, proof: ProofWait, isOff: () => boolean): Promise<void> {
+    const { succession, clock } = this.#p;
+    const isSettled = (): boolean => isOff() || proof.lateObjection(to) === '';
+    if (proof.isClose(to) && !isSettled())
+      await succession.until([to], epoch, isSettled, clock.now() + CATCH_UP_MS_MAX);
+    const objection = this.#trustObjection(to) || this.#neededProof?.lateObjection(to);
+    if (objection && !isOff()) throw refused(this.#calledOff(to, objection));
   }
 
   #requireWanted(to: NodeId): void {

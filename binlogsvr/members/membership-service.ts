@@ -2,6 +2,7 @@
 
 import { runTask } from '../../base/background.ts';
 import { instanceId, type NodeId } from '../../base/brands.ts';
+import { type Attached, provedUpTo } from '../../base/check/proof.ts';
 import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -103,14 +104,28 @@ export class Membership {
     const { self, state, hello, hellos } = this.#port;
     const nodes = [hello(), ...hellos()];
     const { findings } = loggedCheck(state());
+    const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
+    const unproved = members.filter((node) => this.provedUpTo(node, nodes) < state().definedAt);
     // Every view asks, and there is hardly ever anything to weigh.
     if (findings.length === 0 && !nodes.some(({ runs }) => runs?.unreadable || runs?.damaged || runs?.unlogged))
-      return FULL_TRUST;
+      return unproved.length === 0 ? FULL_TRUST : { ...FULL_TRUST, unproved };
     const reports = nodes.flatMap(({ node, runs }) =>
       runs?.mysql ? [{ ...runs, node, unreadable: runs.unreadable === true }] : [],
     );
-    const members = state().members.flatMap(({ node, kind }) => (kind === 'witness' ? [] : [node]));
-    return trustOf({ self, members, master: state().master, findings, reports });
+    return trustOf({ self, members, master: state().master, findings, reports, unproved });
+  }
+
+  /** Returns the position up to which that node has been compared with the master. */
+  provedUpTo(node: number, hellos = [this.#port.hello(), ...this.#port.hellos()]): number {
+    const state = this.#port.state();
+    const attachedOf = (id: number): Attached | null | undefined =>
+      hellos.find((each) => each.node === id)?.runs?.replays;
+    return provedUpTo({ check: loggedCheck(state), master: state.master, attachedOf }, node);
+  }
+
+  /** This node or a connected one may hold writes that are not in the log. */
+  get hasUnlogged(): boolean {
+    return [this.#port.hello(), ...this.#port.hellos()].some(({ runs }) => runs?.unlogged);
   }
 
   tick(now: number): void {
@@ -347,6 +362,7 @@ export class Membership {
       ({ node, storeId }) => ({
         connected: storeOf(node) === storeId,
         chosenUpTo: peerChosen(node),
+        isUnproved: this.trust.unproved.includes(node),
       }),
       this.trust.suspects,
     );

@@ -279,6 +279,7 @@ export function helloFromWire(wire: WireHello): PeerHello {
             ...(wire.runs.unreadable ? { unreadable: true } : {}),
             ...(wire.runs.damaged ? { damaged: true } : {}),
             ...(wire.runs.unlogged ? { unlogged: true } : {}),
+            ...(wire.runs.replays ? { replays: wire.runs.replays } : {}),
           },
         }
       : {}),

@@ -1,6 +1,7 @@
 // The messages that peers exchange, and the interfaces between the replicated log and its transport.
 
 import type { InstanceId, NodeId } from '../../base/brands.ts';
+import type { Attached } from '../../base/check/proof.ts';
 import type { Room } from '../../base/disk-budget.ts';
 import type { Extent, Lineage } from '../../base/history/lineage.ts';
 import { bytesOf } from '../paxos/effects.ts';
@@ -117,6 +118,8 @@ export type Software = Readonly<{
   unreadable?: boolean;
   damaged?: boolean;
   unlogged?: boolean;
+  /** It is present if that MySQL has applied some DDL since it started, which matters for its proof. */
+  replays?: Attached | null;
 }>;
 
 /** The first message on a stream, in which a node describes itself and its store. */

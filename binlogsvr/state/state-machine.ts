@@ -87,6 +87,7 @@ export function initialState(): ReplicatedState {
     holds: NO_NAMED_HOLDS,
     source: '',
     check: { version: 0, json: '' },
+    definedAt: 0,
     pause: NO_PAUSE,
     wantedVoters: 0,
     history: NO_HISTORY,
@@ -228,6 +229,7 @@ class AppendDraft {
   #xa: ReplicatedState['xa'];
   #disabledEvents: ReplicatedState['disabledEvents'];
   #sites: ReplicatedState['sites'];
+  #definedAt: number;
 
   constructor(state: ReplicatedState, instance: InstanceId, epoch: Epoch) {
     this.#instance = instance;
@@ -247,6 +249,7 @@ class AppendDraft {
     this.#xa = state.xa;
     this.#disabledEvents = state.disabledEvents;
     this.#sites = state.sites;
+    this.#definedAt = state.definedAt;
   }
 
   add(item: AppendItem): Refusal | null {
@@ -270,6 +273,7 @@ class AppendDraft {
         xa: this.#xa,
         disabledEvents: this.#disabledEvents,
         sites: this.#sites,
+        definedAt: this.#definedAt,
       },
       transactions: this.#transactions,
     };
@@ -308,7 +312,10 @@ class AppendDraft {
     if (outOfOrder !== null) return outOfOrder;
     const ofClient = part.isOwnXa && this.#isStandby && this.#guardsHandOvers ? judgeOwnXa() : null;
     if (ofClient !== null) return ofClient;
-    if (part.defines && this.#guardsHandOvers) this.#sites = afterDefining(this.#sites, gtid);
+    if (part.defines && this.#guardsHandOvers) {
+      this.#sites = afterDefining(this.#sites, gtid);
+      this.#definedAt = this.#gtids.set.count() + 1;
+    }
     if (this.#listsUpkeep && part.first) this.#sites = afterStandbyCommit(this.#sites, gtid, part.events);
     this.#gtids.add(gtid);
     this.#chunk = null;
@@ -471,6 +478,7 @@ const StateJson = z.object({
     .default({ version: 0, values: [] }),
   holds: NamedHoldsJson.default({ version: 0, list: [] }),
   check: z.object({ version: count, json: z.string() }).default({ version: 0, json: '' }),
+  definedAt: count.default(0),
   pause: z.object({ version: count, since: count, until: count, by: z.string() }).default(NO_PAUSE),
   wantedVoters: count.default(0),
   history: z
@@ -526,6 +534,7 @@ function toSave(
     case 'pause':
     case 'operation':
       return state[key].version === 0 ? undefined : state[key];
+    case 'definedAt':
     case 'wantedVoters':
     case 'digest':
     case 'lastCommitAt':

@@ -67,6 +67,8 @@ export type ReplicatedState = Readonly<{
   source: string;
   /** What the background check has found, and how far it has come (check-rule.ts). */
   check: CheckValue;
+  /** The number of transactions up to the last one since log version 5 that may have changed a definition or an account. */
+  definedAt: number;
   pause: PauseValue;
   /** How many voters the operator wants, or 0 if nobody has said so (wanted-voters.ts). */
   wantedVoters: number;

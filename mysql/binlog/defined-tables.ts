@@ -1,4 +1,4 @@
-/** Finds the tables that a logged transaction creates, alters or gives a new name. */
+/** Finds the tables that a logged transaction creates, alters or gives a new name, or the kind of object that it changes. */
 
 import { PhxError } from '../../base/errors.ts';
 import { engineWithoutSubstitute } from '../sql/table-engines.ts';
@@ -14,8 +14,36 @@ const STATEMENT_BYTES_MAX = 64 * 1024;
 const NAME = /^[^\0\u{10000}-\u{10ffff}]{1,64}$/u;
 const BEGIN = Buffer.from('\0BEGIN');
 
-/** `engine` is one that the statement names although InnoDB cannot stand for it, or null. */
-export type LoggedDefinition = Readonly<{ tables: readonly QualifiedName[]; engine: string | null; seconds: number }>;
+/** A query event has the whole seconds for which its statement ran behind the connection id. */
+const RAN_FOR_AT = EVENT_HEADER_BYTES + 4;
+/** No server rebuilds a table faster than this. */
+const BYTES_PER_SECOND_MAX = 1024 ** 3;
+
+/** An ALTER TABLE with one of these words can store values that it has computed, or fill a FULLTEXT index. */
+const COMPUTES: ReadonlySet<string> = new Set(['MODIFY', 'CHANGE', 'CONVERT', 'SERIAL', 'STORED', 'FULLTEXT']);
+
+/** The first of these words in a statement tells the kind of object that it changes. */
+const KINDS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    accounts: ['GRANT', 'REVOKE', 'USER', 'ROLE', 'PASSWORD'],
+    events: ['EVENT'],
+    routines: ['PROCEDURE', 'FUNCTION'],
+    schemas: ['DATABASE', 'SCHEMA'],
+    triggers: ['TRIGGER'],
+    views: ['VIEW'],
+  }).flatMap(([kind, words]) => words.map((word) => [word, kind] as const)),
+);
+
+export type LoggedDefinition = Readonly<{
+  tables: readonly QualifiedName[];
+  /** What a statement without tables changes, such as `views`, or null if that is not known. */
+  kind: string | null;
+  /** It cannot have changed the rows of a table that is larger. Most statements change none, and have 0. */
+  rewrittenBytes: number;
+  /** An engine that the statement names although InnoDB cannot stand for it, or null. */
+  engine: string | null;
+  seconds: number;
+}>;
 
 /** `events` are the transaction's bytes, of which the end may be missing. Bytes that cannot be read yield no table. */
 export function definitionIn(events: Uint8Array): LoggedDefinition | null {
@@ -28,8 +56,13 @@ export function definitionIn(events: Uint8Array): LoggedDefinition | null {
         const event = asComposed(Buffer.from(events.subarray(at, end + EVENT_CRC_BYTES)));
         const query = readQueryWithStatus(event.subarray(0, -EVENT_CRC_BYTES));
         const tables = tablesDefinedBy(query);
-        const engine = tables.length === 0 ? null : engineWithoutSubstitute(query.statement, textModeOf(query));
-        return { tables, engine, seconds: timestamp };
+        const seconds = timestamp;
+        if (tables.length === 0)
+          return { tables, kind: kindChangedBy(query), rewrittenBytes: 0, engine: null, seconds };
+        const mayCompute = size - EVENT_CRC_BYTES > STATEMENT_BYTES_MAX || computesValues(query);
+        const rewrittenBytes = mayCompute ? (event.readUInt32LE(RAN_FOR_AT) + 1) * BYTES_PER_SECOND_MAX : 0;
+        const engine = engineWithoutSubstitute(query.statement, textModeOf(query));
+        return { tables, kind: null, rewrittenBytes, engine, seconds };
       }
       at += size;
     }
@@ -37,6 +70,30 @@ export function definitionIn(events: Uint8Array): LoggedDefinition | null {
     if (!(error instanceof PhxError)) throw error;
   }
   return null;
+}
+
+function kindChangedBy(query: QueryWithStatus): string | null {
+  for (const { kind, text } of tokensOfQuery(query)) {
+    const changed = kind === 'word' ? KINDS.get(text.toUpperCase()) : undefined;
+    if (changed !== undefined) return changed;
+  }
+  return null;
+}
+
+/** A new table's rows come as row events. */
+function computesValues(query: QueryWithStatus): boolean {
+  const reader = new TokenReader(tokensOfQuery(query), query.schema);
+  if (reader.skip('CREATE') && reader.skip('TABLE')) return false;
+  while (reader.next !== null) {
+    if (reader.next.kind === 'word' && COMPUTES.has(reader.next.text.toUpperCase())) return true;
+    if (reader.skip('DEFAULT')) {
+      if (reader.sign('(')) return true;
+    } else if (reader.skip('AUTO_INCREMENT')) {
+      // With a number, it is an option of the table.
+      if (!/^[=\d]/.test(reader.next?.text ?? '')) return true;
+    } else reader.take();
+  }
+  return false;
 }
 
 /** The result may also have names of tables that do not exist, such as the old name of a table. */
@@ -56,7 +113,11 @@ function namesIn(reader: TokenReader): readonly (QualifiedName | null)[] {
     }
     return names;
   };
-  if (reader.skip('RENAME')) return skipAny('TABLE', 'TABLES') ? namesAfter(() => reader.skip('TO')) : [];
+  if (skipAny('RENAME', 'OPTIMIZE', 'REPAIR')) {
+    return skipAny('TABLE', 'TABLES')
+      ? [reader.name(), ...namesAfter(() => reader.skip('TO') || reader.sign(','))]
+      : [];
+  }
   if (reader.skip('ALTER')) {
     const renamesTable = (): boolean =>
       reader.skip('RENAME') && (skipAny('TO', 'AS') || reader.sign('=') || !skipAny('COLUMN', 'INDEX', 'KEY'));

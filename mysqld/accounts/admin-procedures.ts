@@ -16,7 +16,7 @@ import { lockFunctionStatements } from './lock-function.ts';
 import { openWorkFunctionStatements } from './open-work-function.ts';
 
 /** Raise it with any change of a body, so that the next master of an existing cluster replaces the procedures. */
-export const ADMIN_VERSION = '(version 3)';
+export const ADMIN_VERSION = '(version 4)';
 
 const FLUSHES = {
   ...Object.fromEntries(['slow', 'general', 'error', 'engine'].map((log) => [log, `FLUSH LOCAL ${log} LOGS;`])),

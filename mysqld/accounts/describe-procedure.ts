@@ -174,6 +174,20 @@ const CACHED_INDEX_QUERIES: readonly string[] = [
   ),
 ];
 
+/** This kind is not compared either. It lists the stored programs that can switch cascades off within a statement. */
+export const CASCADE_SWITCHES = 'cascade switches';
+
+const CASCADE_SWITCH_QUERIES: readonly string[] = [
+  stored('TRIGGERS', 'TRIGGER_SCHEMA', 'TRIGGER_NAME', "''", "AND LOWER(ACTION_STATEMENT) LIKE '%foreign_key_checks%'"),
+  stored(
+    'ROUTINES',
+    'ROUTINE_SCHEMA',
+    'ROUTINE_NAME',
+    "''",
+    "AND ROUTINE_SCHEMA <> 'mysql' AND LOWER(ROUTINE_DEFINITION) LIKE '%foreign_key_checks%'",
+  ),
+];
+
 /** Many applications have EXECUTE on *.*, so the procedure checks its caller. */
 export const describeProcedureStatements = (version: string): readonly string[] => [
   `DROP PROCEDURE IF EXISTS mysql.${DESCRIBE_PROCEDURE}`,
@@ -186,6 +200,7 @@ export const describeProcedureStatements = (version: string): readonly string[] 
      CASE kind ${Object.entries(QUERIES)
        .map(([kind, queries]) => `WHEN '${kind}' THEN ${queries.join(' UNION ALL ')};`)
        .join('\n')}
+       WHEN '${CASCADE_SWITCHES}' THEN ${CASCADE_SWITCH_QUERIES.join(' UNION ALL ')};
        WHEN '${CACHED_INDEXES}' THEN
          PREPARE listing FROM ${sqlText(CACHED_INDEX_QUERIES.join(' UNION ALL '))};
          EXECUTE listing;

@@ -56,6 +56,8 @@ export type DonorTerms = Readonly<{
   from?: number;
   /** The donor may be known to differ, because this node has no data or an operator has allowed to replace it. */
   mayDiffer?: boolean;
+  /** The cluster repairs this node by itself. The donor must then be proved, and no other node may be cloning. */
+  isAutomatic?: boolean;
 }>;
 
 export type DonorQuestion = Readonly<{
@@ -123,7 +125,8 @@ export function chooseDonor(question: DonorQuestion): DonorChoice {
   const refusal = refusals.length === 0 ? nobody : refusals.join('; ');
   const copying = polled.find(({ answer }) => (answer?.agent?.cloneBase ?? '') !== '');
   const healthy = polled.filter((peer) => refusalOf(peer, question) === '');
-  return { donor: fit[0]?.donor ?? null, refusal, soleWith: healthy.length > 1 ? 0 : (copying?.node ?? 0) };
+  const mayOverlap = healthy.length > 1 && !terms?.isAutomatic;
+  return { donor: fit[0]?.donor ?? null, refusal, soleWith: mayOverlap ? 0 : (copying?.node ?? 0) };
 }
 
 /** The nodes whose data may not replace this node's, because it is known to differ. */
@@ -138,6 +141,10 @@ function distrustOf(node: number, question: DonorQuestion): string {
   const barred = barredDonors(question);
   if (barred.includes(node)) return 'is known to differ from this node';
   const why = suspicionOf(trust.suspects, node);
+  if (terms?.isAutomatic && ruleHolds('repair-copies-proved-data')) {
+    if (why !== '') return `is suspect, because ${why}`;
+    if (trust.unproved.includes(node)) return 'has not been compared yet';
+  }
   const hasTrusted = polled.some(
     (peer) => !barred.includes(peer.node) && suspicionOf(trust.suspects, peer.node) === '',
   );

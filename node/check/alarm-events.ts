@@ -3,7 +3,7 @@ import { type CheckState, differencesIn, type Finding, isAlarm, subjectText } fr
 import { cannotRead } from '../../base/check/damage.ts';
 import type { Logger } from '../../base/ports.ts';
 import { nodeList } from '../../base/text/wording.ts';
-import { alarmOf } from '../status/data/check-status.ts';
+import { differenceText, REBUILD_ADVICE, uncomparedAuthorsText } from '../status/data/check-status.ts';
 import { topicOf } from './findings.ts';
 
 export function recordAlarms(before: CheckState, after: CheckState, self: number, log: Logger): void {
@@ -17,15 +17,18 @@ export function recordAlarms(before: CheckState, after: CheckState, self: number
   }
   for (const finding of differencesIn(after.findings)) {
     const { groups, aspect } = finding;
-    if (JSON.stringify(same(before.findings, finding)?.groups) === JSON.stringify(groups)) continue;
-    const { what, next } = alarmOf({ ...finding, table: subjectText(finding) }, self, after.masters, '');
+    const old = same(before.findings, finding);
+    if (JSON.stringify(old?.groups) === JSON.stringify(groups) && old?.isExact === finding.isExact) continue;
+    const what = differenceText({ ...finding, table: subjectText(finding) }, self);
     log.event('check', what, {
       alarm: isAlarm(finding),
       ...(isAlarm(finding) ? {} : { warning: true }),
       table: subjectText(finding),
       aspect,
       groups,
-      next,
+      next: isAlarm(finding)
+        ? 'Run `phxsql status` to see whether the cluster repairs that by itself.'
+        : REBUILD_ADVICE,
     });
   }
   for (const finding of before.findings.filter((each) => same(after.findings, each) === undefined)) {
@@ -33,4 +36,10 @@ export function recordAlarms(before: CheckState, after: CheckState, self: number
     const how = finding.unreadable ? 'no node is suspect any more because of' : 'the nodes no longer differ in';
     log.event('check', `${how} ${table}`, { alarm: false, table, aspect });
   }
+}
+
+/** Writes an event when a master finds that it has taken over without a proof. */
+export function recordUnproved(before: CheckState, { proof }: CheckState, log: Logger): void {
+  if (proof?.authors.some((node) => !before.proof?.authors.includes(node)))
+    log.event('check', uncomparedAuthorsText(proof), { tables: proof.subjects.map(subjectText) });
 }

@@ -14,7 +14,7 @@ import type { Readability } from '../../compare/readability.ts';
 
 /**
  * The list is part of the replicated state, so it is bounded. Beyond this length it takes only a finding that tells
- * nodes apart which no other does, because elections and repairs must know of every node that differs.
+ * nodes apart which no other does, or that may have another writer, because elections and repairs must know of those.
  */
 export const FINDINGS_MAX = 10;
 const WHAT_CHARS_MAX = 200;
@@ -38,6 +38,15 @@ function labelIn(groups: Groups, other: Groups, node: number): string {
 const regrouped = (a: Groups, b: Groups, label: (node: number) => string): Groups =>
   groupsOf(new Map([...a, ...b].flat().map((node) => [node, label(node)])));
 
+/** A node that is new in a finding may have differed for longer, so the log is searched from the earlier position. */
+function joinedTraces(old: Finding, found: Finding): Pick<Finding, 'writers' | 'tracedUpTo' | 'tracedIn'> {
+  return {
+    writers: [...new Set([...(old.writers ?? []), ...(found.writers ?? [])])].sort((a, b) => a - b),
+    tracedUpTo: Math.min(old.tracedUpTo ?? 0, found.tracedUpTo ?? 0),
+    tracedIn: old.tracedIn === found.tracedIn ? old.tracedIn : undefined,
+  };
+}
+
 /** Adds what one chunk or definition has shown. Nodes stay together only if they are equal in this and in the rest. */
 export function withMismatch(findings: readonly Finding[], found: Finding): readonly Finding[] {
   const old = findings.find((each) => topicOf(each) === topicOf(found));
@@ -45,16 +54,23 @@ export function withMismatch(findings: readonly Finding[], found: Finding): read
     const label = (node: number): string =>
       `${labelIn(old.groups, found.groups, node)}, ${labelIn(found.groups, old.groups, node)}`;
     const groups = regrouped(old.groups, found.groups, label);
-    return findings.map((each) => (each === old ? { ...old, groups, master: found.master } : each));
+    const exact = found.isExact && { isExact: true, groups: old.isExact ? groups : found.groups, what: found.what };
+    const isNews = isAlarm(found) && (!isAlarm(old) || JSON.stringify(groups) !== JSON.stringify(old.groups));
+    const changed = { ...old, groups, master: found.master, ...exact, ...(isNews && joinedTraces(old, found)) };
+    return findings.map((each) => (each === old ? changed : each));
   }
   const areApart = ({ groups }: Finding, a: number, b: number): boolean =>
     [a, b].every((node) => groupOf(groups, node) !== undefined) && groupOf(groups, a) !== groupOf(groups, b);
   const nodes = found.groups.flat();
   // Warnings and unreadable tables must not keep a difference out of the list.
   const rivals = isAlarm(found) ? differencesIn(findings).filter(isAlarm) : findings;
+  const hasKnownWriters =
+    found.tracedIn !== undefined &&
+    rivals.some(({ writers }) => found.writers?.every((node) => writers?.includes(node)));
   const tellsMore =
     isAlarm(found) &&
-    nodes.some((a) => nodes.some((b) => areApart(found, a, b) && !rivals.some((each) => areApart(each, a, b))));
+    ((found.writers !== undefined && !hasKnownWriters) ||
+      nodes.some((a) => nodes.some((b) => areApart(found, a, b) && !rivals.some((each) => areApart(each, a, b)))));
   if (rivals.length >= FINDINGS_MAX + (tellsMore ? 32 : 0)) return findings;
   const reference = referenceOf(findings, found.master);
   return [...findings, { ...found, reference, what: found.what.slice(0, WHAT_CHARS_MAX) }];
@@ -124,7 +140,10 @@ export function withClone(findings: readonly Finding[], node: number, donor: num
   const joined = (group: readonly number[]): readonly number[] =>
     group.includes(donor) ? [...group, node].sort((a, b) => a - b) : group;
   return changed(findings, (old) => {
-    const rest = only(old, (each) => each !== node);
+    // A master that has taken the other side's data no longer stands for what it wrote.
+    const hasLeft = groupOf(old.groups, node)?.includes(donor) === false && old.writers?.includes(node);
+    const writers = hasLeft && { writers: old.writers?.map((each) => (each === node ? 0 : each)) };
+    const rest = { ...only(old, (each) => each !== node), ...writers };
     return old.unreadable?.includes(donor) ? rest : { ...rest, groups: rest.groups.map(joined) };
   });
 }

@@ -27,6 +27,8 @@ const LAG_MS_MAX = 1_000;
 type Client = ReturnType<typeof createBinlogsvrClient>;
 
 export class Readers implements AsyncDisposable {
+  /** Without patience, the nodes that are present are compared at once. */
+  isPatient = true;
   readonly #security: Security;
   readonly #collector: Pick<StatusCollector, 'ask'>;
   readonly #clock: Clock;
@@ -57,8 +59,13 @@ export class Readers implements AsyncDisposable {
     return total;
   }
 
-  poll(): Promise<Collected> {
-    return this.#collector.ask(LOOK_MS);
+  poll(ms = LOOK_MS): Promise<Collected> {
+    return this.#collector.ask(Math.min(ms, LOOK_MS));
+  }
+
+  /** The nodes that say that they could be compared now. */
+  presentIn({ replies }: Collected): readonly number[] {
+    return [...replies].flatMap(([id, reply]) => ('status' in reply && this.#faultOf(reply.status) === '' ? id : []));
   }
 
   /** @throws PhxError BUSY while a node is waited for; NO_MASTER, MYSQL_DOWN, UNAVAILABLE, MYSQL_AUTH */
@@ -160,7 +167,7 @@ export class Readers implements AsyncDisposable {
     const now = this.#clock.now();
     for (const node of absent) if (!this.#absentSince.has(node)) this.#absentSince.set(node, now);
     const isAwaited = (node: number): boolean => now - (this.#absentSince.get(node) ?? now) < this.#limits().patienceMs;
-    if (absent.some(isAwaited)) throw new PhxError('BUSY', why);
+    if (this.isPatient && absent.some(isAwaited)) throw new PhxError('BUSY', why);
   }
 
   /** The reason why a node cannot be compared now, or '' if it can. */

@@ -19,14 +19,12 @@ export type Covered = Readonly<{ rows: number; leftOut: readonly number[]; skipp
 
 export type Entry = Readonly<{ subject: Subject; key: string }>;
 
-type NewPass = Pick<RunningPass, 'beganAt' | 'nodes'>;
+type NewPass = Pick<RunningPass, 'beganAt' | 'nodes' | 'start'>;
 
 type Tracked = Entry & {
   /** 0 unless the table has changed recently. */
   bytes: number;
   changedAt: number;
-  /** It was altered during its comparison, so the rows that were read before are compared again. */
-  mustRepeat: boolean;
   /** When its last comparison began, and what that one has cost so far. */
   beganAt: number;
   costMs: number;
@@ -130,14 +128,6 @@ export class Schedule {
     this.#due.add(entry);
   }
 
-  /** Takes a table that was just created or altered, which the last list may lack. The caller compares it at once. */
-  defined(subject: Subject): Entry {
-    const entry = this.#entries.get(subjectKey(subject)) ?? tracked(subject);
-    this.#entries.set(entry.key, entry);
-    entry.mustRepeat = entry.isUnderWay;
-    return entry;
-  }
-
   has(key: string): boolean {
     return this.#entries.has(key);
   }
@@ -173,13 +163,8 @@ export class Schedule {
   }
 
   /** Charges a step of the comparison of `entry`, which began at `at`, to the lane that was chosen last. */
-  spent(entry: Entry, at: number, ms: number): void {
+  spent({ key }: Entry, at: number, ms: number): void {
     this.#spentMs[this.#lane] += this.#lane === 'pass' && this.#entries.size > MANY_TABLES ? ms / PASS_WEIGHT : ms;
-    this.progressed(entry, at, ms);
-  }
-
-  /** Takes such a step without charging a lane. */
-  progressed({ key }: Entry, at: number, ms: number): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
     if (!entry.isUnderWay) Object.assign(entry, { beganAt: at, costMs: 0, isUnderWay: true });
@@ -189,9 +174,8 @@ export class Schedule {
   ended({ key }: Entry, covered: Covered): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
-    if (entry.mustRepeat) this.#due.add(entry);
-    else this.#due.delete(entry);
-    Object.assign(entry, { covered, isUnderWay: false, mustRepeat: false });
+    this.#due.delete(entry);
+    Object.assign(entry, { covered, isUnderWay: false });
     this.#advance();
   }
 
@@ -220,7 +204,6 @@ const tracked = ({ schema, name }: Subject): Tracked => ({
   key: subjectKey({ schema, name }),
   bytes: 0,
   changedAt: NEVER,
-  mustRepeat: false,
   beganAt: NEVER,
   costMs: 0,
   isUnderWay: false,

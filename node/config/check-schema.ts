@@ -35,9 +35,9 @@ export const checkSchema = z.strictObject({
     .register(RELOADABLE),
   repair: z
     .enum(['off', 'auto'])
-    .default('off')
+    .default('auto')
     .describe(
-      'With auto, this node re-clones itself if it differs from the master, unless it has been master or most nodes differ from the master. Its old data is always kept.',
+      'With auto, this node re-clones itself if it differs from the master that wrote the data, and keeps its old data. With off, it waits for an operator.',
     )
     .register(RELOADABLE),
 });

@@ -225,8 +225,8 @@ function listenToSupervisor({ log, mysqlVersion }: Process, services: NodeServic
     if (message.kind === 'view') routing = message.view;
     if (isMakeWay(message)) {
       const done = (): unknown => process.send?.(MAKE_WAY, undefined, undefined, () => {});
-      // mysqld stops in any case, so unlogged writes are no reason to make the clients wait for a failover.
-      void makeWay({ facts, switchover: (to, ms) => services.switchover(to, ms, undefined, true), clock, log }).then(
+      // mysqld stops in any case, so unlogged writes or a missing proof are no reason to make the clients wait for a failover.
+      void makeWay({ facts, switchover: (to, ms) => services.switchover(to, ms, { force: true }), clock, log }).then(
         done,
       );
     }

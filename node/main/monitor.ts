@@ -24,6 +24,8 @@ import { StatusCollector } from '../status/status-collector.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 const SWITCHOVER_MS = 10_000;
+/** The check waits this long for news, or for a search of the log. */
+const CHECK_CALL_MS = 30_000;
 
 /**
  * The monitor process records periods without writes, calls the hooks, compares the nodes while this one is master and,
@@ -76,7 +78,9 @@ export async function runMonitor(): Promise<void> {
     config: live.part((now) => now.check as CheckConfig),
     collector,
     save: (epoch, json, timeoutMs) => own.keepCheck(epoch, json, timeoutMs),
-    recentDdl: (after, timeoutMs) => own.recentDdl(after, timeoutMs),
+    awaitNews: (request, signal) => own.awaitProofNews(request, CHECK_CALL_MS, signal),
+    definitions: (after) => own.definitions(after, CHECK_CALL_MS),
+    writers: (request) => own.writers(request, CHECK_CALL_MS),
     cpuMs: () => {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1000;

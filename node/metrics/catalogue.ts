@@ -158,6 +158,7 @@ export const METRICS = {
     'Tables with equal rows in which a FULLTEXT search has different results on the nodes',
   ),
   phxsql_check_node_differs: gauge("1 while the data of this node is known to differ from the master's"),
+  phxsql_check_node_unproved: gauge('1 while this node has yet to be compared with the master since the last DDL'),
   phxsql_check_stalled: gauge('1 while the check has made no progress for ten minutes'),
   phxsql_check_pass_end_timestamp_seconds: gauge('Time at which the last pass ended'),
   phxsql_check_pass_duration_seconds: gauge('Time that the last pass took'),

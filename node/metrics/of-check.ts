@@ -22,6 +22,7 @@ export function checkSamples({ check, view }: NodeStatus): readonly Sample[] {
     { name: 'phxsql_check_differences', value: differencesIn(findings).filter(isAlarm).length },
     { name: 'phxsql_check_fulltext_warnings', value: findings.filter((each) => !isAlarm(each)).length },
     { name: 'phxsql_check_node_differs', value: flag(differingFrom(findings, view.master).includes(view.node)) },
+    { name: 'phxsql_check_node_unproved', value: flag(view.trust?.unproved.includes(view.node) === true) },
     {
       name: 'phxsql_unreadable_tables',
       value: damageStatusOf([view], findings).filter(({ node }) => node === view.node).length,

@@ -2,10 +2,11 @@
 
 import { reasonOf } from '../../base/errors.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
-import type { CheckerOptions } from '../check/checker.ts';
+import type { RunOptions } from '../check/run-check.ts';
+import type { StatusCollector } from '../status/status-collector.ts';
 
-export type CheckRunnerOptions = Omit<CheckerOptions, 'epoch' | 'save'> &
-  Readonly<{ save: (epoch: number, json: string, timeoutMs: number) => Promise<void> }>;
+export type CheckRunnerOptions = Omit<RunOptions, 'epoch' | 'save'> &
+  Readonly<{ collector: StatusCollector; save: (epoch: number, json: string, timeoutMs: number) => Promise<void> }>;
 
 export class CheckRunner {
   readonly #options: CheckRunnerOptions;
@@ -25,7 +26,7 @@ export class CheckRunner {
     this.#stop = new AbortController();
     const { signal } = this.#stop;
     // Only a master's monitor loads the check and its MySQL client.
-    import('../check/checker.ts')
+    import('../check/run-check.ts')
       .then(({ runCheck }) => runCheck({ ...this.#options, epoch, save: (json, ms) => save(epoch, json, ms) }, signal))
       .catch((error: unknown) => log.error('the check has stopped', { reason: reasonOf(error) }));
   }

@@ -1,4 +1,5 @@
 import { delay } from '../../base/async.ts';
+import { unprovedText } from '../../base/check/proof.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -8,7 +9,7 @@ import { endedLines } from '../../binlogsvr/drain/ended-sessions.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { DrainResult, SwitchoverOutcome, View } from '../../proto/binlogsvr-types.ts';
 import { type LastFailover, lastFailover } from './last-failover.ts';
-import type { ClusterStatus } from './status.ts';
+import type { ClusterStatus, NodeState } from './status.ts';
 import type { StatusCollector, StatusSource } from './status-collector.ts';
 
 // This file asks the master for a switchover and waits for the result.
@@ -53,6 +54,8 @@ export type SwitchoverResult = Readonly<{
 export type SwitchoverTerms = Readonly<{
   drainMs?: number | undefined;
   force?: boolean | undefined;
+  /** How long the master may wait for the proof of a successor, on top of the timeout. */
+  proofMs?: number | undefined;
   expectsRestarts?: true;
 }>;
 
@@ -90,6 +93,11 @@ export async function requestSwitchover(
   }
   const began = clock.now();
   progress(`Asking the master, node ${before.master}, to switch over${to === 0 ? '' : ` to node ${to}`}.`);
+  const { nodes: unproved = [], tables = [], count = 0 } = before.check?.unproved ?? {};
+  const isAwaited = ({ id }: NodeState): boolean =>
+    id === before.master || unproved.includes(id) || (to !== 0 && id !== to);
+  if (count > 0 && before.nodes.every(isAwaited))
+    progress(`The next master is first compared with node ${before.master} in ${unprovedText(tables, count)}.`);
   const warningOf = (node: number): Pick<SwitchoverResult, 'warning'> =>
     before.check?.differing.includes(node)
       ? {
@@ -179,7 +187,7 @@ async function ask(
   to: number,
   timeoutMs: number,
   master: number,
-  { drainMs, force }: SwitchoverTerms,
+  { drainMs, force, proofMs }: SwitchoverTerms,
   { connect, signal }: Caller,
 ): Promise<SwitchoverOutcome> {
   let node = master;
@@ -188,7 +196,7 @@ async function ask(
     if (rpc === undefined)
       throw new PhxError('NO_MASTER', `Cannot switch over: the address of node ${node} is not known.`);
     await using client = connect(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, node);
-    const outcome = await client.switchover(to, timeoutMs, drainMs, force, signal);
+    const outcome = await client.switchover(to, timeoutMs, drainMs, force, signal, proofMs);
     if (outcome.accepted || outcome.ask === 0 || asked === ASKED_MAX) return outcome;
     node = outcome.ask;
   }

@@ -277,7 +277,10 @@ function mergeOneHistory(
   const unreadable = unreadableIn(replies);
   const ofCheck = [newest?.master, newest?.node].map((id) => replies.get(id as NodeId));
   const withCheck = ofCheck.find((reply) => reply !== undefined && 'status' in reply)?.status;
-  const check = checkStatusOf(withCheck);
+  const check = checkStatusOf(
+    withCheck,
+    [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : [])),
+  );
   const damage = damageStatusOf([...views.values()], checkStateOf(withCheck?.check?.json ?? '').findings);
   const unknown = master !== null && 'id' in master ? null : whyUnknown(replies);
   const activity = views.get(newest?.master as NodeId)?.agent?.activity ?? [];

@@ -413,7 +413,7 @@ function checkProblems({ check, master }: ClusterStatus, where: string): readonl
   if (check === undefined) return [];
   return [
     ...check.differences.map((each): Problem => {
-      const advice = alarmOf(each, master ?? each.master, check.formerMasters, where);
+      const advice = alarmOf(each, master ?? each.master, check.repair, where);
       return { level: isAlarm(each) ? 'error' : 'warning', check: 'check', node: 0, ...advice };
     }),
     ...checkWarnings(check, where).map((each): Problem => ({ level: 'warning', check: 'check', node: 0, ...each })),

@@ -18,15 +18,20 @@ export function addSwitchoverCommand(program: Command): void {
     .option('--warm', "first read the indexes that the master caches into the next master's buffer pool")
     .option(
       '--force',
-      'switch over even to a full disk, or if the master may hold writes that are not in the log; it keeps its data',
+      'switch over even to a full disk, to a named node whose data differs, before the proof has ended, or if the master may hold writes that are not in the log; it keeps its data',
     )
-    .option('--timeout <seconds>', 'give up after this long, not counting the warming and the drain', integer, 10)
+    .option(
+      '--timeout <seconds>',
+      'give up after this long, not counting the warming and the drain (default: 10, and up to 2 minutes more for the proof)',
+      integer,
+    )
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', "a node's configuration file, instead of --dir")
     .addHelpText(
       'after',
       `
-Writes continue until the next master has nearly caught up. Then new transactions wait, and open ones may finish.
+Writes continue until the next master has nearly caught up, and has been compared in what the last DDL has changed.
+Then new transactions wait, and open ones may finish.
 Those that outlast --drain are ended and named. At a terminal, it asks first if a statement has run for over a second.
 Without a terminal, it refuses to end a transaction of 20,000 changed rows or more, unless --yes or --force is given.
 If a step fails, the old master stays the master.

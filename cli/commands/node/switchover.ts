@@ -18,12 +18,13 @@ export type SwitchoverOptions = Readonly<{
   force?: true;
   warm?: true;
   drain?: number;
-  timeout: number;
+  timeout?: number;
   dir: string;
   config?: string;
 }>;
 
 const EXIT_UNKNOWN = 3;
+const TIMEOUT_S = 10;
 
 /** `phxsql switchover`. If no node is named, the replica with the least lag becomes master. */
 export async function switchover(
@@ -39,9 +40,11 @@ export async function switchover(
     if (flags.warm) successor = await cluster.unlessInterrupted(() => warmSuccessor(cluster, successor));
     await Promise.all([confirmLongStatements(cluster, flags), histograms.learnFrom('master')]);
   };
+  // A timeout that was given covers the proof too.
+  const terms = { drainMs: flags.drain, force: flags.force, ...(flags.timeout !== undefined && { proofMs: 0 }) };
   const result =
     (await earlyRefusal(cluster, prepare)) ??
-    (await cluster.switchover(successor, flags.timeout * 1000, { drainMs: flags.drain, force: flags.force }));
+    (await cluster.switchover(successor, (flags.timeout ?? TIMEOUT_S) * 1000, terms));
   if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
   else await print(worded(describe(result)));

@@ -2,22 +2,28 @@
 
 import {
   type Aspect,
+  type CheckState,
   checkStateOf,
   differencesIn,
   differingFrom,
   type Groups,
   groupOf,
   isAlarm,
+  type ProofState,
   type Skipped,
   subjectText,
 } from '../../../base/check/check-state.ts';
-import { countOf, durationText, nodeList, shellWord, timeText } from '../../../base/text/wording.ts';
+import { unprovedText } from '../../../base/check/proof.ts';
+import { repairVerdict, rightNodes } from '../../../base/check/repair-verdict.ts';
+import { countOf, durationText, nodeList, sentence, shellWord, timeText } from '../../../base/text/wording.ts';
 import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 
 /** A confirmed difference. `table` is SCHEMA.TABLE, or a kind of object such as `accounts`. */
 export type DifferenceStatus = Readonly<{
   table: string;
   aspect: Aspect;
+  /** The FULLTEXT indexes have other stopwords. Any other difference of that aspect is only a warning. */
+  isExact?: boolean | undefined;
   /** The nodes of one group have the same data. */
   groups: Groups;
   what: string;
@@ -51,14 +57,40 @@ export type CheckStatus = Readonly<{
   differing: readonly number[];
   /** The nodes that have been master since they were last cloned. */
   formerMasters: readonly number[];
+  /** What becomes of the nodes that differ. It is null while none does. */
+  repair: RepairStatus | null;
+  /** It is null if every node has been compared with the master since the last DDL. */
+  unproved: UnprovedStatus | null;
+}>;
+
+export type RepairStatus = Readonly<{
+  /** `pending` means that the cluster is still finding out which data is right. */
+  state: 'pending' | 'automatic' | 'operator';
+  /** The nodes with the data of the master that wrote it. It is empty if that is not certain. */
+  right: readonly number[];
+  /** Why an operator has to decide, or why some node's automatic repair has not begun. It may be empty. */
+  why: string;
+}>;
+
+export type UnprovedStatus = Readonly<{
+  /** The nodes that have yet to be compared with the master. */
+  nodes: readonly number[];
+  /** The first few tables, or kinds of object, in which that is missing. */
+  tables: readonly string[];
+  /** The number of all of them. It is 0 until the master has read the last statements. */
+  count: number;
+  /** The former masters that have defined some of those. Clients may have read other data there than they get now. */
+  formerMasters: readonly number[];
 }>;
 
 const iso = (wallMs: number): string => new Date(wallMs).toISOString();
 
-/** `reply` is the master's, or else the newest. Returns null if that node's release has no check. */
-export function checkStatusOf(reply: NodeStatus | undefined): CheckStatus | null {
+/** `reply` is the master's, or else the newest, and `all` has every node's. Returns null if that node's release has no check. */
+export function checkStatusOf(reply: NodeStatus | undefined, all: readonly NodeStatus[] = []): CheckStatus | null {
   if (!reply?.check) return null;
-  const { off, stalled, pass, last, findings, masters } = checkStateOf(reply.check.json);
+  const state = checkStateOf(reply.check.json);
+  const { off, stalled, pass, last, findings, masters, proof } = state;
+  const unproved = reply.view.trust?.unproved ?? [];
   const { master, logVersion = 0 } = reply.view;
   const rowsInTable = pass?.position ? (pass.rowsInTable ?? 0) : 0;
   return {
@@ -70,6 +102,7 @@ export function checkStatusOf(reply: NodeStatus | undefined): CheckStatus | null
     differences: differencesIn(findings).map(({ aspect, groups, what, at, ...rest }) => ({
       table: subjectText(rest),
       aspect,
+      ...(rest.isExact && { isExact: true }),
       groups,
       what,
       master: rest.master,
@@ -77,11 +110,46 @@ export function checkStatusOf(reply: NodeStatus | undefined): CheckStatus | null
     })),
     differing: differingFrom(findings, master),
     formerMasters: masters.filter((node) => node !== master),
+    repair: repairStatusOf(state, reply, all),
+    unproved:
+      unproved.length === 0
+        ? null
+        : {
+            nodes: unproved,
+            tables: proof?.subjects.map(subjectText) ?? [],
+            count: proof?.count ?? 0,
+            formerMasters: proof?.authors.filter((node) => node !== master) ?? [],
+          },
   };
 }
 
+function repairStatusOf(state: CheckState, { view }: NodeStatus, all: readonly NodeStatus[]): RepairStatus | null {
+  const verdict = repairVerdict(state, { ...view, hasUnlogged: all.some((each) => each.view.agent?.unlogged) });
+  if (verdict.kind === 'equal') return null;
+  const right = rightNodes(state.findings);
+  if (verdict.kind === 'pending') return { state: 'pending', right: [], why: '' };
+  if (verdict.kind === 'operator') return { state: 'operator', right, why: verdict.why };
+  if (view.pause) return { state: 'operator', right, why: 'automatic failover is paused' };
+  const wrong = all.filter((each) => verdict.wrong.includes(each.view.node));
+  const off = wrong.filter(({ check }) => !check?.repairsItself).map((each) => each.view.node);
+  if (off.length > 0) return { state: 'operator', right, why: `check.repair is off on ${nodeList(off)}` };
+  const waits = wrong.flatMap(({ view: { node, agent } }) =>
+    agent?.reclone?.refusal ? `node ${node} waits, because ${agent.reclone.refusal}` : [],
+  );
+  return { state: 'automatic', right, why: waits.join('; ') };
+}
+
 /** Says when the last pass ended and what it found. */
-export function checkText({ off, pass, lastPass, survivesFailover }: CheckStatus): string {
+export function checkText(check: CheckStatus): string {
+  const { unproved } = check;
+  if (!unproved) return passText(check);
+  const { nodes, tables, count } = unproved;
+  const what = count === 0 ? 'the last DDL' : unprovedText(tables, count);
+  const have = nodes.length === 1 ? 'has' : 'have';
+  return `${passText(check)} ${sentence(`${nodeList(nodes)} ${have} yet to be compared with the master in ${what}`)}`;
+}
+
+function passText({ off, pass, lastPass, survivesFailover }: CheckStatus): string {
   const running = pass === null ? '' : ` A pass has compared ${pass.tables} of ${countOf(pass.total, 'table')} so far.`;
   const now = off === null ? running : ` The check does not run, because ${off}.`;
   const kept =
@@ -105,46 +173,71 @@ export function checkText({ off, pass, lastPass, survivesFailover }: CheckStatus
 
 type Advice = Readonly<{ what: string; next: string }>;
 
-const WRONGLY_REPLICATED =
-  'If MySQL has replicated a statement wrongly, the master of that time is right even against a majority, and you need a new backup after the repair.';
+export const REBUILD_ADVICE = 'Rebuild the index on all nodes with ALTER TABLE … FORCE.';
 
-/** The alarm about one difference. It offers a repair from each side, because only the operator knows which is right. */
-export function alarmOf(
-  difference: Pick<DifferenceStatus, 'table' | 'aspect' | 'groups' | 'what' | 'master'>,
-  master: number,
-  formerMasters: readonly number[],
-  where: string,
-): Advice {
-  const { table, groups, what } = difference;
-  if (!isAlarm(difference)) {
+type Difference = Pick<DifferenceStatus, 'table' | 'aspect' | 'isExact' | 'groups' | 'what' | 'master'>;
+
+/** The group of the node `first` comes first, or else that of the master of that time. */
+function sidesFrom({ groups, master }: Difference, first: number): Groups {
+  const own = groupOf(groups, first) ?? groupOf(groups, master) ?? groups[0] ?? [];
+  return [own, ...groups.filter((group) => group !== own)];
+}
+
+/** Says which nodes differ from the node `reference`. */
+export function differenceText(difference: Difference, reference: number): string {
+  const { table, what } = difference;
+  if (!isAlarm(difference))
+    return `an indexed read of ${table} has different results on the nodes, although the rows are equal (${what})`;
+  const [own = [], ...others] = sidesFrom(difference, reference);
+  const wrong = others.flat().sort((a, b) => a - b);
+  const how = wrong.length === 1 ? what.replace(`node ${wrong[0]}: `, '') : what;
+  return `${nodeList(wrong)} ${wrong.length === 1 ? 'differs' : 'differ'} from ${nodeList(own)} in ${table} (${how})`;
+}
+
+/** The alarm about one difference. If the operator has to decide, it offers a repair from each side. */
+export function alarmOf(difference: Difference, master: number, repair: RepairStatus | null, where: string): Advice {
+  const { state = 'operator', right = [], why = '' } = repair ?? {};
+  const reference = right.includes(master) ? master : (right[0] ?? master);
+  const what = differenceText(difference, reference);
+  if (!isAlarm(difference)) return { what, next: REBUILD_ADVICE };
+  if (state === 'pending')
+    return { what, next: 'The cluster is finding out which master has written it. It needs that node, and one other.' };
+  if (state === 'automatic') {
+    const leaves = right.includes(master) ? '' : 'The master switches over first. ';
+    const waits = why === '' ? '' : ` At present, ${why}.`;
     return {
-      what: `an indexed read of ${table} has different results on the nodes, although the rows are equal (${what})`,
-      next: 'Rebuild the index on all nodes with ALTER TABLE … FORCE.',
+      what,
+      next: `The cluster is repairing that by itself, with the data of the master that wrote it (${nodeList(right)}). ${leaves}The others copy it one at a time, and keep their old data.${waits}`,
     };
   }
-  const own = groupOf(groups, master) ?? groupOf(groups, difference.master) ?? groups[0] ?? [];
-  const others = groups.filter((group) => group !== own);
-  const wrong = others.flat().sort((a, b) => a - b);
-  const choices = [own, ...others].map(
+  const choices = sidesFrom(difference, reference).map(
     (group) =>
       `\`phxsql repair --from ${group.includes(master) ? master : group[0]}${where}\` keeps the data of ${nodeList(group)}`,
   );
-  const former = wrong.filter((node) => formerMasters.includes(node));
-  const caution =
-    former.length === 0
-      ? ''
-      : ` A former master (${nodeList(former)}) may have the only right copy of what was written in its time.`;
-  const how = wrong.length === 1 ? what.replace(`node ${wrong[0]}: `, '') : what;
+  const known = right.length === 0 ? '' : ` The master that wrote it has the data of ${nodeList(right)}.`;
   return {
-    what: `${nodeList(wrong)} ${wrong.length === 1 ? 'differs' : 'differ'} from ${nodeList(own)} in ${table} (${how})`,
-    next: `Look at both sides with \`phxsql sql --direct --node N${where}\`, and decide which data is right: ${choices.join(', and ')}. ${WRONGLY_REPLICATED}${caution}`,
+    what,
+    next: `Nothing is replaced by itself, because ${why}.${known} Look at both sides with \`phxsql sql --direct --node N${where}\`, and decide which data is right: ${choices.join(', and ')}. A majority proves nothing, because MySQL's faults hit all replicas alike.`,
   };
 }
 
+export function uncomparedAuthorsText({ subjects, count, authors }: ProofState): string {
+  return takeoverText(authors, subjects.map(subjectText), count);
+}
+
+const takeoverText = (authors: readonly number[], tables: readonly string[], count: number): string =>
+  `the master has taken over before it was compared with ${nodeList(authors)} in ${unprovedText(tables, count)}`;
+
 /** What keeps the check from covering all data. */
-export function checkWarnings({ stalled, lastPass }: CheckStatus, where: string): readonly Advice[] {
+export function checkWarnings({ stalled, lastPass, unproved }: CheckStatus, where: string): readonly Advice[] {
   const skipped = (lastPass?.skipped ?? []).filter(({ lasting }) => lasting);
+  const { formerMasters = [], tables = [], count = 0 } = unproved ?? {};
+  const takeover = {
+    what: takeoverText(formerMasters, tables, count),
+    next: `If MySQL has replicated that DDL wrongly, clients now get other data there. The cluster finds out as soon as ${nodeList(formerMasters)} can be compared, so bring it back if it is down.`,
+  };
   return [
+    ...(formerMasters.length === 0 ? [] : [takeover]),
     ...(stalled === null
       ? []
       : [{ what: `the nodes have not been compared for over ten minutes: ${stalled}`, next: 'Remove that cause.' }]),

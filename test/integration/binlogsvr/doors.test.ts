@@ -241,7 +241,9 @@ test("only a node's own components may make its internal calls, and only an admi
       hold: await outcome(client.hold({ what: 'appends', ms: 1 }, 15_000)),
       endHold: await outcome(client.endHold({ id: 1 }, 15_000)),
       keepCheck: await outcome(client.keepCheck(1, '', 15_000)),
-      recentDdl: await outcome(client.recentDdl(0, 15_000)),
+      awaitProofNews: await outcome(client.awaitProofNews({ known: null, answered: 0 }, 15_000)),
+      definitions: await outcome(client.definitions(0, 15_000)),
+      writers: await outcome(client.writers({ after: 0, subjects: [] }, 15_000)),
       repair: await outcome(client.repair({ from: 2, spreadMark: 0 }, 15_000)),
       noteVerify: await outcome(client.noteVerify({ text: '', factsJson: '{}' }, 15_000)),
       logs: await outcome(client.logs({ lines: 1, process: '', cursor: '' }, 15_000)),
@@ -252,7 +254,11 @@ test("only a node's own components may make its internal calls, and only an admi
     };
   };
   const refused = 'PEER_REFUSED';
-  const own = ['renew', 'fence', 'stand', 'report', 'compareTail', 'keepSource', 'keepCheck', 'recentDdl'];
+  const own = ['renew', 'fence', 'stand', 'report', 'compareTail', 'keepSource', 'keepCheck'].concat([
+    'awaitProofNews',
+    'definitions',
+    'writers',
+  ]);
   const admin = [
     ...[
       'switchover',

@@ -16,7 +16,7 @@ import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts'
 import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
 import { LogHold } from '../../../binlogsvr/log/log-hold.ts';
 import { COMMAND_LIMITS, takeSnapshots } from '../../../compare/snapshot.ts';
-import { HOLD_COMMITS_MS } from '../../../node/check/checker.ts';
+import { HOLD_COMMITS_MS } from '../../../node/check/run-check.ts';
 import { VerifyHolds } from '../../../node/main/verify-holds.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { AppendGate } from '../../../sync/append-gate.ts';

@@ -3,6 +3,7 @@
 import { delay } from '../../../base/async.ts';
 import { type Subject, subjectText } from '../../../base/check/check-state.ts';
 import type { Damage } from '../../../base/check/damage.ts';
+import type { Attached } from '../../../base/check/proof.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { NodeReader } from '../../../compare/node-reader.ts';
 import type { Opened, Snapshot } from '../../../compare/snapshot.ts';
@@ -15,6 +16,8 @@ import type { HandClock } from './hand-clock.ts';
 /** Each text stands for one chunk, which takes CHUNK_MS to read. */
 export const CHUNK_MS = 50;
 
+const UUID = '11111111-1111-1111-1111-111111111111';
+
 export class FakeNodes {
   /** The chunks of each table of schema s, by node. */
   readonly data = new Map<number, Map<string, string[]>>();
@@ -22,6 +25,8 @@ export class FakeNodes {
   readonly definitions = new Map<string, string>();
   /** The tables that are being written all the time. */
   readonly busy = new Set<string>();
+  /** The tables that have a stored generated column. */
+  readonly risky = new Set<string>();
   /** Every chunk that the master has read, as `table chunk`. */
   readonly read: string[] = [];
   /** The table that each snapshot has locked, or ''. */
@@ -39,6 +44,9 @@ export class FakeNodes {
   /** The state of the check in the log. */
   json = '';
   busyMs = 0;
+  /** The number of transactions in the log. */
+  position = 0;
+  readonly starts = new Map<number, Attached>();
   readonly #clock: HandClock;
 
   constructor(clock: HandClock, tables: Readonly<Record<string, number>>, nodes = [1, 2, 3]) {
@@ -59,10 +67,11 @@ export class FakeNodes {
         return new Map([[1, fake.busyMs]]);
       },
       poll: async () => this.#collected(),
+      presentIn: () => [...this.data.keys()].filter((node) => !this.absent.has(node)),
       open: async () => this.#opened(),
       inSnapshot: (opened, pinned, work) => {
         this.pins.push(pinned === null ? '' : subjectText(pinned));
-        const snapshot: Snapshot = { ...opened, gtids: GtidSet.EMPTY, beganAt: this.#clock.now(), masterHeldMs: 1 };
+        const snapshot: Snapshot = { ...opened, gtids: this.#gtids, beganAt: this.#clock.now(), masterHeldMs: 1 };
         return work(snapshot);
       },
       note: async () => {},
@@ -71,11 +80,18 @@ export class FakeNodes {
     return readers as Readers;
   }
 
+  get #gtids(): GtidSet {
+    return GtidSet.parse(this.position === 0 ? '' : `${UUID}:1-${this.position}`);
+  }
+
   #collected(): Collected {
     const ids = [...this.data.keys()];
     const statusOf = (id: number) => ({
       check: { json: this.json },
-      view: { agent: { reclone: this.clones.get(id) } },
+      view: {
+        gtidSet: this.#gtids.toString(),
+        agent: { reclone: this.clones.get(id), attached: this.starts.get(id) ?? { id: 1, position: 0 } },
+      },
     });
     const replies = new Map(ids.map((id) => [id, { status: statusOf(id) }]));
     return { nodes: ids.map((id) => ({ id })), replies } as unknown as Collected;
@@ -127,6 +143,8 @@ export class FakeNodes {
         await work(this.costs.describeMs);
         described = asked;
       },
+      describe: async () => [],
+      ask: async (sql) => (sql.includes('STORED GENERATED') ? [...this.risky].map((t) => ({ s: 's', t })) : []),
       objects: async () => new Map(),
       definition: async ({ name }) => {
         if (!described.some((each) => each.name === name)) await work(this.costs.describeMs);

@@ -80,11 +80,12 @@ test('a repair clones the chosen node, even one that differs from the master, an
   expect(alone.host.done).toEqual([]);
 });
 
-test('an automatic repair erases neither the data nor what was set aside before', async () => {
-  const { host, order } = await scene([[1, 2], [3]]);
-  host.facts = { ...host.facts, asides: [{ bytes: 1, isDisposable: false }] };
+test('an automatic repair erases nothing, and needs more room beside what was set aside before', async () => {
+  const { host, repairs, order } = await scene([[1, 2], [3]]);
+  host.facts = { bytes: 10 * 2 ** 30, freeBytes: 15 * 2 ** 30, asides: [{ bytes: 1, isDisposable: false }] };
   await order(0, true);
   expect(host.done).toEqual([]);
+  expect(repairs.report.refusal).toMatch(/^it needs 20.5 GiB .* delete mysql.set-aside-/);
   host.facts = { ...host.facts, asides: [] };
   await order(0, true);
   expect(host.done).toContain('set aside');

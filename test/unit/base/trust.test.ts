@@ -19,6 +19,11 @@ test.each([
   expect(suspects({ master, findings })).toEqual(expected);
 });
 
+test('the data of the master that wrote it stays right, although a node with that of most nodes has taken over', () => {
+  const findings = [findingOf([[1], [2, 3]], { writers: [1], tracedIn: 1 })];
+  expect(suspects({ master: 2, findings })).toEqual([2, 3]);
+});
+
 test('what a suspect master finds does not count against the trusted nodes, until an operator copies its data', () => {
   const groups = [[1, 3], [2]];
   const found = [findingOf(groups), findingOf(groups, { master: 2 }), findingOf(groups, { name: 'u', master: 2 })];
@@ -36,6 +41,7 @@ test('a FULLTEXT search never counts against a node', () => {
   expect(judged({ findings: [findingOf([[1, 3], [2]], { aspect: 'fulltext' })] })).toEqual({
     suspects: [],
     unlike: [],
+    unproved: [],
   });
 });
 
@@ -43,6 +49,7 @@ test('a master that cannot read a table is suspect, and is not known to differ',
   expect(judged({ findings: [findingOf([[1], [2, 3]], { unreadable: [1] })] })).toEqual({
     suspects: [{ node: 1, why: 'it cannot read s.t' }],
     unlike: [],
+    unproved: [],
   });
 });
 

@@ -1,7 +1,8 @@
 /** The state of the background check in the log, on three replicated logs with a virtual clock. */
 import { readFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { instanceId } from '../../../base/brands.ts';
+import { silentLogger } from '../../../base/ports.ts';
 import { CheckKeeper } from '../../../binlogsvr/check-keeper.ts';
 import { CHECK_CHARS_MAX, differingNodes, loggedCheck } from '../../../binlogsvr/state/check-rule.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state/state-machine.ts';
@@ -11,14 +12,21 @@ import { checkJson, findingOf } from '../../support/fakes/check-states.ts';
 import { World } from './log-world.ts';
 
 const PROGRESS = checkJson({ epoch: 1, masters: [1] });
-const DIFFERENCE = checkJson({ epoch: 1, masters: [1], wereEqual: [1, 2, 3], findings: [findingOf([[1, 3], [2]])] });
+const DIFFERENCE = checkJson({
+  epoch: 1,
+  masters: [1],
+  wereEqual: [1, 2, 3],
+  findings: [findingOf([[1, 3], [2]], { writers: [1], tracedIn: 1 })],
+});
 
-const keeperOf = (world: World, node: number, repairsItself = false): CheckKeeper =>
+const keeperOf = (world: World, node: number, repairsItself = false, switchover = vi.fn()): CheckKeeper =>
   new CheckKeeper({
     replicatedLog: world.at(node),
     clock: world.clock,
     repairsItself: () => repairsItself,
     changed: () => {},
+    log: silentLogger,
+    switchover,
   });
 
 /** A cluster at log version 2 whose node 3 still runs the build that knows no more. All run MySQL 9.7. */
@@ -131,5 +139,21 @@ describe('an order for a repair', () => {
     };
     expect(orderOf(2, true)).toMatchObject({ automatic: true });
     expect([orderOf(2, false), orderOf(3, true), orderOf(2, true, 77)]).toEqual([null, null, null]);
+  });
+
+  test('is given to no node while the master is wrong itself, which switches over first', async () => {
+    const world = await World.start();
+    const findings = [findingOf([[1, 2], [3]], { writers: [3], tracedIn: 1 })];
+    await world.done(keeperOf(world, 1).write(await world.elect(1), checkJson({ epoch: 1, findings }), 2000));
+    await world.until('all have it', () => world.allApplied(world.at(1).state.appliedIndex));
+    const switchover = vi.fn(async () => ({ accepted: true, reason: '' }));
+    const keepers = [1, 2].map((node) => keeperOf(world, node, true, switchover));
+    for (const _ of [1, 2]) {
+      keepers[0]!.reported(replicaReport({ role: 'master', servingReads: false, servingWrites: true }));
+      keepers[1]!.reported(took(0));
+      await world.run(3_100);
+    }
+    expect(switchover).toHaveBeenCalledOnce();
+    expect(keepers.map(({ order }) => order)).toEqual([null, null]);
   });
 });

@@ -1,7 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
 import { PREFER_MS, SUCCESSOR_LAG_MS_MAX } from '../../../../base/timing.ts';
-import { Candidacy, type CandidacyFacts, TRUSTED_FIRST_MS } from '../../../../binlogsvr/election/candidacy.ts';
+import {
+  Candidacy,
+  type CandidacyFacts,
+  LAST_MASTER_FIRST_MS,
+  PROVED_FIRST_MS,
+  TRUSTED_FIRST_MS,
+} from '../../../../binlogsvr/election/candidacy.ts';
 import { chooseSuccessor, SUCCESSOR_LAG_MAX } from '../../../../binlogsvr/election/successor.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
@@ -66,6 +72,25 @@ describe('campaigning', () => {
 
   test('a node that is asked to take over does not wait for a preferred one', () => {
     expect(new Candidacy(clock).view(facts({ takesOver: 3 })).standInMs).toBe(0);
+  });
+
+  test.each([
+    ['a proved replica', [2], [1, 3], PROVED_FIRST_MS, LAST_MASTER_FIRST_MS],
+    ['the last master only if the cluster is starting', [2, 3], [1, 3], 0, LAST_MASTER_FIRST_MS],
+    ['nobody who is down', [2], [], 0, 0],
+  ])('an unproved node waits for %s', (_, unproved, up: number[], inFailoverMs, atStartMs) => {
+    const three = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
+    const own = (open: boolean) =>
+      facts({ self: nodeId(2), unproved, isUp: (node) => up.includes(node), state: state({ members: three, open }) });
+    const [running, starting] = [new Candidacy(clock, 3400), new Candidacy(clock, 3400)];
+    starting.view(own(true));
+    now += 5000;
+    running.view(own(true));
+    expect([running, starting].map((each) => each.view(own(false)).standInMs)).toEqual([inFailoverMs, atStartMs]);
+  });
+
+  test('a proved node does not wait for a preferred one that is unproved', () => {
+    expect(new Candidacy(clock).view(facts({ state: state({ open: false }), unproved: [2] })).standInMs).toBe(0);
   });
 
   test('a suspect lets another node go first, unless that is suspect too', () => {

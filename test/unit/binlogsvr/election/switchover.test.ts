@@ -1,15 +1,18 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { epochOf, type InstanceId, instanceId, monoMs, type NodeId, nodeId } from '../../../../base/brands.ts';
+import type { RepairVerdict } from '../../../../base/check/repair-verdict.ts';
+import type { Suspect } from '../../../../base/check/trust.ts';
 import { type Clock, silentLogger } from '../../../../base/ports.ts';
 import { Drainer } from '../../../../binlogsvr/drain/drainer.ts';
 import { Candidacy } from '../../../../binlogsvr/election/candidacy.ts';
 import { Succession } from '../../../../binlogsvr/election/succession.ts';
 import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
+import { ProofDesk } from '../../../../binlogsvr/proof/proof-desk.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
 import { without } from '../../../script/steps.ts';
-import { suspectsOf } from '../../../support/fakes/check-states.ts';
+import { checkJson, suspectsOf } from '../../../support/fakes/check-states.ts';
 
 /** A clock moved by hand. */
 class Hand implements Clock {
@@ -59,7 +62,10 @@ class Trio {
   readonly agents: Record<number, Agent> = { 1: {}, 2: { takesOver: 3 }, 3: { takesOver: 3 } };
   readonly executed: Record<number, number> = { 1: 9, 2: 9, 3: 9 };
   readonly lagMs: Record<number, number> = { 1: 0, 2: 0, 3: 0 };
-  suspects = suspectsOf();
+  suspects: readonly Suspect[] = [];
+  readonly proved: Record<number, number> = { 2: 0, 3: 0 };
+  verdict: RepairVerdict = { kind: 'equal' };
+  readonly desk = new ProofDesk({ clock: this.clock, definedAt: () => this.state.definedAt, unproved: () => [] });
   sessions = 0;
   lastLarge = 0;
   readonly cut = new Set<number>();
@@ -99,6 +105,7 @@ class Trio {
     }
     this.service = new Switchover({
       suspects: () => this.suspects,
+      proof: { desk: this.desk, provedUpTo: (node) => this.proved[node] as number, verdict: () => this.verdict },
       isFuller: () => false,
       self: nodeId(1),
       clock: this.clock,
@@ -150,6 +157,116 @@ class Trio {
 let trio: Trio;
 beforeEach(() => {
   trio = new Trio();
+});
+
+describe('after DDL, a switchover', () => {
+  const proof = { nodes: {}, subjects: [{ schema: 's', name: 't', rewrittenBytes: 0 }], count: 1, authors: [] };
+  const differ = (...nodes: number[]) => nodes.map((node) => ({ node, why: 'it differs', differs: true as const }));
+  const at = (ms: number, change: () => unknown) => trio.clock.after(ms, change);
+  const answerAt = (ms: number) =>
+    at(ms, async () => {
+      const { demand } = await trio.desk.news({ known: null, answered: 0 }, 1);
+      await trio.desk.news({ known: null, answered: demand }, 1);
+    });
+  beforeEach(() => {
+    trio.state = { ...trio.state, definedAt: 5, check: { version: 1, json: checkJson({ proof }) } };
+    trio.onOrder = (to) => {
+      trio.service.requireTrusted(to);
+      trio.transferred(to);
+    };
+  });
+
+  test('goes to the node that is proved first, although another is further', async () => {
+    trio.executed[3] = 8;
+    answerAt(10);
+    at(20_000, () => Object.assign(trio.proved, { 3: 5 }));
+    const outcome = trio.service.switchover(0, 5000, { proofMs: 60_000 });
+    expect(await trio.of(outcome)).toMatchObject({ accepted: true, master: 3 });
+  });
+
+  test.each([0, 2])('to node %i names the tables when its time runs out', async (to) => {
+    const reason = expect.stringContaining('node 2 has not been compared with the master in s.t');
+    expect(await trio.of(trio.service.switchover(to, 5000), 5000)).toMatchObject({ accepted: false, reason });
+  });
+
+  test.each([{ force: true }, { isUrgent: true }])(
+    'with %j waits for a part of its time, and goes on',
+    async (terms) => {
+      const outcome = trio.service.switchover(0, 8000, terms);
+      await trio.clock.run(3900);
+      expect(trio.state.master).toBe(1);
+      expect(await trio.of(outcome, 200)).toMatchObject({ accepted: true });
+    },
+  );
+
+  test.each([
+    [300, 400],
+    [60_000, 5100],
+  ])('waits for the written tables, if that takes %i ms, for less than %i ms', async (ms, limitMs) => {
+    trio.proved[2] = 5;
+    answerAt(ms);
+    const outcome = trio.service.switchover(2, 5000, { proofMs: 60_000 });
+    await trio.clock.run(limitMs - 200);
+    expect(trio.state.master).toBe(1);
+    expect(await trio.of(outcome, 200)).toMatchObject({ accepted: true });
+  });
+
+  test.each([
+    ['repair', 'accepted', true],
+    [
+      'operator',
+      'reason',
+      expect.stringMatching(/--force, because it differs. Nothing is repaired by itself, because of a doubt/),
+    ],
+  ] as const)('whose proof finds a difference waits only for a repair (%s)', async (kind, field, value) => {
+    answerAt(10);
+    at(500, () => {
+      Object.assign(trio.proved, { 2: 5, 3: 5 });
+      trio.suspects = differ(2, 3);
+      trio.verdict = { kind, right: [1], wrong: [2, 3], why: 'of a doubt', hasReturned: false };
+    });
+    at(20_000, () => Object.assign(trio, { suspects: differ(3) }));
+    expect(await trio.of(trio.service.switchover(2, 5000, { proofMs: 60_000 }))).toHaveProperty(field, value);
+  });
+
+  test.each([
+    [0, true],
+    [500, false],
+  ])('is forced to a node that has differed since %i ms only if the operator knew: %s', async (ms, accepted) => {
+    const find = () => Object.assign(trio, { suspects: differ(2) });
+    if (ms === 0) find();
+    else at(ms, find);
+    expect(await trio.of(trio.service.switchover(2, 5000, { force: true }))).toMatchObject({ accepted });
+  });
+
+  test.each([
+    [1000, true],
+    [4000, false],
+  ])(
+    'holds its drain for DDL that has committed meanwhile, if that is proved after %i ms: %s',
+    async (ms, accepted) => {
+      trio.proved[2] = 5;
+      trio.lagMs[2] = 900;
+      answerAt(10);
+      at(100, () => {
+        trio.state = { ...trio.state, definedAt: 6 };
+        trio.lagMs[2] = 0;
+      });
+      at(ms, () => Object.assign(trio.proved, { 2: 6 }));
+      expect(await trio.of(trio.service.switchover(2, 5000))).toMatchObject({ accepted });
+    },
+  );
+
+  test('is refused at the transfer if DDL has committed after the drain', async () => {
+    trio.proved[2] = 5;
+    answerAt(10);
+    const { onOrder } = trio;
+    trio.onOrder = (to, id) => {
+      trio.state = { ...trio.state, definedAt: 6 };
+      onOrder(to, id);
+    };
+    expect(await trio.of(trio.service.switchover(2, 5000))).toMatchObject({ accepted: false, master: 1 });
+  });
 });
 
 describe('a switchover', () => {
@@ -315,7 +432,7 @@ describe('a successor that takes its agreement back at once gets the rest of its
 
   test('during the drain', async () => {
     trio.drainer.addProxies(3);
-    const outcome = trio.service.switchover(2, 10_000, 5000);
+    const outcome = trio.service.switchover(2, 10_000, { drainMs: 5000 });
     await trio.clock.run(100);
     await waverAndAgree();
     expect(await trio.of(outcome)).toMatchObject({ accepted: true, master: 2 });
@@ -333,7 +450,7 @@ describe('the drain of a switchover', () => {
   /** Begins a switchover to node 2 that waits for the proxies of node 3. */
   async function begin() {
     trio.drainer.addProxies(3);
-    const outcome = trio.service.switchover(2, 10_000, 5000);
+    const outcome = trio.service.switchover(2, 10_000, { drainMs: 5000 });
     await trio.clock.run(100);
     expect(trio.drainer.announced).toMatchObject({ to: 2, overdue: false });
     return { outcome, id: trio.drainer.announced?.id ?? 0 };
@@ -377,11 +494,14 @@ describe('the drain of a switchover', () => {
   test.each([0, 100, 5100])('is called off if its call is cancelled after %i ms', async (ms) => {
     trio.drainer.addProxies(3);
     const at = trio.clock.now() + ms;
-    const outcome = trio.service.switchover(2, 10_000, 5000, false, () => trio.clock.now() >= at);
+    const outcome = trio.service.switchover(2, 10_000, { drainMs: 5000, isCancelled: () => trio.clock.now() >= at });
     await trio.clock.run(ms + 50);
     expect(trio.drainer.announced).toBeNull();
     expect(await outcome).toMatchObject({ accepted: false, master: 1, reason: expect.stringContaining('interrupted') });
-    expect(await trio.of(trio.service.switchover(2, 10_000, 0))).toMatchObject({ accepted: true, master: 2 });
+    expect(await trio.of(trio.service.switchover(2, 10_000, { drainMs: 0 }))).toMatchObject({
+      accepted: true,
+      master: 2,
+    });
   });
 
   test('goes on if its call is cancelled after the agent has got the order', async () => {
@@ -390,7 +510,7 @@ describe('the drain of a switchover', () => {
       isOrdered = true;
       trio.clock.after(500, () => trio.transferred(to));
     };
-    const outcome = trio.service.switchover(2, 10_000, 5000, false, () => isOrdered);
+    const outcome = trio.service.switchover(2, 10_000, { drainMs: 5000, isCancelled: () => isOrdered });
     expect(await trio.of(outcome)).toMatchObject({ accepted: true, master: 2 });
   });
 
@@ -432,7 +552,10 @@ describe('a master that may hold unlogged writes', () => {
     const cluster = marked();
     expect(await cluster.of(cluster.service.switchover(2, 5000))).toMatchObject({ accepted: false, master: 1 });
     expect(await cluster.of(cluster.service.leave(nodeId(2), 5000))).toBe('MEMBER_REFUSED');
-    expect(await cluster.of(cluster.service.switchover(2, 5000, 0, true))).toMatchObject({ accepted: true, master: 2 });
+    expect(await cluster.of(cluster.service.switchover(2, 5000, { drainMs: 0, force: true }))).toMatchObject({
+      accepted: true,
+      master: 2,
+    });
   });
 
   test('is left without unlogged-master-stays', async () => {

@@ -2,8 +2,6 @@
 
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
-import { RecentDdl } from '../../../../binlogsvr/recent-ddl.ts';
-import type { Applied } from '../../../../binlogsvr/state/state-types.ts';
 import { ApplierInput } from '../../../../mysql/binlog/applier/applier-input.ts';
 import { asComposed } from '../../../../mysql/binlog/applier/composed-statement.ts';
 import { withSessionDefaults } from '../../../../mysql/binlog/applier/session-defaults.ts';
@@ -30,7 +28,8 @@ const DEFINING = [
   ['/*!40000 ALTER TABLE t RENAME COLUMN a TO b, RENAME KEY c TO d */', 's.t'],
   ["ALTER TABLE t COMMENT 'RENAME x', RENAME o.u", 's.t o.u'],
   ['ALTER TABLE t EXCHANGE PARTITION p WITH TABLE u', 's.t s.u'],
-  ['RENAME TABLE t TO old, new TO t', 's.old s.t'],
+  ['RENAME TABLE t TO old, new TO t', 's.t s.old s.new s.t'],
+  ['OPTIMIZE TABLE t, o.u', 's.t o.u'],
   ['CREATE FULLTEXT INDEX i ON t (c)', 's.t'],
   ['DROP INDEX `on` ON o.t', 'o.t'],
   ['RENAME USER a TO b', ''],
@@ -43,19 +42,28 @@ test.each(DEFINING)('%j defines "%s"', (sql, tables) => {
   expect(found.map(({ schema, name }) => `${schema}.${name}`).join(' ')).toBe(tables);
 });
 
-test('binlogsvr names a table once, and only when its transaction is complete', () => {
-  const recent = new RecentDdl();
-  const apply = (instance: number, sql: string, first = true, last = true): void => {
-    const value = { kind: 'append', items: [{ kind: 'part', first, last, events: logged(sql) }] };
-    recent.applied({ instance, accepted: true, value } as unknown as Applied);
-  };
-  apply(1, 'CREATE TABLE a (id INT)');
-  apply(2, 'CREATE TABLE b (id INT) START TRANSACTION', true, false);
-  expect(recent.after(1)).toEqual({ tables: [], upTo: 1 });
-  apply(3, '', false, true);
-  apply(4, 'ALTER TABLE a FORCE');
-  expect(recent.after(0)).toMatchObject({ tables: [{ name: 'b' }, { name: 'a' }], upTo: 4 });
+test.each([
+  ['ALTER TABLE t DROP id, ADD n INT AUTO_INCREMENT KEY', 1],
+  ['ALTER TABLE t ADD n SERIAL', 1],
+  ['ALTER TABLE t ADD d DATE AS (DATE(ts)) STORED', 1],
+  ['ALTER TABLE t ADD d INT DEFAULT (a + 1)', 1],
+  ['ALTER TABLE t MODIFY a DATETIME', 1],
+  ['CREATE FULLTEXT INDEX i ON t (c)', 1],
+  ["ALTER TABLE t ADD `change` TEXT DEFAULT 'MODIFY', ADD KEY (a), AUTO_INCREMENT = 5", 0],
+  ['CREATE TABLE t (id SERIAL)', 0],
+])('%j may have rewritten a table of %i GiB within its second', (sql, gibibytes) => {
+  expect(definitionIn(logged(sql))?.rewrittenBytes).toBe(gibibytes * 1024 ** 3);
 });
+
+test.each([
+  ['CREATE ALGORITHM=UNDEFINED DEFINER=`user`@`%` SQL SECURITY DEFINER VIEW `v` AS SELECT USER()', 'views'],
+  ['CREATE DEFINER=`a`@`%` TRIGGER g BEFORE INSERT ON t FOR EACH ROW DO 1', 'triggers'],
+  ['GRANT EVENT ON *.* TO a', 'accounts'],
+  ['RENAME USER a TO b', 'accounts'],
+  ['ALTER SCHEMA s CHARSET latin1', 'schemas'],
+  ['DROP FUNCTION f', 'routines'],
+  ['ALTER INSTANCE ROTATE INNODB MASTER KEY', null],
+])('%j changes the %s', (sql, kind) => expect(definitionIn(logged(sql))).toMatchObject({ tables: [], kind }));
 
 const GENERATED_KEY = '`my_row_id` bigint unsigned NOT NULL AUTO_INCREMENT /*!80023 INVISIBLE */';
 const COMPOSED = [

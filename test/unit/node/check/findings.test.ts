@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { differingFrom, type Finding, type Groups, NO_CHECK_STATE } from '../../../../base/check/check-state.ts';
-import { mayRepairItself } from '../../../../base/check/trust.ts';
+import { differingFrom, type Finding, type Groups } from '../../../../base/check/check-state.ts';
 import { Prng } from '../../../../base/prng.ts';
 import { CHECK_CHARS_MAX } from '../../../../binlogsvr/state/check-rule.ts';
 import { groupsOf } from '../../../../compare/compare.ts';
@@ -57,17 +56,6 @@ describe('the list of findings', () => {
     expect(differingFrom(findings, 1)).toEqual(nodes.slice(1));
     expect(checkJson({ findings }).length).toBeLessThan(CHECK_CHARS_MAX - 8_192);
   });
-});
-
-it.each<[string, string, number[], number[], boolean]>([
-  ['differs alone', '13 2', [1], [1, 2, 3], true],
-  ['differs from the only other node', '1 2', [1], [1, 2], true],
-  ['has the data of the master', '12 3', [1], [1, 2, 3], false],
-  ['has been master', '13 2', [1, 2], [1, 2, 3], false],
-  ['was never found equal', '13 2', [1], [1, 3], false],
-  ['is on the side of the majority', '1 23', [1], [1, 2, 3], false],
-])('a replica that %s (%s) may repair itself or not', (_, text, masters, wereEqual, may) => {
-  expect(mayRepairItself({ ...NO_CHECK_STATE, findings: known(text), masters, wereEqual }, 2, 1)).toBe(may);
 });
 
 it('FULLTEXT warnings do not keep an alarm out of the list', () => {

@@ -74,7 +74,7 @@ it.each([
   [[2], [3]],
   [[2, 3], []],
 ])('with the suspects %j, readers go to %j', (suspects, readable) => {
-  const trust = { suspects: suspectsOf(...suspects), unlike: [] };
+  const trust = { suspects: suspectsOf(...suspects), unlike: [], unproved: [] };
   const agent = { role: 'replica', servingReads: true } as View['agent'];
   const events = [2, 3].map((node) => toEvent({ view: { node, agent, agentAlive: true, trust } }, 0));
   const known = events.reduce(learn, initialKnown(nodes(3), 1));

@@ -1,0 +1,42 @@
+/** Says which nodes have been compared since the last statement that could replicate wrongly. All functions are pure. */
+import { ruleHolds } from '../rules.ts';
+import { type CheckState, disputesIn, groupOf, type ProofState } from './check-state.ts';
+
+/** The position from which a running mysqld has applied the log by itself. `id` changes with each start. */
+export type Attached = Readonly<{ id: number; position: number }>;
+
+export type ProofFacts = Readonly<{
+  check: Pick<CheckState, 'off' | 'proof' | 'findings'>;
+  /** The master, or the last master while there is none. */
+  master: number;
+  attachedOf: (node: number) => Attached | null | undefined;
+}>;
+
+/** A clone, a crash or an older disk can take a node back, and it then applies the later statements once more. */
+export function recordedUpTo(
+  proof: Pick<ProofState, 'nodes'> | undefined,
+  node: number,
+  attached?: Attached | null,
+): number {
+  const { upTo = 0, attachId = 0 } = proof?.nodes[node] ?? {};
+  const isNew = attached && attached.id !== attachId && ruleHolds('replayed-data-is-proved-again');
+  return isNew ? Math.min(upTo, attached.position) : upTo;
+}
+
+/**
+ * Returns the position up to which a node has been compared with the master. The record may be an earlier master's, so
+ * it holds only as far as it does for the present one. A node that a known difference leaves out is not proved at all.
+ */
+export function provedUpTo({ check, master, attachedOf }: ProofFacts, node: number): number {
+  if (node === master || check.off !== '') return Number.POSITIVE_INFINITY;
+  if (disputesIn(check.findings).some(({ groups }) => groupOf(groups, node) === undefined)) return -1;
+  return Math.min(...[node, master].map((each) => recordedUpTo(check.proof, each, attachedOf(each))));
+}
+
+const NAMED_MAX = 5;
+
+/** Such as "shop.orders, views and 12 more". */
+export function unprovedText(tables: readonly string[], count: number): string {
+  const names = tables.slice(0, NAMED_MAX);
+  return `${names.join(', ')}${count > names.length ? ` and ${count - names.length} more` : ''}`;
+}

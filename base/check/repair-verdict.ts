@@ -1,0 +1,72 @@
+/** Decides whose data is right when nodes differ, and whether the cluster may act on that by itself (docs/SAFETY.md, I13). */
+import { ruleHolds } from '../rules.ts';
+import { nodeList } from '../text/wording.ts';
+import { type CheckState, disputesIn, type Finding, groupOf, sidesOf, subjectKey, subjectText } from './check-state.ts';
+
+/** Returns the side of the masters that wrote the subject. It is empty unless they are known, and all on one side. */
+function rightSideOf(finding: Finding): readonly number[] {
+  const { writers = [], tracedIn } = finding;
+  const [first = 0] = writers;
+  const side = groupOf(sidesOf(finding), first) ?? [];
+  const isOnOneSide = writers.every((node) => side.includes(node)) || !ruleHolds('two-writers-leave-a-doubt');
+  return tracedIn !== undefined && isOnOneSide ? side : [];
+}
+
+/** Returns the nodes that are right in every difference. MySQL's faults hit all replicas alike, so their number is no proof. */
+export function rightNodes(findings: readonly Finding[]): readonly number[] {
+  const [first = [], ...others] = disputesIn(findings).map(rightSideOf);
+  return ruleHolds('the-writer-is-right') ? first.filter((node) => others.every((side) => side.includes(node))) : [];
+}
+
+export type RepairVerdict = Readonly<
+  | { kind: 'equal' }
+  /** The master has yet to search the log, or to compare some node. */
+  | { kind: 'pending' }
+  /** `why` is a clause. */
+  | { kind: 'operator'; why: string; hasReturned: boolean }
+  | { kind: 'repair'; right: readonly number[]; wrong: readonly number[] }
+>;
+
+export type VerdictFacts = Readonly<{
+  epoch: number;
+  master: number;
+  /** Some node may hold writes that are not in the log. */
+  hasUnlogged: boolean;
+}>;
+
+export function repairVerdict(check: CheckState, { epoch, master, hasUnlogged }: VerdictFacts): RepairVerdict {
+  const { findings, repaired = [], proof } = check;
+  const disputes = disputesIn(findings);
+  if (disputes.length === 0) return { kind: 'equal' };
+  const leave = (why: string, hasReturned = false): RepairVerdict => ({ kind: 'operator', why, hasReturned });
+  if (check.off !== '') return leave(`the check does not run (${check.off})`);
+  // A later master may have written the subject too.
+  if (disputes.some(({ tracedIn, groups }) => tracedIn !== epoch || groupOf(groups, master) === undefined))
+    return { kind: 'pending' };
+  const right = rightNodes(findings);
+  if (right.length === 0) return leave(doubtAbout(disputes));
+  const wrongIn = (finding: Finding): readonly number[] =>
+    sidesOf(finding).flatMap((side) => (side.some((node) => right.includes(node)) ? [] : side));
+  for (const finding of disputes) {
+    const before = repaired.find((each) => subjectKey(each) === subjectKey(finding))?.nodes ?? [];
+    const again = wrongIn(finding).filter((node) => before.includes(node));
+    if (again.length > 0 && ruleHolds('a-repair-is-not-repeated'))
+      return leave(`${subjectText(finding)} differs again after the repair of ${nodeList(again)}`, true);
+  }
+  if (hasUnlogged) return leave('a node may hold writes that are not in the log');
+  const wrong = [...new Set(disputes.flatMap(wrongIn))].sort((a, b) => a - b);
+  // A wrong node may still have the only right copy of something else that it has defined.
+  const awaitsProof = proof?.authors.some((node) => node !== master && wrong.includes(node));
+  return awaitsProof && ruleHolds('an-author-is-compared-first')
+    ? { kind: 'pending' }
+    : { kind: 'repair', right, wrong };
+}
+
+function doubtAbout(disputes: readonly Finding[]): string {
+  const open = disputes.find((finding) => rightSideOf(finding).length === 0);
+  if (open === undefined) return 'no node has the right data in all of the differences';
+  const { writers = [], groups } = open;
+  return writers.length > 0 && writers.every((node) => groupOf(groups, node) !== undefined)
+    ? `${nodeList(writers)} may each have written ${subjectText(open)} as master`
+    : `the data of a master that has written ${subjectText(open)} is not among the compared nodes`;
+}

@@ -1,0 +1,70 @@
+import { expect, test } from 'vitest';
+import { type CheckState, NO_CHECK_STATE } from '../../../base/check/check-state.ts';
+import { provedUpTo } from '../../../base/check/proof.ts';
+import { repairVerdict } from '../../../base/check/repair-verdict.ts';
+import { withClone } from '../../../node/check/findings.ts';
+import { findingOf } from '../../support/fakes/check-states.ts';
+
+/** `13 2` means that nodes 1 and 3 are equal, and node 2 differs. */
+const found = (text: string, writers: number[], name = 't') =>
+  findingOf(
+    text.split(' ').map((group) => [...group].map(Number)),
+    { writers, tracedIn: 7, name },
+  );
+const verdictOn = (check: Partial<CheckState>, master = 1, hasUnlogged = false) =>
+  repairVerdict({ ...NO_CHECK_STATE, ...check }, { epoch: 7, master, hasUnlogged });
+const proof = (authors: number[], nodes = {}) => ({ nodes, subjects: [], count: 1, authors });
+
+test.each([
+  ['13 2', [1], 1, [2]],
+  ['1 23', [1], 1, [2, 3]],
+  ['1 23', [1], 2, [2, 3]],
+  ['12 3', [1, 2], 2, [3]],
+  ['1 2 3', [2], 2, [1, 3]],
+])('of %s, written by %j, master %i has the nodes %j repaired', (groups, writers, master, wrong) => {
+  expect(verdictOn({ findings: [found(groups, writers)] }, master)).toMatchObject({ kind: 'repair', wrong });
+});
+
+test.each<[string, Partial<CheckState>]>([
+  ['nodes 1 and 2 may each have written s.t as master', { findings: [found('1 23', [1, 2])] }],
+  ['is not among the compared nodes', { findings: [found('1 2', [3])] }],
+  ['is not among the compared nodes', { findings: withClone([found('1 2 3', [3])], 3, 2) }],
+  ['no node has the right data in all', { findings: [found('1 23', [1]), found('13 2', [2], 'u')] }],
+  [
+    's.t differs again after the repair of node 2',
+    { findings: [found('1 23', [1])], repaired: [{ schema: 's', name: 't', nodes: [2], at: 0 }] },
+  ],
+])('an operator decides if %j', (why, check) => {
+  expect(verdictOn(check)).toMatchObject({ kind: 'operator', why: expect.stringContaining(why) });
+});
+
+test('an operator decides beside unlogged writes, but not after the repair of another node or table', () => {
+  const findings = [found('12 3', [1])];
+  const repaired = [
+    { schema: 's', name: 't', nodes: [2], at: 0 },
+    { schema: 's', name: 'u', nodes: [3], at: 0 },
+  ];
+  expect([true, false].map((is) => verdictOn({ findings, repaired }, 1, is).kind)).toEqual(['operator', 'repair']);
+});
+
+test.each<[string, Partial<CheckState>]>([
+  ['this master has not searched the log', { findings: [{ ...found('1 23', [1]), tracedIn: 6 }] }],
+  ['this master has not been compared', { findings: [found('2 3', [2])] }],
+  ['a wrong node has unproved DDL of its own', { findings: [found('1 23', [1])], proof: proof([2]) }],
+])('nothing is decided while %s', (_, check) => expect(verdictOn(check)).toEqual({ kind: 'pending' }));
+
+test('a node is proved only as far as the master is, and not beyond a position to which it has gone back', () => {
+  const record = (upTo: number) => ({ upTo, attachId: 5, clonedAt: 0 });
+  const check = { ...NO_CHECK_STATE, proof: proof([], { 1: record(90), 2: record(80), 3: record(40) }) };
+  const upTo = (master: number, id: number, findings = check.findings) =>
+    [1, 2, 4].map((node) =>
+      provedUpTo(
+        { check: { ...check, findings }, master, attachedOf: (of) => (of === 2 ? { id, position: 7 } : null) },
+        node,
+      ),
+    );
+  expect(upTo(1, 5)).toEqual([Infinity, 80, 0]);
+  expect(upTo(3, 5)).toEqual([40, 40, 0]);
+  expect(upTo(1, 6)).toEqual([Infinity, 7, 0]);
+  expect(upTo(1, 5, [found('1 3', [1])])).toEqual([Infinity, -1, -1]);
+});
