@@ -15,16 +15,23 @@ export type Judgement = Readonly<{ right: readonly number[]; wrong: readonly num
 
 /**
  * The majority's value is right. Without a majority the master's is, because clients read and write there. `values`
- * maps each node to a comparable text.
+ * maps each node to a comparable text. `knownRight` are the nodes that the background check has found to be right. If the
+ * master is not among them, its majority proves nothing.
  */
-export function judge(values: ReadonlyMap<number, string>, master: number): Judgement {
+export function judge(
+  values: ReadonlyMap<number, string>,
+  master: number,
+  knownRight: readonly number[] = [],
+): Judgement {
   const holders = Map.groupBy(values.keys(), (node) => values.get(node) as string);
   const largest = [...holders.values()].sort((a, b) => b.length - a.length)[0] ?? [];
-  const right = largest.length * 2 > values.size ? largest : (holders.get(values.get(master) ?? '') ?? largest);
+  const model = knownRight.includes(master) ? undefined : knownRight.find((node) => values.has(node));
+  const hasMajority = model === undefined && largest.length * 2 > values.size;
+  const right = hasMajority ? largest : (holders.get(values.get(model ?? master) ?? '') ?? largest);
   return { right, wrong: [...values.keys()].filter((node) => !right.includes(node)).sort((a, b) => a - b) };
 }
 
-/** The majority differs from the master. The replicas may all have gone wrong alike, so a person has to decide. */
+/** The nodes that count as right differ from the master. The replicas may all have gone wrong alike, so a person has to decide. */
 export const isDisputed = ({ right, master }: Readonly<{ right: readonly number[]; master: number }>): boolean =>
   !right.includes(master);
 

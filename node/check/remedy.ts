@@ -1,4 +1,5 @@
 /** Tells the operator what to do about the differences that `phxsql verify` has found. */
+import { nodeList } from '../../base/text/wording.ts';
 import { isDisputed } from '../../compare/compare.ts';
 import type { Difference } from './progress.ts';
 
@@ -21,8 +22,8 @@ export function remedies(differences: readonly Difference[]): readonly string[] 
   const { master, right } = disputed;
   return [
     ...lines,
-    `node ${master}, the master, differs from nodes ${right.join(', ')}. No node was taken out of service, because ` +
-      "the replicas may all have gone wrong in the same way, and clients wrote and read the master's data. Compare what differs with " +
+    `node ${master}, the master, differs from ${nodeList(right)}. No node was taken out of service, because ` +
+      'a majority may have gone wrong in the same way. phxsql status says whether the cluster repairs that by itself. If not, compare what differs with ' +
       `phxsql sql --direct --node N. Then run phxsql repair ${right.join(' ')} --from ${master} if the master is right, ` +
       `or phxsql repair ${master} --from ${right[0]} if it is wrong`,
   ];

@@ -1,7 +1,9 @@
 /** The main loop of `phxsql verify`. */
 
 import { delay } from '../../base/async.ts';
-import { type Subject, subjectText } from '../../base/check/check-state.ts';
+import type { NodeId } from '../../base/brands.ts';
+import { checkStateOf, type Subject, subjectText } from '../../base/check/check-state.ts';
+import { rightNodes } from '../../base/check/repair-verdict.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { isDisputed, judge } from '../../compare/compare.ts';
@@ -82,6 +84,7 @@ export class Verification {
   readonly #isolated = new Set<number>();
   readonly #ahead = new ReadAhead({ readsRows: true });
   #current: Comparison | null = null;
+  #knownRight: readonly number[] = [];
   #snapshots = 0;
   #heldMsMax = 0;
   #saveDue = Number.NEGATIVE_INFINITY;
@@ -107,7 +110,12 @@ export class Verification {
     let workedAt = clock.now();
     for (let failures = 0; ;) {
       try {
-        const opened = await readers.open(await readers.poll());
+        const collected = await readers.poll();
+        const opened = await readers.open(collected);
+        const reply = collected.replies.get(opened.readers[0].node as NodeId);
+        this.#knownRight = rightNodes(
+          checkStateOf((reply && 'status' in reply && reply.status.check?.json) || '').findings,
+        );
         this.#noteNodes(opened);
         if (this.#finished === this.#subjects.length || clock.now() >= this.#listDue) await this.#list(opened);
         if (this.#subjects.length === 0) return this.#result();
@@ -238,7 +246,7 @@ export class Verification {
 
   async #found(table: string, { aspect, values, what, keys }: Mismatch, master: number): Promise<void> {
     const { say, readers, file, isolate } = this.#options;
-    const { right, wrong } = judge(values, master);
+    const { right, wrong } = judge(values, master, this.#knownRight);
     const [model = master] = right;
     const differences: Difference[] = [];
     for (const node of wrong) {

@@ -7,6 +7,7 @@ import { Obstacle } from '../../../../compare/node-reader.ts';
 import { newProgress, ProgressFile } from '../../../../node/check/progress.ts';
 import { remedies } from '../../../../node/check/remedy.ts';
 import { isComplete, Verification, type VerifyResult } from '../../../../node/check/run.ts';
+import { checkJson, findingOf } from '../../../support/fakes/check-states.ts';
 import { CHUNK_MS, FakeNodes } from '../../../support/fakes/fake-nodes.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
@@ -78,7 +79,7 @@ it('takes a node out of service if it differs from the master and most others, a
 it('takes no node out of service if most nodes differ from the master, because they may all be wrong', async () => {
   const { isolated, told } = await verified(100, (nodes) => nodes.set(1, 't', 0, 'other'));
   expect(isolated).toEqual([]);
-  expect(told).toMatch(/^node 1, the master, differs from nodes 2, 3\. .*Compare what differs/);
+  expect(told).toMatch(/^node 1, the master, differs from nodes 2 and 3\. .*compare what differs/);
   expect(told).toContain('phxsql repair 2 3 --from 1 if the master is right, or phxsql repair 1 --from 2 if');
 });
 
@@ -124,4 +125,13 @@ it('names the nodes that cannot read a table, and takes out of service one that 
   });
   expect(result).toMatchObject({ tables: 0, differences: [], unreadable: [{ node: 2 }, { node: 3 }] });
   expect(isolated).toEqual([3]);
+});
+
+it('does not take a former master out of service whose data is known to be right', async () => {
+  const { isolated, told } = await verified(100, (nodes) => {
+    nodes.set(3, 't', 0, 'right');
+    nodes.json = checkJson({ findings: [findingOf([[1, 2], [3]], { writers: [3], tracedIn: 1 })] });
+  });
+  expect(isolated).toEqual([]);
+  expect(told).toContain('node 1, the master, differs from node 3');
 });
