@@ -454,7 +454,13 @@ export class TestCluster implements AsyncDisposable {
     this.#expected.push({ tables, aspect });
   }
 
-  /** A test of an automatic re-clone needs this, because a node that the check finds different first keeps its data. */
+  /** Allows such alarms too, and leaves their repair to the test. */
+  async keepDifferences(tables = /./, aspect?: Aspect): Promise<void> {
+    this.expectDifferences(tables, aspect);
+    await this.cli(['config', 'set', 'check.repair=off']);
+  }
+
+  /** A test of an automatic re-clone needs this, because a node that the check finds different first is repaired for that reason. */
   async turnCheckOff(): Promise<void> {
     await this.cli(['config', 'set', 'check.enabled=false']);
     await this.untilCheck('the check is off', ({ off }) => off !== null);

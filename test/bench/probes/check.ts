@@ -133,7 +133,7 @@ async function pass(): Promise<void> {
 
 /** All settings are the defaults. The difference is in the last row, which the check reaches last. */
 async function find(): Promise<void> {
-  cluster.expectDifferences(/sbtest1/);
+  await cluster.keepDifferences(/sbtest1/);
   const count = Number(flags.tables);
   await Promise.all(
     [0, 1, 2, 3].map(async (share) => {

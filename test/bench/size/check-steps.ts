@@ -70,7 +70,7 @@ export async function ddl(subject: Subject): Promise<Figures> {
   const { cluster, size } = subject;
   if (size !== 'large') return {};
   await subject.closePools();
-  cluster.expectDifferences(/^big\.saved/);
+  await cluster.keepDifferences(/^big\.saved/);
   const tenants = range(SIZES[size]).sort().slice(-MIGRATED_TENANTS);
   const enable = (on: boolean) =>
     subject.run('config', 'set', `check.enabled=${on}`, `check.max_cpu_percent=${DEFAULT_PERCENT}`);

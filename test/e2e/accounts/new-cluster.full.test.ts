@@ -133,7 +133,7 @@ describe.runIf(FULL)('a new cluster', () => {
   });
 
   test('verify finds the tables that MySQL has replicated differently, and no others', async () => {
-    cluster.expectDifferences(/^j\.(shares|words)$/);
+    await cluster.keepDifferences(/^j\.(shares|words)$/);
     await cluster.sql(
       rw,
       `CREATE DATABASE j; USE j;

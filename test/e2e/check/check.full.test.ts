@@ -1,5 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { CheckStatus } from '../../../node/status/data/check-status.ts';
 import { TestCluster } from '../../support/cluster.ts';
@@ -16,7 +15,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', () =
     cluster = await TestCluster.start({
       config: '[check]\nmax_cpu_percent = 25\n[recovery]\ndiverged_data = "erase"\n',
     });
-    cluster.expectDifferences(/^s\.t$/);
+    await cluster.keepDifferences(/^s\.t$/);
     await cluster.sql(
       (await cluster.master()).rw,
       `CREATE DATABASE s; CREATE TABLE s.t (id VARCHAR(60) PRIMARY KEY, n INT); INSERT INTO s.t VALUES ('${SECRET_ROW}', 0)`,
@@ -53,7 +52,7 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', () =
     expect(await http(replica, '/metrics')).toMatch(/^phxsql_check_pass_end_timestamp_seconds(\{.*\})? \d{10}/m);
   });
 
-  test('automatic repair re-clones a replica and keeps its data, once, and never a former master', async () => {
+  test('automatic repair re-clones a replica and keeps its data, but only once for a table', async () => {
     const [former, master, replica] = await roles();
     await cluster.cli(['switchover', String(master), '--timeout', '60']);
     await cluster.healthy();
@@ -69,22 +68,12 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', () =
     // This cluster erases diverged data otherwise.
     expect(setAside(replica)).toHaveLength(1);
 
-    await plant(former, 2);
-    const { formerMasters } = await differing(former);
-    expect(formerMasters).toEqual([former]);
-    await cluster.nextPass();
-    await cluster.nextPass();
-    expect((await values())[former - 1]).toBe(2);
-    expect(await cluster.cli(['events', '--kind', 'reprovision', '--node', String(former)])).not.toContain(
-      're-cloning',
-    );
-    await plant(former, 0);
-    await differing();
-
     await plant(replica, 3);
-    await eventually('the refusal', () =>
-      readFileSync(join(cluster.nodeDir(replica), 'log', 'agent.log'), 'utf8').includes('set aside earlier'),
-    );
+    const { formerMasters, repair } = await differing(replica);
+    expect(formerMasters).toEqual([former]);
+    expect(repair).toMatchObject({ state: 'operator', why: `s.t differs again after the repair of node ${replica}` });
+    await cluster.nextPass();
+    await cluster.nextPass();
     expect((await values())[replica - 1]).toBe(3);
     await cluster.cli(['config', 'set', 'check.repair=off']);
     await plant(replica, 0);
@@ -134,10 +123,12 @@ describe.runIf(FULL)('the background check: alarms, elections and repairs', () =
     const [wrong] = (await cluster.untilCheck('the alarm', ({ differing }) => differing.length === 1)).differing as [
       number,
     ];
-    const { warning } = JSON.parse(await cluster.cli(['switchover', String(wrong), '--json', '--timeout', '60']));
+    const { warning } = JSON.parse(
+      await cluster.cli(['switchover', String(wrong), '--force', '--json', '--timeout', '60']),
+    );
     expect(warning).toContain(`The data of node ${wrong} differs from that of node ${former}.`);
     await roles();
-    expect(await cluster.cli(['status'])).toMatch(/A former master \(nodes? .*\) may have the only right copy/);
+    await expect.poll(() => cluster.cli(['status'])).toMatch(`The master that wrote it has the data of nodes`);
     expect(JSON.parse(await cluster.cli(['repair', '--from', String(former), '--json'], 300_000))).toEqual({
       from: former,
       repaired: [wrong],

@@ -81,7 +81,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
   });
 
   test('the cases that LIMITS.md lists as replicated wrongly are found, and dropping the tables ends the alarms', async () => {
-    cluster.expectDifferences(/^(l\.|plugins$)/);
+    await cluster.keepDifferences(/^(l\.|plugins$)/);
     await sql(`CREATE DATABASE l; USE l;
       CREATE TABLE a_stopwords_off (id INT PRIMARY KEY, v TEXT); INSERT INTO a_stopwords_off VALUES (1, 'about this');
       CREATE TABLE list (value VARCHAR(30) PRIMARY KEY); INSERT INTO list VALUES ('apple');
@@ -128,7 +128,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
   });
 
   test('an update that an applier with MySQL bug 101828 makes to the wrong row is found', async () => {
-    cluster.expectDifferences(/^h\.t$/);
+    await cluster.keepDifferences(/^h\.t$/);
     await sql(`CREATE DATABASE h; CREATE TABLE h.t (a VARCHAR(9), b VARCHAR(9), c INT);
       INSERT INTO h.t VALUES ('x', '', 0), ('', 'x', 0); UPDATE h.t SET c = 1 WHERE a = ''`);
     await cluster.converged();
@@ -173,7 +173,7 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
 
   test('accounts, routines, triggers, views and events are compared, and a password hash is never shown', async () => {
     const kinds = ['accounts', 'events', 'routines', 'triggers', 'views'];
-    cluster.expectDifferences(new RegExp(`^(${kinds.join('|')})$`));
+    await cluster.keepDifferences(new RegExp(`^(${kinds.join('|')})$`));
     await sql(`USE x; CREATE USER app IDENTIFIED BY 'one'; CREATE PROCEDURE p () SELECT 1; CREATE VIEW w AS SELECT 1;
       CREATE TRIGGER g BEFORE INSERT ON posts FOR EACH ROW SET NEW.id = 1; CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO SELECT 1`);
     await cluster.converged();

@@ -10,7 +10,7 @@ describe('right data is never replaced with wrong data', () => {
   let [first, wrong, right] = [0, 0, 0];
   beforeAll(async () => {
     cluster = await TestCluster.start({ config: '[check]\nmax_cpu_percent = 25\n' });
-    cluster.expectDifferences(/^s\.t$/);
+    await cluster.keepDifferences(/^s\.t$/);
     await write(
       'CREATE DATABASE s; CREATE TABLE s.t (id INT PRIMARY KEY, n INT); INSERT INTO s.t VALUES (1, 1), (2, 2)',
     );
@@ -56,7 +56,10 @@ describe('right data is never replaced with wrong data', () => {
   });
 
   test('under a wrong master the right replicas stop, keep their data and vote, and can take over again', async () => {
-    await cluster.cli(['switchover', String(wrong), '--timeout', '60']);
+    expect(await cluster.refused('switchover', String(wrong))).toContain(
+      `only with phxsql switchover ${wrong} --force`,
+    );
+    await cluster.cli(['switchover', String(wrong), '--force', '--timeout', '60']);
     await cluster.converged();
     await write('INSERT INTO s.t VALUES (1, 7) ON DUPLICATE KEY UPDATE n = n + 7');
     const [{ stoppedAt }] = [await keepsData(first), await keepsData(right)];

@@ -51,7 +51,7 @@ describe.runIf(FULL)('the background check in a standby that grows from one node
   });
 
   test('the master and the voter are repaired from the learner, which cannot be elected', async () => {
-    standby.expectDifferences(/^shop\.orders$/);
+    await standby.keepDifferences(/^shop\.orders$/);
     await writeUnlogged(standby, 4, 'INSERT INTO shop.orders VALUES (7, 7)');
     await standby.untilCheck('the alarm', ({ differing }) => differing.join() === '4');
     expect(await standby.refused('repair', '--from', '2')).toContain('Node 2 is a witness');

@@ -147,7 +147,7 @@ test.each(rounds)(
 
     const tables = changes.map(({ table }) => table).sort();
     const wrong = random.pick(await cluster.replicas()).id;
-    cluster.expectDifferences(new RegExp(`^(${tables.join('|')})$`), 'rows');
+    await cluster.keepDifferences(new RegExp(`^(${tables.join('|')})$`), 'rows');
     await writeUnlogged(cluster, wrong, NO_SIDE_EFFECTS, ...changes.map(({ sql }) => sql));
     const { differences, differing } = await cluster.untilCheck(
       `an alarm for each of ${tables}`,

@@ -95,6 +95,7 @@ describe.runIf(FULL)('the background check during an upgrade', () => {
           ({ lastPass, survivesFailover }) => lastPass?.leftOut.length === 0 && survivesFailover,
         );
         cluster.expectDifferences(/^s\.t$/);
+        await current.cli(['config', 'set', 'check.repair=off']);
         await writeUnlogged(cluster, 2, 'INSERT INTO s.t VALUES (9)');
         await cluster.untilCheck('the alarm', ({ differing }) => differing.join() === '2');
         await current.cli(['repair', '--from', '1'], 300_000);

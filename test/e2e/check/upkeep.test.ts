@@ -81,6 +81,7 @@ test('A master with a damaged page crashes once, stays during a pause, and is re
 test('A repair gives a replica that differs the data of the chosen node, and keeps its own.', async () => {
   const { id: from } = await cluster.master();
   const wrong = [1, 2, 3].find((node) => node !== from && asidesOf(cluster, node) === 0) as number;
+  await cluster.keepDifferences(/^s\.b$/);
   await writeUnlogged(cluster, wrong, 'DELETE FROM s.b WHERE id = 7');
   await cluster.untilCheck('the alarm', ({ differing }) => differing.includes(wrong));
   expect(JSON.parse(await cluster.cli(['repair', '--from', String(from), '--json']))).toEqual({

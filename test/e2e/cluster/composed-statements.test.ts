@@ -41,7 +41,7 @@ test('drawn names, values and session settings give the same bytes on the master
 });
 
 test('the check reports a table whose ENUM has lost an emoji in the log, until it is declared again', async () => {
-  cluster.expectDifferences(/^poll.saved$/);
+  await cluster.keepDifferences(/^poll.saved$/);
   const { rw } = await cluster.master();
   await cluster.sql(
     rw,

@@ -25,7 +25,7 @@ describe.runIf(FULL)('phxsql verify', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start();
-    cluster.expectDifferences(/^v\.(words|keyless|secret)$/);
+    await cluster.keepDifferences(/^v\.(words|keyless|secret)$/);
     const { nodes } = await cluster.converged();
     await cluster.sql(nodes[0]!.rw, VERIFIED_TABLES);
     await cluster.converged();

@@ -43,7 +43,7 @@ function withCluster(config: string) {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({ config });
-    cluster.expectDifferences(/^damaged\.c$|\.t$/);
+    await cluster.keepDifferences(/^damaged\.c$|\.t$/);
   });
   afterAll(() => cluster?.destroy());
   const events = (): Promise<string> => cluster.cli(['events', '--json']);

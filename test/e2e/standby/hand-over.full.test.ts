@@ -138,7 +138,7 @@ test('a standby that has given up a write without a master cannot take over', as
   await sql(near, 'CREATE TABLE shop.notes (id INT PRIMARY KEY, n INT); INSERT INTO shop.notes VALUES (1, 1)');
   await untilItFollows(far, near);
   await far.healthy();
-  far.expectDifferences(/^shop\.notes$/);
+  await far.keepDifferences(/^shop\.notes$/);
   const [master, replicas] = [await far.master(), await far.replicas()];
   const locks = [];
   for (const { id } of replicas) {
