@@ -57,7 +57,7 @@ export class Housekeeping {
       { name: 'privileges', task: new PrivilegeGuard(context, this.unlogged), slowestMs: 2_000 },
       { name: 'binlog_purge', task: new BinlogPurger(context, this.#room), hasOwnConnection: true },
       { name: 'password_rotation', task: new PasswordRotation(context) },
-      { name: 'table_survey', task: this.#tables, slowestMs: 3_600_000, hasOwnConnection: true },
+      { name: 'table_survey', task: this.#tables, slowestMs: 3_600_000, hasOwnConnection: true, isLong: true },
       { name: 'stage_consumer', task: new StageConsumer(context) },
       { name: 'unlogged_writes', task: this.unlogged, slowestMs: 10_000 },
       { name: 'connections', task: new ConnectionWatch(context), slowestMs: 30_000 },

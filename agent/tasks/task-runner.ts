@@ -111,7 +111,7 @@ export class TaskRunner {
     this.#paces.set(duty, pace);
     this.#running.add(duty);
     const began = clock.now();
-    const reason = await runTask(this.#context, duty.name, work);
+    const reason = await runTask(this.#context, { name: duty.name, part: work.part, isLong: duty.isLong }, work);
     this.#running.delete(duty);
     pace.ran(began, clock.now() - began);
     if (this.#guards.includes(duty)) this.#noteGuard(reason);

@@ -3,7 +3,10 @@
 import type { Clock } from '../../base/ports.ts';
 import type { Trouble } from '../../mysqld/troubles.ts';
 
-export type Work = () => Promise<void>;
+export type Work = (() => Promise<void>) & Readonly<{ part?: string }>;
+
+/** Names one of several kinds of work that a task does by turns, so that its failures are counted separately. */
+export const asPart = (part: string, work: Work): Work => Object.assign(work, { part });
 
 export type Task = Readonly<{
   /** Returns the work that is due now, or null. The caller starts the work that it gets. */
@@ -23,6 +26,8 @@ export type Duty = Readonly<{
   slowestMs?: number;
   /** The other tasks do not wait for one that has its own connection. */
   hasOwnConnection?: true;
+  /** A run may take any time. */
+  isLong?: true;
 }>;
 
 /** Says when periodic work is due. The first time it is due at once, and the interval counts from each start. */

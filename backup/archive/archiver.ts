@@ -7,7 +7,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { LinkedAbort, unlessAborted } from '../../base/async.ts';
-import { repeatTask } from '../../base/background.ts';
+import { repeatTask, type TaskName } from '../../base/background.ts';
 import { adviceOf, PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -94,12 +94,14 @@ export class Archiver {
   /** Runs until `signal` fires. The loops are separate, so that a target that hangs stops only one of them. */
   async run(signal: AbortSignal): Promise<void> {
     const { maxLagMs } = this.#port;
-    const repeat = (task: string, ms: number, step: () => Promise<unknown>): Promise<void> =>
+    const repeat = (task: TaskName, ms: number, step: () => Promise<unknown>): Promise<void> =>
       repeatTask(this.#port, task, ms, step, signal);
     const tickMs = Math.min(TICK_MS_MAX, Math.ceil(maxLagMs / 20));
     await Promise.all([
-      repeat('archive_watch', tickMs, () => (tickMs < TICK_MS_MAX ? this.#poll() : this.#follow(signal))),
-      repeat('archive', tickMs, () => this.#work(signal)),
+      repeat({ name: 'archive_watch', isLong: true }, tickMs, () =>
+        tickMs < TICK_MS_MAX ? this.#poll() : this.#follow(signal),
+      ),
+      repeat({ name: 'archive', isLong: true }, tickMs, () => this.#work(signal)),
       repeat('archive_hold', Math.min(HOLD_EVERY_MS, maxLagMs), () => this.#hold()),
     ]);
   }

@@ -20,6 +20,7 @@ import {
   SERVICE_ACCOUNTS,
 } from '../../mysqld/grant-tables.ts';
 import { openEpoch, type TaskContext } from '../../shared/context.ts';
+import { asPart, type Work } from '../task.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 /** Damaged grant tables can lock the cluster's own accounts out, so the master looks at them this often. */
@@ -66,12 +67,12 @@ export class AccountGuard {
   }
 
   /** The work that is due now, or null. */
-  due(): (() => Promise<void>) | null {
+  due(): Work | null {
     const { clock, watch } = this.#context;
-    if (clock.now() >= this.#modeDue || this.#modeOf !== watch.pid) return () => this.#pollMode();
+    if (clock.now() >= this.#modeDue || this.#modeOf !== watch.pid) return asPart('mode', () => this.#pollMode());
     const safetyChecks = this.#markedPid === watch.pid && openEpoch(this.#context) !== 0;
     if (!safetyChecks || !ruleHolds('service-accounts-are-repaired')) return null;
-    return clock.now() >= this.#accountsDue ? () => this.#pollAccounts() : null;
+    return clock.now() >= this.#accountsDue ? asPart('accounts', () => this.#pollAccounts()) : null;
   }
 
   async #pollMode(): Promise<void> {

@@ -4,6 +4,7 @@ import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { namesRunOut } from '../../mysqld/binlog-numbers.ts';
 import { FLUSH_EACH_COMMIT } from '../../mysqld/replica-channel.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../../shared/context.ts';
+import { asPart, type Work } from '../task.ts';
 
 const FLUSH_MS_MAX = 5_000;
 const REPLICAS_EVERY_MS = 10_000;
@@ -34,17 +35,17 @@ export class SafetyChecks {
   }
 
   /** The work that is due now, or null. */
-  due(): (() => Promise<void>) | null {
+  due(): Work | null {
     const { clock, watch } = this.#context;
     const { probe } = watch;
     const mustFlush = openEpoch(this.#context) !== 0 && !watch.unsynced;
-    if (mustFlush && probe?.flushes === false) return () => this.#flushAgain();
+    if (mustFlush && probe?.flushes === false) return asPart('flush', () => this.#flushAgain());
     if (!isServing(this.#context)) return null;
     const now = clock.now();
     const suspected = (probe?.semiSync.clients ?? 0) > 1;
     if (now - this.#replicasAt >= (suspected ? REPLICAS_SUSPECTED_MS : REPLICAS_EVERY_MS))
-      return () => this.#endReplicas();
-    if (now >= this.#binlogDue) return () => this.#pollBinlog();
+      return asPart('replicas', () => this.#endReplicas());
+    if (now >= this.#binlogDue) return asPart('binlog', () => this.#pollBinlog());
     return null;
   }
 

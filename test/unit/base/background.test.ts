@@ -43,3 +43,40 @@ test('a rare task is named from its third failure, and until it is no longer tri
   await clock.pass(3 * 3_600_000);
   expect(failing()).toEqual([]);
 });
+
+test('failures of long ago do not count with a new one', async () => {
+  const { clock, events, process, failing } = start();
+  for (let run = 1; run <= 5; run += 1) {
+    await runTask(process, 'hold', fail);
+    await clock.pass(1000);
+  }
+  await clock.pass(3_600_000);
+  await runTask(process, 'hold', fail);
+  expect([failing(), events]).toEqual([[], []]);
+});
+
+test('one part of a task that succeeds does not hide another that keeps failing', async () => {
+  const { clock, process, failing } = start();
+  void repeatTask(process, { name: 'checks', part: 'replicas' }, 10_000, fail);
+  void repeatTask(process, { name: 'checks', part: 'binlog' }, 30_000, () => {});
+  await clock.pass(70_000);
+  expect(failing()).toEqual([{ task: 'checks', reason: 'the disk is full' }]);
+  expect([...tasksOf(clock).totals.keys()]).toEqual(['checks']);
+});
+
+test('a run that hangs is named, and has metrics, unless its task may take any time', async () => {
+  const { clock, process, failing } = start();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const runs = [
+    runTask(process, 'list', () => promise),
+    runTask(process, { name: 'backup', isLong: true }, () => promise),
+  ];
+  await clock.pass(14 * 60_000);
+  expect(failing()).toEqual([]);
+  await clock.pass(2 * 60_000);
+  expect(failing()).toEqual([{ task: 'list', reason: 'a run has not ended within 15 min 0 s' }]);
+  expect(tasksOf(clock).totals.get('list')).toEqual({ runs: 0, failures: 0, ms: 0 });
+  resolve();
+  await Promise.all(runs);
+  expect(failing()).toEqual([]);
+});

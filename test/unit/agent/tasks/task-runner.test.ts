@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { TaskContext } from '../../../../agent/shared/context.ts';
 import { TaskRunner } from '../../../../agent/tasks/task-runner.ts';
+import { tasksOf } from '../../../../base/background.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import type { Row } from '../../../../mysqld/mysqld-admin.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
@@ -135,4 +136,10 @@ test('a task that is always slow runs less often, within its limit, and one slow
 test('a survey that takes long runs once, and the safety checks do not wait for it', async () => {
   expect(await runsWithin(100_000, 'Binlog Dump')).toBe(10);
   expect(surveys).toBe(1);
+});
+
+test('a safety check that keeps failing is named, although another one succeeds in between', async () => {
+  failure = 'no such table';
+  await runsWithin(130_000, '');
+  expect(tasksOf(clock).failing).toContainEqual({ task: 'safety_checks', reason: 'no such table' });
 });
