@@ -82,7 +82,7 @@ export class ScheduledBackups {
 
   /** Runs until `signal` fires. */
   run(signal: AbortSignal): Promise<void> {
-    return repeatTask(this.#port, 'backup_schedule', TICK_MS, () => this.#step(signal), signal);
+    return repeatTask(this.#port, { name: 'backup_schedule', isLong: true }, TICK_MS, () => this.#step(signal), signal);
   }
 
   async #step(signal: AbortSignal): Promise<void> {
