@@ -1,7 +1,7 @@
 // Keeps a logged-in connection to mysqld ready for sync's next dump stream.
 
 import { delay, LinkedAbort } from '../base/async.ts';
-import { reasonOf } from '../base/errors.ts';
+import { runTask } from '../base/background.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { ConnectSource, SourceConnection } from './source-connection.ts';
 
@@ -74,30 +74,30 @@ export class SpareConnection {
   }
 
   async #maintain(socketPath: string, stop: AbortSignal): Promise<void> {
+    const host = { clock: this.#clock, log: this.#log };
     while (!stop.aborted) {
-      try {
-        const connection = await this.#logIn(socketPath, stop);
-        if (stop.aborted) {
-          connection.destroy();
-          return;
-        }
-        this.#connection = connection;
-        const gone = new Promise<void>((resolve) => {
-          connection.onClose(() => resolve());
-          this.#taken = resolve;
-        });
-        this.#serve();
-        this.#onChange();
-        await this.#pingUntilGone(connection, gone, stop);
-        if (this.#connection === connection) this.#connection = null;
-        this.#onChange();
-        if (!connection.alive) await delay(this.#clock, RETRY_MS, stop).catch(() => {});
-      } catch (error) {
-        this.#log.debug('spare connection failed', { reason: reasonOf(error) });
-        const pauseMs = this.#takers.length > 0 ? RETRY_URGENT_MS : RETRY_MS;
-        await delay(this.#clock, pauseMs, stop).catch(() => {});
-      }
+      let connection = null as SourceConnection | null;
+      await runTask(host, 'spare_connection', async () => {
+        connection = await this.#logIn(socketPath, stop);
+      });
+      if (stop.aborted) return connection?.destroy();
+      if (connection !== null) await this.#keep(connection, stop);
+      else await delay(this.#clock, this.#takers.length > 0 ? RETRY_URGENT_MS : RETRY_MS, stop).catch(() => {});
     }
+  }
+
+  async #keep(connection: SourceConnection, stop: AbortSignal): Promise<void> {
+    this.#connection = connection;
+    const gone = new Promise<void>((resolve) => {
+      connection.onClose(() => resolve());
+      this.#taken = resolve;
+    });
+    this.#serve();
+    this.#onChange();
+    await this.#pingUntilGone(connection, gone, stop);
+    if (this.#connection === connection) this.#connection = null;
+    this.#onChange();
+    if (!connection.alive) await delay(this.#clock, RETRY_MS, stop).catch(() => {});
   }
 
   async #logIn(socketPath: string, stop: AbortSignal): Promise<SourceConnection> {

@@ -1,6 +1,6 @@
 // Finds XA transactions that have been prepared for so long that an operator should be told.
 
-import { reasonOf } from '../../base/errors.ts';
+import { runTask } from '../../base/background.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { PreparedXaStatus } from '../../proto/binlogsvr-types.ts';
 import type { LogSource } from '../log/log-source.ts';
@@ -36,13 +36,9 @@ export class PreparedXaWatch {
     const oldest = this.#oldest();
     if (this.#polling || oldest.every(({ gtid }) => this.#preparedAt.has(gtid))) return;
     this.#polling = true;
-    this.#read(oldest)
-      .catch((error: unknown) =>
-        this.#log.debug('cannot read when an XA transaction was prepared', { reason: reasonOf(error) }),
-      )
-      .finally(() => {
-        this.#polling = false;
-      });
+    void runTask({ clock: this.#clock, log: this.#log }, 'xa_age', () => this.#read(oldest)).then(() => {
+      this.#polling = false;
+    });
   }
 
   /** Returns the transactions that look abandoned, oldest first. */

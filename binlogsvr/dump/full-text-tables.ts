@@ -1,6 +1,6 @@
 // Keeps transactions on tables with a FULLTEXT index out of batches.
 
-import { reasonOf } from '../../base/errors.ts';
+import { runTask } from '../../base/background.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { EVENT_TYPE, isGtidEvent, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
@@ -69,16 +69,13 @@ export class FullTextTables {
     if (!this.isDue) return;
     this.#askNotBefore = Number.POSITIVE_INFINITY;
     const needed = this.#needed;
-    try {
+    await runTask({ clock: this.#clock, log: this.#log }, 'full_text_tables', async () => {
       const [[executed] = []] = await this.#ask('SELECT @@GLOBAL.gtid_executed');
       if (!needed.isSubsetOf(GtidSet.parse(String(executed)))) return;
       const tables = await this.#read();
       if (needed === this.#needed) this.#tables = tables;
-    } catch (error) {
-      this.#log.debug('cannot list the FULLTEXT indexes, so nothing is batched yet', { reason: reasonOf(error) });
-    } finally {
-      this.#askNotBefore = this.#clock.now() + ASK_EVERY_MS;
-    }
+    });
+    this.#askNotBefore = this.#clock.now() + ASK_EVERY_MS;
   }
 
   #isPlain(map: Buffer): boolean {

@@ -1,8 +1,9 @@
 // Sends chosen values to peers that lack them.
 
+import { runTask } from '../../base/background.ts';
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import { ByteBudget } from '../../base/byte-budget.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { DEFAULT_BOUNDS } from '../paxos/bounds.ts';
 import { bytesOf } from '../paxos/effects.ts';
@@ -40,6 +41,12 @@ export class LogServer {
   async serve(to: NodeId, from: InstanceId): Promise<void> {
     if (this.#serving.has(to)) return;
     this.#serving.add(to);
+    const reason = await runTask(this.#p, { name: 'log_for_peer', part: String(to) }, () => this.#reply(to, from));
+    if (reason !== null) this.#p.log.error('read log for a peer failed', { peer: to, from, reason });
+    this.#serving.delete(to);
+  }
+
+  async #reply(to: NodeId, from: InstanceId): Promise<void> {
     try {
       const entries = await this.#p.applied().entries(from, this.#p.appliedIndex(), this.#bytesMax(to, from));
       const last = entries.at(-1)?.instance;
@@ -48,10 +55,8 @@ export class LogServer {
         this.#replies.set(to, { last, bytes: bytesOf(entries), sentAt: this.#p.clock.now() });
       this.#p.sendLearned(to, entries);
     } catch (error) {
-      if (error instanceof PhxError && error.code === 'PURGED') this.#p.sendSnapshot(to);
-      else this.#p.log.error('read log for a peer failed', { peer: to, from, reason: reasonOf(error) });
-    } finally {
-      this.#serving.delete(to);
+      if (!(error instanceof PhxError && error.code === 'PURGED')) throw error;
+      this.#p.sendSnapshot(to);
     }
   }
 

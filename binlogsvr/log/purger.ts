@@ -1,8 +1,9 @@
 // Purges the old part of this node's log.
 
+import { runTask } from '../../base/background.ts';
 import { type InstanceId, instanceId, type MonoMs, NO_INSTANCE, type NodeId } from '../../base/brands.ts';
 import { logBytesMax } from '../../base/disk-budget.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { PurgeStatus } from '../../proto/binlogsvr-types.ts';
@@ -145,10 +146,10 @@ export class Purger {
     if (this.#busy !== null) return;
     if (now - this.#decidedAt >= (this.#isTight ? pace.needsMs : pace.purgeMs)) {
       this.#decidedAt = now;
-      this.#work(() => this.#decide(now));
+      this.#work('decide', () => this.#decide(now));
     } else if (this.#reclaim && now - this.#slicedAt >= SLICE_MS) {
       this.#slicedAt = now;
-      this.#work(async () => {
+      this.#work('reclaim', async () => {
         this.#reclaim = await this.#p.store.reclaim();
       });
     }
@@ -161,7 +162,7 @@ export class Purger {
   async purgeNow(): Promise<void> {
     const { clock, store } = this.#p;
     while (this.#busy !== null) await this.#busy;
-    this.#work(async () => {
+    this.#work('decide', async () => {
       await this.#decide(clock.now());
       while (this.#reclaim && (await store.reclaim()));
     });
@@ -187,15 +188,16 @@ export class Purger {
     await this.#busy;
   }
 
-  #work(work: () => Promise<void>): void {
-    this.#busy = work()
-      .catch((error: unknown) => {
-        if (error instanceof PhxError && error.code === 'STORE_IO') this.#p.failed(error);
-        else this.#p.log.error('purge failed', { reason: reasonOf(error) });
-      })
-      .finally(() => {
-        this.#busy = null;
-      });
+  #work(part: 'decide' | 'reclaim', work: () => Promise<void>): void {
+    const { failed, log } = this.#p;
+    const unlessStoreFails = (error: unknown): void => {
+      if (!(error instanceof PhxError && error.code === 'STORE_IO')) throw error;
+      failed(error);
+    };
+    this.#busy = runTask(this.#p, { name: 'log_purge', part }, () => work().catch(unlessStoreFails)).then((reason) => {
+      if (reason !== null) log.error('purge failed', { reason });
+      this.#busy = null;
+    });
   }
 
   /** Witnesses need no log, and the cluster does not promise to keep the log for a disconnected learner. */

@@ -1,7 +1,7 @@
 // Saves the applied state now and then, so that a restart need not apply the whole log.
 
+import { runTask } from '../../base/background.ts';
 import { type InstanceId, instanceId, type MonoMs } from '../../base/brands.ts';
-import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { stateToJson } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -105,14 +105,12 @@ export class StateSaver {
     this.#saved = state;
     this.#savedAt = now;
     this.#unsavedBytes = 0;
-    this.#saving = this.#store
-      .saveState({ appliedIndex: state.appliedIndex, json: stateToJson(state) }, samples)
-      .catch((error: unknown) => {
-        this.#log.error('save applied state failed', { reason: reasonOf(error), appliedIndex: state.appliedIndex });
-      })
-      .finally(() => {
-        this.#saving = null;
-      });
+    const { appliedIndex } = state;
+    const save = (): Promise<void> => this.#store.saveState({ appliedIndex, json: stateToJson(state) }, samples);
+    this.#saving = runTask({ clock: this.#clock, log: this.#log }, 'state_save', save).then((reason) => {
+      if (reason !== null) this.#log.error('save applied state failed', { reason, appliedIndex });
+      this.#saving = null;
+    });
   }
 }
 

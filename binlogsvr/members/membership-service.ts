@@ -5,7 +5,7 @@ import { instanceId, type NodeId } from '../../base/brands.ts';
 import { type Attached, provedUpTo } from '../../base/check/proof.ts';
 import { FULL_TRUST, type Trust, trustOf } from '../../base/check/trust.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { Random } from '../../base/ports.ts';
 import type { DrainResult, MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';
@@ -390,17 +390,14 @@ export class Membership {
     if (newcomer === undefined) return;
     const { node, storeId } = newcomer;
     this.#busy = `admitting node ${node}`;
-    submit(this.#learner(newcomer), clock.now() + ADMIT_MS)
-      .then(
-        ({ accepted, reason }) => {
-          if (accepted) log.info('added a joining node as a learner', { node, storeId });
-          else log.warn('could not add a joining node', { node, reason });
-        },
-        (error: unknown) => log.warn('could not add a joining node', { node, reason: reasonOf(error) }),
-      )
-      .finally(() => {
-        this.#busy = '';
-      });
+    void runTask(this.#port, 'member_admission', async () => {
+      const { accepted, reason } = await submit(this.#learner(newcomer), clock.now() + ADMIT_MS);
+      if (!accepted) throw new PhxError('MEMBER_REFUSED', reason);
+    }).then((reason) => {
+      if (reason === null) log.info('added a joining node as a learner', { node, storeId });
+      else log.warn('could not add a joining node', { node, reason });
+      this.#busy = '';
+    });
   }
 
   /** On the leader, writes the new address of one member to the log, where proxies, clones and commands look it up. */
@@ -422,16 +419,14 @@ export class Membership {
     );
     if (moved === undefined) return;
     this.#busy = `recording the new address of node ${moved.node}`;
-    this.#change
-      .make(() => valueFor(moved), now + ADMIT_MS)
-      .catch((error: unknown) => {
-        // Each attempt holds up appends for a moment.
-        this.#recordMoveAt = clock.now() + ADMIT_MS;
-        log.warn('could not record a new address yet', { node: moved.node, reason: reasonOf(error) });
-      })
-      .finally(() => {
-        this.#busy = '';
-      });
+    const record = (): Promise<unknown> => this.#change.make(() => valueFor(moved), now + ADMIT_MS);
+    void runTask(this.#port, 'member_address', record).then((reason) => {
+      this.#busy = '';
+      if (reason === null) return;
+      // Each attempt holds up appends for a moment.
+      this.#recordMoveAt = clock.now() + ADMIT_MS;
+      log.warn('could not record a new address yet', { node: moved.node, reason });
+    });
   }
 
   /**

@@ -1,7 +1,7 @@
 // Gives a member its vote back after it has lost its store and started with a new one.
 
+import { runTask } from '../../base/background.ts';
 import type { InstanceId, NodeId } from '../../base/brands.ts';
-import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Conditions } from '../conditions.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -98,14 +98,11 @@ export class StoreReplacer {
     if (waiting === null) return;
     const { member, fresh } = waiting;
     this.#busy = true;
-    void this.#replace(member, fresh)
-      .catch((error: unknown) => {
-        this.#port.log.warn('registering a new store failed', { node: member.node, reason: reasonOf(error) });
-      })
-      .finally(() => {
-        this.#busy = false;
-        this.#notBefore = this.#port.clock.now() + RETRY_MS;
-      });
+    void runTask(this.#port, 'store_registration', () => this.#replace(member, fresh)).then((reason) => {
+      if (reason !== null) this.#port.log.warn('registering a new store failed', { node: member.node, reason });
+      this.#busy = false;
+      this.#notBefore = this.#port.clock.now() + RETRY_MS;
+    });
   }
 
   /**

@@ -1,6 +1,7 @@
 // The database that holds the applied state, which can be rebuilt from the log.
 
 import { rm } from 'node:fs/promises';
+import { runTask } from '../../base/background.ts';
 import type { InstanceId } from '../../base/brands.ts';
 import { atNextBeat, BEAT_MS } from '../../base/heartbeat.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -137,8 +138,12 @@ export class StateDatabase {
     if (this.#position === this.#hintedPosition) return;
     const hint: DurableHint = { seq: this.#seq, position: this.#position };
     this.#hintedPosition = hint.position;
-    this.#enqueue(() => this.#db.put(HINT_KEY, encodeJson(HINT_KEY, hint))).catch((error: unknown) => {
-      this.#log.error('write durable hint failed', { reason: causeOf(error) });
+    const write = (): Promise<void> =>
+      this.#enqueue(() => this.#db.put(HINT_KEY, encodeJson(HINT_KEY, hint))).catch((cause: unknown) => {
+        throw storeIo('write durable hint', cause);
+      });
+    void runTask({ clock: systemClock, log: this.#log }, 'durable_hint', write).then((reason) => {
+      if (reason !== null) this.#log.error('write durable hint failed', { reason });
     });
     this.#cancelHint = atNextBeat(systemClock, HINT_EVERY_MS, () => this.#writeHint());
   }

@@ -1,8 +1,11 @@
 import { appendFileSync, mkdirSync, renameSync, statSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { tasksOf } from '../../base/background.ts';
+import { reasonOf } from '../../base/errors.ts';
 import type { EventKind } from '../../base/journal.ts';
 import type { Clock } from '../../base/ports.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
 import { decodeEntry, encodeEntry, type JournalEntry, placeOf } from './entry.ts';
 
 /**
@@ -63,8 +66,10 @@ export class JournalFile {
       }
       appendFileSync(this.#path, line, { mode: 0o600 });
       this.#bytes += Buffer.byteLength(line);
-    } catch {
+      tasksOf(systemClock).ran('journal', 0);
+    } catch (error) {
       // A full or failing disk loses the entry, but must not end the process.
+      tasksOf(systemClock).ran('journal', 0, reasonOf(error));
     }
   }
 }

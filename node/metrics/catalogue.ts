@@ -41,7 +41,10 @@ export const METRICS = {
   },
   phxsql_task_runs_total: counter('Runs of the background task; `probe` counts the answered probes of mysqld', 'task'),
   phxsql_task_failures_total: counter('Runs of the task that failed, or were killed at their time limit', 'task'),
-  phxsql_task_failing: gauge('1 if every run of the task has failed for a minute or more, or if one hangs', 'task'),
+  phxsql_task_failing: {
+    ...gauge('1 if every run of the task has failed for a minute or more, or if one hangs', 'task'),
+    aggregate: 'max',
+  },
   phxsql_task_seconds_total: counter('Time that the runs of the task took, including their waits for mysqld', 'task'),
   phxsql_disk_free_bytes: gauge(
     'Space available on the disk of data_dir, and of the log store and of tmpdir if those have their own',

@@ -227,7 +227,9 @@ export class Supervisor {
   }
 
   #tellFailing(): void {
-    const tasks = [tasksOf(this.#options.clock).failing, ...this.#failing.values()].flat();
+    const all = [tasksOf(this.#options.clock).failing, ...this.#failing.values()].flat();
+    // Several processes can have the same task.
+    const tasks = [...new Map(all.map((each) => [each.task, each])).values()];
     if (tasks.length > 0 || this.#wasFailing) this.#binlogsvr.send({ kind: 'failing', tasks } satisfies ToBinlogsvr);
     this.#wasFailing = tasks.length > 0;
   }

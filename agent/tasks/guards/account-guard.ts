@@ -3,7 +3,7 @@
  * OFF, the master also repairs the service accounts after somebody has written the grant tables.
  */
 
-import { reasonOf } from '../../../base/errors.ts';
+import { runTask } from '../../../base/background.ts';
 import { ruleHolds } from '../../../base/rules.ts';
 import { readKeptGrants } from '../../../mysqld/accounts/bypass-privileges.ts';
 import { GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from '../../../mysqld/accounts/partial-revokes.ts';
@@ -116,15 +116,15 @@ export class AccountGuard {
     // The source of a standby may repair the same damage, and its rows would then collide with ours.
     const mayHeal = Number(restoring?.['sessions']) > 0 || this.#context.watch.standby;
     if (mayHeal && clock.now() - since < RESTORE_MS_MAX) return;
-    try {
-      await this.#repair(damaged);
+    const reason = await runTask(this.#context, 'account_repair', () => this.#repair(damaged));
+    if (reason === null) {
       this.#damagedSince = null;
       this.#unrepaired = '';
-    } catch (error) {
-      const unrepaired = `the cluster's accounts in schema mysql are damaged and cannot be repaired: ${reasonOf(error)}`;
-      if (unrepaired !== this.#unrepaired) log.warn('cannot repair the accounts', { reason: reasonOf(error) });
-      this.#unrepaired = unrepaired;
+      return;
     }
+    const unrepaired = `the cluster's accounts in schema mysql are damaged and cannot be repaired: ${reason}`;
+    if (unrepaired !== this.#unrepaired) log.warn('cannot repair the accounts', { reason });
+    this.#unrepaired = unrepaired;
   }
 
   /** Null if a grant table is missing. */

@@ -1,7 +1,7 @@
 // Finds out what holds up a lagging replica's applier, and ends the waits for sessions and for its own workers.
 
 import { CDC_ROLE } from '../../../base/accounts.ts';
-import { reasonOf } from '../../../base/errors.ts';
+import { runTask } from '../../../base/background.ts';
 import { hasOtherCandidate } from '../../../base/other-candidate.ts';
 import { ruleHolds } from '../../../base/rules.ts';
 import { cancelBlockedMaintenance } from '../../../mysqld/applier/blocked-by-xa.ts';
@@ -69,9 +69,10 @@ export class ApplierWatch implements Task {
   /** This runs in the agent's loop, so that it never overlaps a promotion and the stop is not taken for an error. */
   async restart(): Promise<void> {
     const { admin, log, watch } = this.#context;
-    await this.#fallback
-      .restart(async (sql) => (await admin.work([sql], RESTART_MS_MAX))[0] ?? [])
-      .catch((error: unknown) => log.warn('cannot restart the applier', { reason: reasonOf(error) }));
+    const reason = await runTask(this.#context, 'applier_restart', () =>
+      this.#fallback.restart(async (sql) => (await admin.work([sql], RESTART_MS_MAX))[0] ?? []),
+    );
+    if (reason !== null) log.warn('cannot restart the applier', { reason });
     await watch.probeNow();
   }
 

@@ -70,6 +70,7 @@ export class PrivilegeGuard implements Task {
     this.#failures = failures;
     if (this.#revokedFrom.size > 0) await this.#stopUnloggedWrites();
     this.#inOrder = failures.length === 0 ? { executed, at: clock.now() } : null;
+    if (failures.length > 0) throw new Error('some privileges that bypass the log cannot be revoked');
   }
 
   /** A cluster of an earlier release has no such list. Its accounts keep what they hold now. */

@@ -1,4 +1,5 @@
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { tasksOf } from '../../../../base/background.ts';
 import { type InstanceId, instanceId, nodeId } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';
@@ -12,7 +13,7 @@ import { stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
 import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { MemoryDisk } from '../../../support/fakes/memory-store.ts';
+import { MemoryDisk, MemoryLogStore } from '../../../support/fakes/memory-store.ts';
 import { crcOf, UUID, World } from '../log-world.ts';
 
 /** These limits are small enough for a few hundred appends to fill the log. */
@@ -223,6 +224,19 @@ describe('purge', () => {
     expect(world.at(1).retention.purger.status().leftBehind).toEqual([3]);
     // The node will be re-cloned, so it no longer holds back the purge.
     expect(world.at(1).retention.purger.status().bytes).toBeLessThan(100_000);
+  });
+
+  test('that keeps failing is named, until it succeeds', async () => {
+    const world = await start();
+    const failing = () => tasksOf(world.clocks.get(nodeId(1))!).failing;
+    const purge = vi.spyOn(MemoryLogStore.prototype, 'purge').mockRejectedValue(new Error('a sample is damaged'));
+    onTestFinished(() => purge.mockRestore());
+    await append(world, 2000);
+    await execute(world, {}, 100_000);
+    expect(failing()).toEqual([{ task: 'log_purge', reason: 'a sample is damaged' }]);
+    purge.mockRestore();
+    await execute(world);
+    expect(failing()).toEqual([]);
   });
 
   test('a hold keeps the log until it is released or expires', async () => {
