@@ -29,7 +29,7 @@ export class MysqldProgress {
     this.#replicatedLog = replicatedLog;
     this.#clock = clock;
     this.#tracker = new ExecutedTracker(replicatedLog.state, clock.now());
-    this.#cloneHold = new CloneHold(replicatedLog.retention.purger, log);
+    this.#cloneHold = new CloneHold(replicatedLog.retention.purger, { clock, log });
     replicatedLog.onApplied((applied, state) => this.#tracker.applied(applied, state, clock.now()));
     replicatedLog.events.onInstalled((state) => this.#tracker.installed(state, clock.now()));
   }

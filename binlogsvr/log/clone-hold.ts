@@ -1,8 +1,7 @@
 // Keeps the log that this node needs after a re-clone.
 
+import { runTask, type TaskHost } from '../../base/background.ts';
 import { type InstanceId, instanceId } from '../../base/brands.ts';
-import { reasonOf } from '../../base/errors.ts';
-import type { Logger } from '../../base/ports.ts';
 import type { PurgeHold, Purger } from './purger.ts';
 
 /**
@@ -12,16 +11,16 @@ import type { PurgeHold, Purger } from './purger.ts';
  */
 export class CloneHold {
   readonly #purger: Pick<Purger, 'hold' | 'firstRetained'>;
-  readonly #log: Logger;
+  readonly #host: TaskHost;
   #base = '';
   #hold: PurgeHold | null = null;
   /** The end of the log at the time the copy finished, or null until then. */
   #until: InstanceId | null = null;
   #reached = 0;
 
-  constructor(purger: Pick<Purger, 'hold' | 'firstRetained'>, log: Logger) {
+  constructor(purger: Pick<Purger, 'hold' | 'firstRetained'>, host: TaskHost) {
     this.#purger = purger;
-    this.#log = log;
+    this.#host = host;
   }
 
   /**
@@ -48,13 +47,14 @@ export class CloneHold {
     this.#reached = 0;
     this.#base = '';
     if (base === '') return;
-    try {
+    // If this fails, the next report tries again.
+    void runTask(this.#host, 'clone_hold', () => {
       // An index that is not known exactly is too low, so the hold then keeps more than it needs to.
       const from = instanceId(Math.max(index + 1, this.#purger.firstRetained));
       this.#hold = this.#purger.hold('the clone of this node', from);
       this.#base = base;
-    } catch (error) {
-      this.#log.warn('cannot hold the log for a clone', { reason: reasonOf(error) }); // The next report tries again.
-    }
+    }).then((reason) => {
+      if (reason !== null) this.#host.log.warn('cannot hold the log for a clone', { reason });
+    });
   }
 }

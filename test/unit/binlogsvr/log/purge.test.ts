@@ -13,6 +13,7 @@ import { stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
 import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { MemoryDisk, MemoryLogStore } from '../../../support/fakes/memory-store.ts';
 import { crcOf, UUID, World } from '../log-world.ts';
 
@@ -170,7 +171,7 @@ describe('purge', () => {
     await append(world, 500);
     await execute(world);
     const { appliedIndex: base } = world.at(3).state;
-    const hold = new CloneHold(world.at(3).retention.purger, silentLogger);
+    const hold = new CloneHold(world.at(3).retention.purger, { clock: new HandClock(), log: silentLogger });
     const end = (): InstanceId => world.at(3).state.appliedIndex;
     hold.report('the GTIDs of its donor', base, end());
     await append(world, 2000);
