@@ -3,6 +3,7 @@ import { basename, dirname, join, normalize } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { projectFiles } from './support/project-files.ts';
+import { LOGGED_FAILURES, OWN_LOOPS } from './support/unwatched-work.ts';
 
 /**
  * Style as a test: what style rules a machine can hold. Each rule is a function from a file to its faults, and has a
@@ -184,6 +185,38 @@ const noBarePattern: Rule = ({ text }) =>
     ? ['has a pattern in toMatchObject that cannot fail: write expect.stringMatching']
     : [];
 
+// --- background work -----------------------------------------------------------------------------------------------
+
+const OF_A_NODE = /^(agent|backup\/archive|base|binlogsvr|compare|mysqld|node|proto|proxy|sync)\/.*\.ts$/;
+const MAY_BE_LOGGED = Object.values(LOGGED_FAILURES).flat();
+const MAY_LOOP = Object.values(OWN_LOOPS).flat();
+
+const loggedFailuresOf = ({ path, text }: Source): readonly string[] =>
+  OF_A_NODE.test(path)
+    ? [
+        ...text.matchAll(
+          /\blog\.(?:debug|info|warn|error)\(\s*(['"`])(.*?)\1[^;]*?\b(?:reasonOf|adviceOf|causeOf|String)\((?:error|cause)\)/g,
+        ),
+      ].map(([, , message = '']) => message)
+    : [];
+
+const noSilentFailure: Rule = (file) =>
+  loggedFailuresOf(file)
+    .filter((message) => !MAY_BE_LOGGED.some((known) => message.startsWith(known)))
+    .map((message) => `only logs "${message}": use runTask, or say why not in test/support/unwatched-work.ts`);
+
+function hasOwnLoop({ path, text }: Source): boolean {
+  if (!OF_A_NODE.test(path) || /\b(runTask|repeatTask)\(/.test(text)) return false;
+  // A wait that was cancelled is no failure.
+  const code = withoutComments(text).replace(/\b(delay|nextBeat)\([^;]*\)\.catch\(/g, '$1(');
+  return /\b(atEveryBeat|atNextBeat|nextBeat|setInterval)\(/.test(code) && /\bcatch\b/.test(code);
+}
+
+const noSilentLoop: Rule = (file) =>
+  hasOwnLoop(file) && !MAY_LOOP.includes(file.path)
+    ? ['repeats work and catches its errors: use repeatTask, or say why not in test/support/unwatched-work.ts']
+    : [];
+
 // --- words that must not be here -----------------------------------------------------------------------------------
 
 /** Written in pieces, so that this file passes its own rule. */
@@ -235,6 +268,8 @@ const RULES: Readonly<Record<string, Rule>> = {
   'nothing unfinished': noFixme,
   'tests do not sleep': noSleepInTests,
   'patterns can fail': noBarePattern,
+  'no failure is only logged': noSilentFailure,
+  'work that repeats is a task': noSilentLoop,
   'no forbidden words': forbiddenWords,
   'what is cited is there': citations,
 };
@@ -250,6 +285,13 @@ describe('every file', () => {
 
   it.each(Object.entries(RULES))('%s', (_, rule) => {
     expect(files.flatMap((file) => rule(file).map((fault) => `${file.path} ${fault}`))).toEqual([]);
+  });
+
+  it('that is excused from being a task still needs that', () => {
+    const logged = files.flatMap(loggedFailuresOf);
+    const loops = files.filter(hasOwnLoop).map(({ path }) => path);
+    expect(MAY_BE_LOGGED.filter((known) => !logged.some((message) => message.startsWith(known)))).toEqual([]);
+    expect(MAY_LOOP.filter((path) => !loops.includes(path))).toEqual([]);
   });
 
   it('is part of no import cycle', () => {
@@ -283,6 +325,8 @@ describe('every file', () => {
 describe('the rules themselves', () => {
   const file = (path: string, text: string): Source => ({ path, text });
   const sleep = word('await new Promise((resolve) => set', 'Timeout(resolve, 100));');
+  const logged = "purge().catch((error) => this.#log.warn('purge failed', { reason: reasonOf(error) }));";
+  const loop = (work: string): string => `for (;;) { ${work}; await nextBeat(clock, 1000, signal).catch(() => {}); }`;
 
   const table: readonly (readonly [string, Rule, Source, boolean])[] = [
     ['agent -> base', folderImports, file('agent/a.ts', "import { x } from '../base/x.ts';"), true],
@@ -316,6 +360,10 @@ describe('the rules themselves', () => {
     ['timeout elsewhere', noSleepInTests, file('cli/a.ts', sleep), true],
     ['a bare pattern', noBarePattern, file('a.test.ts', word('.toMatch', 'Object({ a: 1, b: /x/ });')), false],
     ['a matcher', noBarePattern, file('a.test.ts', word('.toMatch', 'Object({ b: matching(/x/) });')), true],
+    ['a failure that is logged', noSilentFailure, file('binlogsvr/a.ts', logged), false],
+    ['the same in a command', noSilentFailure, file('cli/a.ts', logged), true],
+    ['a loop that swallows', noSilentLoop, file('node/a.ts', loop('await purge().catch(() => {})')), false],
+    ['a loop that throws', noSilentLoop, file('node/a.ts', loop('await purge()')), true],
     ['workplace', forbiddenWords, file('a.md', word('see /wo', 'rk/main/x')), false],
     ['network', forbiddenWords, file('a.md', 'network/main'), true],
     ['registry host', forbiddenWords, file('a.json', word('https://regi', 'stry.npmjs.org/x')), false],
