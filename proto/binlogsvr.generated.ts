@@ -1164,7 +1164,7 @@ export interface Purge {
    */
   'heldBy': (string);
   /**
-   * The nodes that the log no longer waits for, because it reached its size cap.
+   * The nodes that need what this node has purged at its size cap: itself, and those that are not connected to it.
    */
   'leftBehind': (number)[];
 }

@@ -58,8 +58,6 @@ export type PurgeDecision = Readonly<{
    * out, because the operator has asked for them and they have their own status.
    */
   heldBy: string;
-  /** The nodes that lack entries which are already purged, or which are purged now because the log is at its cap. */
-  leftBehind: readonly NodeId[];
 }>;
 
 /**
@@ -82,7 +80,6 @@ export function decidePurge({ purged, aged, sized, capped, needs, holds, named =
   const copied = ruleHolds('purge-leaves-a-majority-of-copies') ? heldByMajority(needs, purged, wanted) : wanted;
   const free = Math.max(needed, Math.min(capped, held));
   const upTo = instanceId(Math.max(purged, Math.min(copied, free)));
-  const leftBehind = needs.filter(({ executed }) => executed !== null && executed < upTo).map(({ node }) => node);
   const voters = needs.filter(({ votes }) => votes).length;
   const holders =
     upTo >= wanted
@@ -94,7 +91,12 @@ export function decidePurge({ purged, aged, sized, capped, needs, holds, named =
             .filter(({ executed }) => (executed ?? purged) < wanted)
             .map(({ node, executed }) => `node ${node} at ${executed ?? 'an unknown position'}`),
         ];
-  return { upTo, heldBy: holders.join(', '), leftBehind };
+  return { upTo, heldBy: holders.join(', ') };
+}
+
+/** Returns the members that are known to need entries which a log lacks that is purged up to `purged`. */
+export function leftBehindBy(purged: InstanceId, needs: readonly Need[]): readonly NodeId[] {
+  return needs.filter(({ executed }) => executed !== null && executed < purged).map(({ node }) => node);
 }
 
 /**

@@ -15,7 +15,8 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import { oldestXa } from '../state/unresolved-xa.ts';
 import { firstRetained, type LogStore, type Sample } from '../store/store-port.ts';
 import type { UpkeepPace } from '../upkeep-pace.ts';
-import { decidePurge, type Hold, type Need, type PurgeDecision, type PurgePolicy } from './purge-policy.ts';
+import { AbsentMembers } from './absent-members.ts';
+import { decidePurge, type Hold, leftBehindBy, type Need, type PurgePolicy } from './purge-policy.ts';
 
 /** The pause between two slices of space reclamation. It leaves the disk to the writers. */
 const SLICE_MS = 200;
@@ -57,9 +58,10 @@ export type PurgeHold = Readonly<{ renew(): void; release(): void }>;
 export class Purger {
   readonly #p: PurgerPort;
   readonly #heard = new Map<NodeId, Needs>();
+  readonly #absent: AbsentMembers;
   readonly #own: DurableIndex;
   readonly #holds = new Map<object, Hold & { until: number }>();
-  #decision: PurgeDecision = { upTo: NO_INSTANCE, heldBy: '', leftBehind: [] };
+  #heldBy = '';
   #bytes = 0;
   #capBytes: number;
   /** A small disk can fill between two decisions at the usual pace. A disk counts as small until it is measured. */
@@ -76,6 +78,7 @@ export class Purger {
 
   constructor(port: PurgerPort) {
     this.#p = port;
+    this.#absent = new AbsentMembers(port.store);
     this.#own = new DurableIndex(port.pace);
     this.#capBytes = port.policy.capBytes;
     this.#isTight = port.freeBytes !== undefined;
@@ -176,8 +179,8 @@ export class Purger {
       bytes: this.#bytes,
       ...policy,
       capBytes: this.#capBytes,
-      heldBy: this.#decision.heldBy,
-      leftBehind: this.#decision.leftBehind,
+      heldBy: this.#heldBy,
+      leftBehind: this.#leftBehind(clock.now()),
       needs: this.#needs(clock.now()).flatMap(({ node, executed }) => (executed === null ? [] : [{ node, executed }])),
     };
   }
@@ -216,6 +219,24 @@ export class Purger {
     return needs;
   }
 
+  #needsOfAbsent(now: MonoMs): readonly Need[] {
+    const { self, peersUp } = this.#p;
+    const up = new Set([self, ...peersUp()]);
+    return this.#needs(now).filter(({ node }) => !up.has(node));
+  }
+
+  /**
+   * A peer that is connected follows the log in its own store, so it speaks for itself. This node counts with what its
+   * MySQL has now, because the durable position is always some seconds old.
+   */
+  #leftBehind(now: MonoMs): readonly NodeId[] {
+    const own = this.#needs(now).filter(({ node }) => node === this.#p.self);
+    return leftBehindBy(instanceId(this.firstRetained - 1), [
+      ...own.map((need) => ({ ...need, executed: this.#own.newest })),
+      ...this.#needsOfAbsent(now).map((need) => this.#absent.placed(need)),
+    ]);
+  }
+
   async #decide(now: MonoMs, policy = this.#p.policy): Promise<void> {
     const { clock, store, pace, savedIndex, freeBytes, log } = this.#p;
     const from = firstRetained(store.base);
@@ -223,6 +244,7 @@ export class Purger {
     this.#capBytes = Math.min(policy.capBytes, logBytesMax(this.#bytes, (await freeBytes?.()) ?? Infinity));
     this.#isTight = this.#capBytes < policy.capBytes && this.#capBytes - this.#bytes < TIGHT_BYTES;
     for (const [key, hold] of this.#holds) if (hold.until <= now) this.#holds.delete(key);
+    await this.#absent.keep(this.#needsOfAbsent(now));
     const last = savedIndex() - pace.purgeMargin;
     if (last < from) return;
     const agedBefore = clock.wall() - policy.keepMs;
@@ -241,17 +263,17 @@ export class Purger {
       holds: [...this.#holds.values(), ...this.#heldByXa()],
       named: this.namedHolds,
     });
-    const left = decision.leftBehind.filter((node) => !this.#decision.leftBehind.includes(node));
-    if (left.length > 0) {
-      log.event('store', 'the log reached its size cap: lagging nodes are left behind and must be re-cloned', {
-        nodes: left,
-        upTo: decision.upTo,
-      });
-    }
-    this.#decision = decision;
+    this.#heldBy = decision.heldBy;
     const sample = await store.sampleAtOrBelow(instanceId(decision.upTo + 1));
     if (sample === null || sample.instance <= from) return;
+    const before = this.#leftBehind(clock.now());
     await this.#purge(sample);
+    const left = this.#leftBehind(clock.now()).filter((node) => !before.includes(node));
+    if (left.length === 0) return;
+    log.event('store', 'the log reached its size cap: lagging nodes are left behind and must be re-cloned', {
+      nodes: left,
+      upTo: sample.instance - 1,
+    });
   }
 
   /**
@@ -301,23 +323,26 @@ class DurableIndex {
   readonly #pace: UpkeepPace;
   #seen: { at: MonoMs; index: InstanceId }[] = [];
   #durable: InstanceId | null | undefined;
+  /** The position that was noted last, whether it is durable or not. */
+  newest: InstanceId | null = null;
 
   constructor(pace: UpkeepPace) {
     this.#pace = pace;
   }
 
   note(index: InstanceId | null, now: MonoMs): void {
-    const newest = this.#seen.at(-1);
+    this.newest = index;
+    const last = this.#seen.at(-1);
     if (index === null) {
       this.#seen = [];
       this.#durable = null;
       return;
     }
     // After a machine crash, MySQL can come back at an earlier position.
-    if (newest !== undefined && index < newest.index) this.#seen = [];
+    if (last !== undefined && index < last.index) this.#seen = [];
     if (this.#durable === null) this.#durable = undefined;
     else if (this.#durable !== undefined && index < this.#durable) this.#durable = index;
-    if (this.#seen.length === 0 || (newest !== undefined && now - newest.at >= this.#pace.needsMs))
+    if (this.#seen.length === 0 || (last !== undefined && now - last.at >= this.#pace.needsMs))
       this.#seen.push({ at: now, index });
   }
 

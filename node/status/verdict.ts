@@ -123,7 +123,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...writeProblems(status, where),
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, status, where))),
-    ...status.nodes.flatMap((node) => [...lagProblems(node, status), ...logProblems(node)]),
+    ...status.nodes.flatMap((node) => [...lagProblems(node, status), ...logProblems(node, status)]),
     ...status.nodes.flatMap((node) => diskProblems(node, where)),
     ...sizeWarnings(status).map((each): Problem => ({ level: 'warning', check: 'size', node: 0, ...each })),
     ...pauseProblems(status, where),
@@ -353,9 +353,17 @@ function lagAdvice(node: NodeState): string {
 
 const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(bytes < 1024 ** 3 ? 2 : 0)} GiB`;
 
-function logProblems({ id, log }: NodeState): readonly Problem[] {
+function logProblems({ id, log }: NodeState, { nodes }: ClusterStatus): readonly Problem[] {
   if (log === null) return [];
-  const { heldBy, leftBehind, bytes, keepBytes, capBytes } = log;
+  const { heldBy, firstRetained, bytes, keepBytes, capBytes } = log;
+  // A node that answers speaks for itself, and of one that does not, another node may have later news.
+  const isFurther = (node: number): boolean =>
+    nodes.some(
+      (each) =>
+        (each.id === node && each.reachable) ||
+        each.log?.needs.some((need) => need.node === node && need.executed >= firstRetained - 1),
+    );
+  const leftBehind = log.leftBehind.filter((node) => node === id || !isFurther(node));
   const problem = (what: string, next: string): Problem => ({ level: 'warning', check: 'log', node: id, what, next });
   const size = `${gib(bytes)} on disk, target ${gib(keepBytes)}, limit ${gib(capBytes)}`;
   const held = `keeps old log for ${heldBy} (${size})`;

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { switchOff } from '../../../../base/rules.ts';
-import { decidePurge, type Need } from '../../../../binlogsvr/log/purge-policy.ts';
+import { decidePurge, leftBehindBy, type Need, type PurgeFacts } from '../../../../binlogsvr/log/purge-policy.ts';
 
 type Numbers = Readonly<{
   purged?: number;
@@ -12,6 +12,11 @@ type Numbers = Readonly<{
   hold?: number;
 }>;
 type Expected = readonly [upTo: number, heldBy: string, ...leftBehind: number[]];
+
+function decide(facts: PurgeFacts) {
+  const decision = decidePurge(facts);
+  return { ...decision, leftBehind: leftBehindBy(decision.upTo, facts.needs) };
+}
 
 const table: readonly (readonly [string, Numbers, Expected])[] = [
   ['nothing old, nothing large', { needs: { 1: 900 } }, [0, '']],
@@ -62,7 +67,7 @@ const table: readonly (readonly [string, Numbers, Expected])[] = [
 test.each(table)(
   '%s',
   (_, { purged = 0, aged = 0, sized = 0, capped = 0, needs = {}, hold }, [upTo, heldBy, ...left]) => {
-    const decision = decidePurge({
+    const decision = decide({
       purged: instanceId(purged),
       aged: instanceId(aged),
       sized: instanceId(sized),
@@ -88,20 +93,20 @@ const none = instanceId(0);
 test("a learner's copy does not count towards a majority of copies", () => {
   const needs = [need(1, 900), need(2, 300), need(3, 300), need(4, 900, false), need(5, 900, false)];
   const facts = { purged: none, aged: none, sized: none, capped: instanceId(500), needs, holds: [] };
-  expect(decidePurge(facts)).toMatchObject({ upTo: 300, leftBehind: [] });
-  expect(decidePurge({ ...facts, needs: [need(4, 900, false)] })).toMatchObject({ upTo: 500 });
+  expect(decide(facts)).toMatchObject({ upTo: 300, leftBehind: [] });
+  expect(decide({ ...facts, needs: [need(4, 900, false)] })).toMatchObject({ upTo: 500 });
 });
 
 test('without purge-keeps-what-is-needed a member that is away finds its place gone', () => {
   onTestFinished(switchOff('purge-keeps-what-is-needed'));
   const needs = [need(1, 900), need(2, 300), need(3, 900)];
   const facts = { purged: none, aged: instanceId(500), sized: none, capped: none, needs, holds: [] };
-  expect(decidePurge(facts)).toEqual({ upTo: 500, heldBy: '', leftBehind: [2] });
+  expect(decide(facts)).toEqual({ upTo: 500, heldBy: '', leftBehind: [2] });
 });
 
 test('without purge-leaves-a-majority-of-copies the cap takes what only the master has: with its disk it is lost', () => {
   onTestFinished(switchOff('purge-leaves-a-majority-of-copies'));
   const needs = [need(1, 900), need(2, 300), need(3, 500)];
   const facts = { purged: none, aged: none, sized: none, capped: instanceId(800), needs, holds: [] };
-  expect(decidePurge(facts)).toMatchObject({ upTo: 800, leftBehind: [2, 3] });
+  expect(decide(facts)).toMatchObject({ upTo: 800, leftBehind: [2, 3] });
 });

@@ -227,6 +227,45 @@ describe('purge', () => {
     expect(world.at(1).retention.purger.status().bytes).toBeLessThan(100_000);
   });
 
+  test('leaves no replica behind that keeps up, although its durable position is purged', async () => {
+    const world = await start({ ...SMALL, capBytes: 100_000 });
+    let purgedPast = 0;
+    for (let second = 0; second < 40; second += 1) {
+      await append(world, 300);
+      // Node 3 executes the same a little later, as a replica does.
+      await execute(world, { 3: Math.max(0, world.at(3).state.appliedIndex - 600) }, 1000);
+      for (const node of [1, 2, 3]) {
+        const { needs, leftBehind } = world.at(node).retention.purger.status();
+        purgedPast += needs.filter(({ executed }) => executed < begins(world, node) - 1).length;
+        expect(leftBehind).toEqual([]);
+      }
+    }
+    expect(purgedPast).toBeGreaterThan(0);
+  });
+
+  test.each(['before', 'after'])('names a member that was left behind %s the others restarted', async (when) => {
+    const world = await start({ ...SMALL, capBytes: 400_000 });
+    const leftBehind = () => [1, 2].map((node) => world.at(node).retention.purger.status().leftBehind);
+    await append(world, 500);
+    await execute(world);
+    world.kill(3);
+    await append(world, when === 'before' ? 2000 : 10);
+    await execute(world);
+    for (const node of [1, 2]) {
+      await world.shutDown(node);
+      await world.boot(node);
+    }
+    await execute(world);
+    await world.done(world.at(1).lead(5000));
+    expect(leftBehind()).toEqual(when === 'before' ? [[3], [3]] : [[], []]);
+    await append(world, 2000);
+    await execute(world);
+    expect(leftBehind()).toEqual([[3], [3]]);
+    await world.boot(3);
+    await execute(world);
+    expect(leftBehind()).toEqual([[], []]);
+  });
+
   test('that keeps failing is named, until it succeeds', async () => {
     const world = await start();
     const failing = () => tasksOf(world.clocks.get(nodeId(1))!).failing;

@@ -272,6 +272,18 @@ describe('the text of status', () => {
     expect(status.nodes.map(({ log: kept }) => kept?.heldBy)).toEqual([undefined, 'node 3 at 12', '']);
   });
 
+  it('calls no node left behind that answers, or that another node has seen further on', () => {
+    const log = retention({ firstRetained: 50, leftBehind: [3] });
+    const heard = (executed: number) => up(1, {}, {}, retention({ needs: [{ node: 3, executed }] }));
+    const isNamed = (first: Reply, third: Reply) =>
+      statusText(merge(first, up(2, {}, {}, log), third)).includes('still needed by node 3');
+    expect([isNamed(heard(48), DOWN), isNamed(heard(49), DOWN), isNamed(heard(48), up(3))]).toEqual([
+      true,
+      false,
+      false,
+    ]);
+  });
+
   it('does not blame a long transaction for the lag of an applier whose workers have deadlocked', () => {
     const master = up(1, { leaseRemainingMs: 2500, leader: true }, MASTER);
     const textWith = (...warnings: string[]) =>
