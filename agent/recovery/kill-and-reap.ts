@@ -11,6 +11,8 @@ const KILL_MS_MAX = 10_000;
 const POLL_MS = 10;
 /** After this long the status says what the agent is waiting for. */
 const SAY_MS = 500;
+/** A large mysqld on a busy host needs a second or two to give its memory back, which is nothing to worry about. */
+const WORRY_MS = 5_000;
 
 export type KillOptions = Readonly<{
   processes: MysqldProcesses;
@@ -52,7 +54,8 @@ export async function killAndReap(options: KillOptions): Promise<void> {
       others === ''
         ? `mysqld ${who} was killed and has not ended yet: its host is overloaded, or it hangs on its disk`
         : `process ${others} holds its data directory: stop it if somebody else started it; if it was already killed, it is waiting for its disk`;
-    if (clock.now() > began + SAY_MS) say?.(why);
+    const isOrdinary = others === '' && clock.now() < began + WORRY_MS;
+    if (clock.now() > began + SAY_MS) say?.(isOrdinary ? 'waiting for mysqld to end' : why);
     if (clock.now() > end) {
       throw new PhxError(
         'TIMEOUT',

@@ -39,3 +39,19 @@ test('a mysqld that does not exit after SIGKILL is reported as hanging on its di
   expect(said).toBe('mysqld 78 was killed and has not ended yet: its host is overloaded, or it hangs on its disk');
   expect(killed).toEqual([78]);
 });
+
+test('a mysqld that needs a moment to end alarms nobody, as when a new member stops it to clone', async () => {
+  const clock = new HandClock();
+  const endsAt = clock.now() + 2_000;
+  const processes = {
+    current: () => (clock.now() < endsAt ? { pid: 78 } : null),
+    find: async () => [],
+    signal: () => {},
+    lockHolders: async () => [],
+  } as unknown as MysqldProcesses;
+  const said = new Set<string>();
+  const end = killAndReap({ processes, clock, log: silentLogger, say: (what) => said.add(what) });
+  await clock.pass(3_000);
+  await end;
+  expect([...said]).toEqual(['waiting for mysqld to end']);
+});
