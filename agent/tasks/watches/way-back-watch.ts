@@ -1,6 +1,6 @@
 // Watches the old server that follows the cluster as a way back, and keeps the log for it.
 
-import { reasonOf } from '../../../base/errors.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { oldServerFaults, type Setup, setupOf } from '../../../mysqld/old-server-faults.ts';
@@ -24,6 +24,8 @@ import { OtherSite } from './other-site.ts';
 const ASK_EVERY_MS = 2_000;
 const MOVE_HOLD_EVERY_MS = 30_000;
 const STORE_MS_MAX = 5_000;
+/** After this long without a result, the last one says nothing, and the way back counts as closed. */
+const UNEXAMINED_MS_MAX = 30_000;
 
 export class WayBackWatch implements Task {
   readonly #context: TaskContext;
@@ -35,20 +37,28 @@ export class WayBackWatch implements Task {
   #lag = new OldServerLag();
   #report: WayBack | null = null;
   #needsProof = false;
+  /** When the last report was made, or else when the watch began. */
+  #examinedAt: number;
+  /** The last error of this watch since then, or ''. */
+  #hindrance = '';
 
   constructor(context: TaskContext) {
     this.#context = context;
     this.#server = new OtherSite(context);
     this.#asking = new Interval(context.clock, ASK_EVERY_MS);
     this.#reading = new Interval(context.clock, ASK_EVERY_MS);
+    this.#examinedAt = context.clock.now();
   }
 
   get report(): WayBack | null {
-    return this.#watched === null ? null : this.#report;
+    if (this.#watched === null) return null;
+    if (this.#context.clock.now() - this.#examinedAt <= UNEXAMINED_MS_MAX) return this.#report;
+    const why = this.#hindrance === '' ? '' : `: ${this.#hindrance}`;
+    return { fault: `the master has not been able to examine it for ${UNEXAMINED_MS_MAX / 1000} s${why}`, lagMs: 0 };
   }
 
   get troubles(): readonly Trouble[] {
-    const [server, fault = ''] = [this.#watched, this.#report?.fault];
+    const [server, fault = ''] = [this.#watched, this.report?.fault];
     return server === null || fault === ''
       ? []
       : [{ kind: 'wayBackLost', facts: { server: sourceName(server), fault, needsProof: this.#needsProof } }];
@@ -60,16 +70,29 @@ export class WayBackWatch implements Task {
       if (this.#report !== null) this.#lag = new OldServerLag();
       this.#report = null;
       this.#ownSetup = null;
+      this.#examined();
     }
     const server = this.#kept;
     if (server === null || (this.#watched !== null && this.#ownSetup === null)) return null;
-    return this.#asking.due(() => this.#attend(server));
+    return this.#asking.due(() => this.#noting(this.#attend(server)));
   }
 
   /** This part uses the local mysqld, so it takes turns with the other tasks. */
   readonly ownSettings: Task = {
-    due: () => (this.#watched === null ? null : this.#reading.due(() => this.#readOwnSetup())),
+    due: () => (this.#watched === null ? null : this.#reading.due(() => this.#noting(this.#readOwnSetup()))),
   };
+
+  #noting(work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) => {
+      this.#hindrance = reasonOf(error);
+      throw error;
+    });
+  }
+
+  #examined(): void {
+    this.#examinedAt = this.#context.clock.now();
+    this.#hindrance = '';
+  }
 
   async #readOwnSetup(): Promise<void> {
     const { admin } = this.#context;
@@ -100,7 +123,8 @@ export class WayBackWatch implements Task {
         { name: WAY_BACK_HOLD, gtidSet: '', release: true },
         STORE_MS_MAX,
       );
-      if (released?.accepted) await store('');
+      if (released?.accepted === false) throw new PhxError('MEMBER_REFUSED', released.reason);
+      if (released !== undefined) await store('');
       return;
     }
     const resealed = this.#server.resealed(server);
@@ -176,5 +200,6 @@ export class WayBackWatch implements Task {
     if (fault === '' && hadFault) log.event('mysqld', 'the old server follows the cluster', {});
     this.#report = report;
     this.#needsProof = needsProof;
+    this.#examined();
   }
 }
