@@ -51,6 +51,7 @@ const NEED_TOOLS = [
 export const ISOLATED = [
   'test/*.test.ts',
   'test/sim/**/*.test.ts',
+  'test/unit/backup/target-requests.test.ts',
   'test/unit/chaos/inflict.test.ts',
   'test/unit/cli/{default-config,named-commands,local/cluster,commands/cluster/init-hosts}.test.ts',
   'test/unit/node/{journal/journal,monitor/access,monitor/hooks}.test.ts',
