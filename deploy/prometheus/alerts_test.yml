@@ -386,6 +386,28 @@ tests:
             exp_annotations:
               summary: "cluster c has no recent backup"
               description: "Run phxsql events --kind backup to see why the scheduled backups fail."
+  - name: nodes that cannot list the target after a restart, and pruning that has failed
+    interval: 1m
+    input_series:
+      - {series: 'phxsql_backup_last_timestamp_seconds{cluster="c", instance="a"}', values: "0x90"}
+      - {series: 'phxsql_backup_interval_seconds{cluster="c", instance="a"}', values: "60x90"}
+      - {series: 'phxsql_backup_failing{cluster="c", instance="a"}', values: "0x10 1x80"}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: PhxsqlBackupFailing}
+      - eval_time: 45m
+        alertname: PhxsqlBackupFailing
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a scheduled backup on a, or the pruning after it, has failed"
+              description: "Run phxsql status to see why."
+      - eval_time: 70m
+        alertname: PhxsqlBackupOverdue
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: warning}
+            exp_annotations:
+              summary: "cluster c has no recent backup"
+              description: "Run phxsql events --kind backup to see why the scheduled backups fail."
   - name: a difference between the nodes that is repaired, and a check that stalls
     interval: 1m
     input_series:

@@ -176,7 +176,12 @@ export const METRICS = {
   phxsql_archive_max_lag_seconds: gauge('The lag that max_lag_ms in [backup] allows'),
   phxsql_archive_failing: gauge('1 while this node cannot use the backup target'),
   phxsql_archive_gap: gauge('1 if the archive lacks transactions that follow the last backup'),
-  phxsql_backup_last_timestamp_seconds: gauge('Time at which the last complete backup was finished; 0 without one'),
+  phxsql_backup_last_timestamp_seconds: gauge(
+    'Time at which the last complete backup was finished; 0 if the node knows of none',
+  ),
+  phxsql_backup_failing: gauge(
+    '1 from a failure of a scheduled backup, or of the pruning after it, until the next backup',
+  ),
   phxsql_backup_interval_seconds: gauge('Time between two scheduled backups; 0 without a schedule'),
   phxsql_backup_running: gauge('1 while this node takes a scheduled backup'),
 

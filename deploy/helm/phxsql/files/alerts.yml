@@ -218,6 +218,14 @@ groups:
         annotations:
           summary: "the log archive of cluster {{ $labels.cluster }} has a gap after the last backup"
           description: "A restore cannot reach the present until there is a new backup. Run phxsql backup create unless one is running."
+      - alert: PhxsqlBackupFailing
+        expr: phxsql_backup_failing == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "a scheduled backup on {{ $labels.instance }}, or the pruning after it, has failed"
+          description: "Run phxsql status to see why."
       - alert: PhxsqlBackupOverdue
         expr: abs(time() - max by (cluster) (phxsql_backup_last_timestamp_seconds)) > 2 * max by (cluster) (phxsql_backup_interval_seconds > 0)
         for: 1h
