@@ -364,6 +364,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
     },
   ],
   [/^SELECT DISTINCT PROCESSLIST_ID AS id/, () => []],
+  [/^SELECT PROCESSLIST_ID AS id,\s+PROCESSLIST_INFO LIKE 'CLONE/, () => []],
   [
     /^SHOW BINARY LOGS$/,
     ({ disk }) =>
