@@ -3,6 +3,8 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { MYSQLD_STOP_MS_MAX, recordKillInStop } from '../../base/messages/shutdown.ts';
+import { endCopies } from '../../mysqld/clone/end-copies.ts';
+import type { Query } from '../../mysqld/mysqld-admin.ts';
 import { killAndReap } from '../recovery/kill-and-reap.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
@@ -53,9 +55,16 @@ async function shutDown(context: AgentContext, epoch: number): Promise<void> {
   // A master that is stopped in order keeps its binlog and its server_uuid.
   await resumeSyncing(context);
   context.say('shutting down mysqld');
+  await endBackupCopy(context);
   watch.end(); // This also closes the agent's connections.
   server.processes.signal(pid, 'SIGTERM');
   await progress.until('the shutdown', () => server.processes.current()?.pid !== pid);
+}
+
+/** A shutdown can hang on a CLONE that is connecting, and then uses the processor as if it made progress. */
+async function endBackupCopy({ admin, clock }: AgentContext): Promise<void> {
+  const ask: Query = async (sql) => (await admin.work([sql], PLANNED_MS_MAX))[0] ?? [];
+  await endCopies(ask, clock).catch(asUnsafe('end the CLONE of a backup'));
 }
 
 /** The epoch ends before any long wait, so that another node can take over meanwhile. */

@@ -11,6 +11,7 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import { sizeText } from '../../base/text/wording.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import type { Donor } from '../../mysqld/clone/clone-donor.ts';
+import { endCopies } from '../../mysqld/clone/end-copies.ts';
 import { cloneInstance, loginAtDonor } from '../../mysqld/host/clone/clone-instance.ts';
 import { progressOf } from '../../mysqld/host/clone/local-clone.ts';
 import { AdminConnection } from '../../mysqld/host/connections/admin-connection.ts';
@@ -23,7 +24,6 @@ import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import { type ReplaySettings, replaySettingsOf } from '../replay-settings.ts';
 import { systemZoneOf } from '../system-zone.ts';
-import { endCopies } from './end-copies.ts';
 import { connectBoth } from './room.ts';
 
 const STATEMENT_MS_MAX = 30_000;
@@ -72,7 +72,7 @@ export async function cloneData(
   let giveRoomBack = async (): Promise<void> => {};
   try {
     giveRoomBack = await connectBoth(watch, work);
-    await endCopies(ask);
+    await endCopies(ask, systemClock);
     await rm(datadir, { recursive: true, force: true });
     const dataBytes = await tablespaceBytes(nodePaths(source.dataDir).datadir);
     await requireRoom(datadir, dataBytes);
@@ -95,7 +95,7 @@ export async function cloneData(
     return { settings, needsKeyring: encrypted.length > 0, systemZone, ...replaySettingsOf(unlogged) };
   } catch (error) {
     ended.abort();
-    await endCopies(ask, () => isCloning).catch(() => {});
+    await endCopies(ask, systemClock, () => isCloning).catch(() => {});
     if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;
     // The cause is left out, because it holds the statement and so the password.
     throw new PhxError('MYSQL_DOWN', `Cannot copy the data of node ${source.donor.node}: ${reasonOf(error)}`, {

@@ -4,8 +4,9 @@ import { mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { endCopies } from '../../../backup/create/end-copies.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { endCopies } from '../../../mysqld/clone/end-copies.ts';
 import type { Query } from '../../../mysqld/mysqld-admin.ts';
 import { runToEnd } from '../../support/cluster.ts';
 import { DISTANT_HOST, DistantLink } from '../../support/faults/distant-link.ts';
@@ -55,7 +56,7 @@ test('mysqld never hangs, whenever a CLONE from another server is ended', async 
       .then((text) => (outcome = text));
     await eventually('the step', () => link.sends >= step, { everyMs: 2 });
     await expect(
-      endCopies(ask, () => outcome === ''),
+      endCopies(ask, systemClock, () => outcome === ''),
       `at step ${step}`,
     ).resolves.toBeUndefined();
     expect(outcome, `at step ${step}`).toMatch(/Connection lost|interrupted/);

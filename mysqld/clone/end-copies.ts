@@ -1,10 +1,10 @@
-// Ends the CLONE of a backup that has failed or was interrupted.
+// Ends the CLONE of a backup that has failed or was interrupted, or whose mysqld is about to shut down.
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
-import { systemClock } from '../../base/system/system-clock.ts';
-import type { Query } from '../../mysqld/mysqld-admin.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { Query } from '../mysqld-admin.ts';
 
 const END_MS_MAX = 30_000;
 const POLL_MS = 50;
@@ -25,15 +25,16 @@ const COPIES_SQL = `SELECT PROCESSLIST_ID AS id,
  *
  * One that still connects to its donor must not be killed. Its thread would free the connection while KILL is closing it
  * (`mysql_clone_connect` and `vio_shutdown`). KILL then loops while it holds a mutex, and the whole server hangs.
+ * A shutdown closes that connection in the same way (`THD::disconnect`).
  */
-export async function endCopies(ask: Query, isCloning = (): boolean => false): Promise<void> {
-  const deadline = systemClock.now() + END_MS_MAX;
+export async function endCopies(ask: Query, clock: Clock, isCloning = (): boolean => false): Promise<void> {
+  const deadline = clock.now() + END_MS_MAX;
   for (let copies = await ask(COPIES_SQL); copies.length > 0 || isCloning(); copies = await ask(COPIES_SQL)) {
-    if (systemClock.now() > deadline) throw new PhxError('TIMEOUT', 'The CLONE of an earlier backup does not end.');
+    if (clock.now() > deadline) throw new PhxError('TIMEOUT', 'The CLONE of a backup does not end.');
     for (const { id, connects } of copies) {
       // The session may have ended by itself meanwhile.
       if (Number(connects) === 0) await ask(`KILL ${Number(id)}`).catch(() => {});
     }
-    await delay(systemClock, POLL_MS);
+    await delay(clock, POLL_MS);
   }
 }
