@@ -37,12 +37,13 @@ import { isLate, type Trouble, whyUnknown } from './unasked.ts';
 import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 import { type Warning, warningText } from './warning.ts';
 import { type WayBackStatus, wayBackStatusIn } from './way-back-status.ts';
-import { type Backlog, backlogOf, stallOf, type WritesStalled } from './write-status.ts';
+import { type Backlog, backlogOf, isCandidate, stallOf, type WritesStalled } from './write-status.ts';
 
 /** These keys hold the values behind a status's sentences. They are symbols, so that they stay out of its JSON. */
 export const WARNINGS: unique symbol = Symbol('warnings');
 export const TROUBLES: unique symbol = Symbol('troubles');
 export const FAILURE: unique symbol = Symbol('failure');
+export const CANDIDATES: unique symbol = Symbol('candidates');
 
 /**
  * The state of the cluster, merged from the nodes' replies, as `phxsql status --json` prints it. Scripts depend on the
@@ -100,6 +101,8 @@ export type ClusterStatus = Readonly<{
   warnings: readonly string[];
   /** The warnings that are not among a node's troubles. */
   [WARNINGS]: readonly Warning[];
+  /** The nodes of which nothing is known that would keep them from being master. */
+  [CANDIDATES]: readonly number[];
   nodes: readonly NodeState[];
 }> &
   Readers &
@@ -270,7 +273,8 @@ function mergeOneHistory(
   const late = voterIds.filter((id) => isLate(replies.get(id as NodeId))).length;
   const mayHaveMajority = (voters.reachable + late) * 2 > voters.total;
   const master = newest === null ? null : servingMaster(mayHaveMajority, newest, views);
-  const kindOf = (id: number): MemberKind => members.find(({ node }) => node === id)?.kind ?? 'voter';
+  const memberOf = (id: number): MemberStatus | undefined => members.find(({ node }) => node === id);
+  const kindOf = (id: number): MemberKind => memberOf(id)?.kind ?? 'voter';
   const holder = newest === null ? undefined : [...views.values()].find((view) => holdsLease(view, newest));
   const standby = standbyStatusOf(newest, views.get(newest?.master as NodeId));
   const backup = backupStatusOf(replies);
@@ -325,6 +329,7 @@ function mergeOneHistory(
     ...(check === null ? {} : { check }),
     warnings: [...[...views.values()].flatMap(warningsOf), ...warnings].map(warningText),
     [WARNINGS]: warnings,
+    [CANDIDATES]: cluster.nodes.map(({ id }) => id).filter((id) => isCandidate(memberOf(id), views.get(id))),
     nodes: cluster.nodes.map((node) => {
       const reply = replies.get(node.id) ?? { error: 'not asked' };
       const state = nodeState(node, kindOf(node.id), reply, livePids.get(node.id) ?? NO_PIDS, newest, master);

@@ -7,9 +7,10 @@ import { holdWarnings } from './consumer-status.ts';
 import { alarmOf, checkWarnings } from './data/check-status.ts';
 import { damageAdvice } from './data/damage-status.ts';
 import { copyAdvice, historyAdvice } from './data/history-status.ts';
-import { lowDiskAdvice, refusalAdvice } from './disk-status.ts';
+import { lowDiskAdvice, refusalAdvice, tooLittleSpace } from './disk-status.ts';
 import { keptDataAdvice } from './kept-data.ts';
 import { hasTrouble } from './node-troubles.ts';
+import { fullVoters, hasCandidate, isStopped, lacksVote, missingVoters, nodesToStart } from './nodes-to-start.ts';
 import { pauseText } from './pause-status.ts';
 import { plainWords } from './plain-words.ts';
 import { podAdvice, scaledDownAdvice, sizeWarnings } from './size-status.ts';
@@ -63,6 +64,9 @@ const CONTAINER_ADVICE = 'Start its container. If that runs already, read its lo
 
 const LOST_LOG_ADVICE =
   'If this cluster already had data, read "Disks that are not mounted" and "All nodes have lost the log" in docs/RECOVERY.md.';
+
+const NO_CANDIDATE_ADVICE =
+  'None of the nodes that answer can take writes now. Bring back one that can, or follow the advice about each node.';
 
 export const LOST_VOTERS_ADVICE =
   'If a host is gone but its disk is not, start that node on another host (docs/RECOVERY.md). Use `phxsql force-quorum` only if their data is lost for good.';
@@ -153,10 +157,7 @@ const hasHistoryProblem = (status: ClusterStatus): boolean => historyProblems(st
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
   const refusal = refusalAdvice(status, where);
   if (refusal !== null) {
-    const { voters, nodes, writesRefused } = status;
-    const full = nodes.filter(({ id, reachable }) => reachable && writesRefused?.nodes.includes(id));
-    const start = startAdvice(status, Math.floor(voters.total / 2) + 1 - voters.reachable + full.length, where);
-    const next = start === null ? refusal.next : `${start} ${refusal.next}`;
+    const next = startingFirst(status, where, refusal.next);
     return [{ level: 'error', check: 'disk', node: 0, what: refusal.what, next }];
   }
   if (status.writesStopped === null) return stallProblems(status, where);
@@ -194,10 +195,12 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   if (hasHistoryProblem(status)) return '';
   if (lacksVotes(status)) {
     const nodes = nodeList(withoutVote(status));
-    return `No master can be elected while ${nodes} cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.${status.epoch === 0 ? ` ${LOST_LOG_ADVICE}` : ''}`;
+    const next = `No master can be elected while ${nodes} cannot vote. If that lasts, read "Too few nodes can vote" in docs/RECOVERY.md.`;
+    return startingFirst(status, where, status.epoch === 0 ? `${next} ${LOST_LOG_ADVICE}` : next);
   }
   if (hasMajority(status) && status.pause !== undefined) {
-    return `Automatic failover is paused. Bring the last master back, or run \`phxsql resume${where}\`.`;
+    const next = `Automatic failover is paused. Bring the last master back, or run \`phxsql resume${where}\`.`;
+    return startingFirst(status, where, next);
   }
   if (isMoving(status)) {
     return `Nodes have moved. Make sure that all of them run. ${ADDRESS_ADVICE}`;
@@ -206,6 +209,12 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
     return `A new cluster elects its master when mysqld has started. ${LOST_LOG_ADVICE}`;
   }
   if (hasMajority(status)) {
+    const start = startAdvice(status, where);
+    if (start !== null) return start;
+    const full = fullVoters(status);
+    if (full.length > 0 && missingVoters(status) > 0)
+      return `A new master will refuse writes, because ${tooLittleSpace(full)}. Run \`phxsql disk free${where}\`, or add space.`;
+    if (!hasCandidate(status)) return NO_CANDIDATE_ADVICE;
     const { backlog, nodes } = status;
     // A node that has been elected has applied the whole log, whatever the others lack.
     if (backlog !== undefined && !nodes.some(({ elected, reachable }) => elected && reachable))
@@ -220,8 +229,9 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
     return `Start the cluster with \`phxsql cluster start --detach${where}\`.`;
   }
   const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
-  const start = startAdvice(status, missing, where);
-  if (start !== null && down.some((node) => saysLate(nodeFailureOf(node)))) return start;
+  const start = startAdvice(status, where);
+  const anyWillDo = down.every(isStopped) && hasCandidate(status) && nodesToStart(status).length === missing;
+  if (start !== null && !anyWillDo) return start;
   const whom = `${missing < down.length ? `at least ${missing} of ` : ''}${nodeList(down.map(({ id }) => id))}`;
   const lost = status.voters.reachable === 0 ? '' : ` ${LOST_VOTERS_ADVICE}`;
   const late = down.filter((node) => saysLate(nodeFailureOf(node))).map(({ id }) => id);
@@ -229,17 +239,21 @@ function howToResumeWrites(status: ClusterStatus, where: string): string {
   return `Find out whether ${nodeList(late)} ${late.length === 1 ? 'is' : 'are'} down, cut off or only overloaded.${lost}`;
 }
 
-/** Starting a voter harms nothing, so it comes first if `missing` of those that are known not to run would do. */
-function startAdvice(status: ClusterStatus, missing: number, where: string): string | null {
-  const stopped = status.nodes.filter((node) => node.kind !== 'learner' && isStopped(node)).slice(0, missing);
-  if (missing < 1 || stopped.length < missing) return null;
-  const steps = stopped.flatMap((node) => outOfService(node, status, where)).map(({ next }) => next);
-  return `Writes resume when ${nodeList(stopped.map(({ id }) => id))} ${missing === 1 ? 'runs' : 'run'} again. ${[...new Set(steps)].join(' ')}`;
+function startingFirst(status: ClusterStatus, where: string, otherwise: string): string {
+  const start = startAdvice(status, where);
+  return start === null ? otherwise : `${start} ${otherwise}`;
 }
 
-/** Returns the voters that answer but cannot vote, usually because they have started with an empty data directory. */
-const withoutVote = ({ nodes }: ClusterStatus): readonly number[] =>
-  nodes.filter(({ notes }) => notes.some(({ about }) => about === 'vote')).map(({ id }) => id);
+function startAdvice(status: ClusterStatus, where: string): string | null {
+  const stopped = nodesToStart(status);
+  if (stopped.length === 0) return null;
+  const steps = stopped
+    .flatMap((node) => outOfService(node, status, where))
+    .map(({ node, next }) => (stopped.length === 1 ? next : next.replace(/^Start it /, `Start node ${node} `)));
+  return `Writes resume when ${nodeList(stopped.map(({ id }) => id))} ${stopped.length === 1 ? 'runs' : 'run'} again. ${[...new Set(steps)].join(' ')}`;
+}
+
+const withoutVote = ({ nodes }: ClusterStatus): readonly number[] => nodes.filter(lacksVote).map(({ id }) => id);
 
 /** True if a majority answers but cannot vote. Such nodes stay without a vote, because only a majority can give them one. */
 function lacksVotes(status: ClusterStatus): boolean {
@@ -251,9 +265,6 @@ const hasTwoAddresses = ({ notes }: NodeState): boolean => notes.some(({ about }
 
 /** True if a node runs at an address that the log does not hold yet. */
 const isMoving = ({ nodes }: ClusterStatus): boolean => nodes.some((node) => node.reachable && hasTwoAddresses(node));
-
-const isStopped = (node: NodeState): boolean =>
-  !node.reachable && nodeFailureOf(node).kind === 'refused' && node.pids.supervisor === null;
 
 function outOfService(node: NodeState, status: ClusterStatus, where: string): readonly Problem[] {
   if (!isOut(node)) return [];

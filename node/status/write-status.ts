@@ -2,7 +2,7 @@
 
 import { durationText } from '../../base/text/wording.ts';
 import { stallText } from '../../mysqld/troubles.ts';
-import type { NodeStatus, View } from '../../proto/binlogsvr-types.ts';
+import type { MemberStatus, NodeStatus, View } from '../../proto/binlogsvr-types.ts';
 import { describeDdl } from './applier-status.ts';
 import { hasTrouble, troublesIn } from './node-troubles.ts';
 
@@ -44,6 +44,14 @@ export function backlogOf(nodes: readonly NodeStatus[]): Backlog | null {
       return { node, what: why || lag, heldUp: why !== '' };
     });
   return backlogs.some(({ what }) => what === '') ? null : (backlogs[0] ?? null);
+}
+
+/** Whether a node is master or could become it, if need be after a wait. `view` is absent if the node does not answer. */
+export function isCandidate(member: MemberStatus | undefined, view: View | undefined): boolean {
+  const { kind = 'voter', election = 'neutral', maintenance = false } = member ?? {};
+  if (kind !== 'voter' || election === 'never' || maintenance) return false;
+  if (view === undefined) return true;
+  return view.voting && view.needsClone === '' && view.agent?.role !== 'failed' && !view.agent?.cloneBase;
 }
 
 const ddlPercent = ({ view }: NodeStatus): number => view.agent?.ddl?.percent ?? 0;

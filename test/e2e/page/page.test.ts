@@ -8,7 +8,7 @@ import { HttpServer } from '../../../node/monitor/http-server.ts';
 import { commandFlagsOf } from '../../../node/monitor/page-data.ts';
 import { answer, routesOf } from '../../../node/monitor/routes.ts';
 import { NO_PIDS } from '../../../node/pids/pids-file.ts';
-import { type ClusterStatus, FAILURE, type NodeState, WARNINGS } from '../../../node/status/status.ts';
+import { CANDIDATES, type ClusterStatus, FAILURE, type NodeState, WARNINGS } from '../../../node/status/status.ts';
 import { CHROMIUM, launchChromium } from '../../support/chromium.ts';
 import { eventually } from '../../support/wait.ts';
 
@@ -74,6 +74,7 @@ const HEALTHY: ClusterStatus = {
   mastership: { since: new Date(Date.now() - 1_595_000).toISOString(), why: 'mysqld of node 1 ended' },
   flow: { delayMs: 0, candidate: 1, candidateLagMs: 12, predictedFailoverMs: 4900 },
   warnings: [],
+  [CANDIDATES]: [1, 2, 3],
   [WARNINGS]: [],
   nodes: [node(1, 'slave', { lagMs: 140 }), node(2, 'master'), node(3, 'slave', { lagMs: 35 })],
 };
