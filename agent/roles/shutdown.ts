@@ -64,7 +64,9 @@ async function shutDown(context: AgentContext, epoch: number): Promise<void> {
 /** A shutdown can hang on a CLONE that is connecting, and then uses the processor as if it made progress. */
 async function endBackupCopy({ admin, clock }: AgentContext): Promise<void> {
   const ask: Query = async (sql) => (await admin.work([sql], PLANNED_MS_MAX))[0] ?? [];
-  await endCopies(ask, clock).catch(asUnsafe('end the CLONE of a backup'));
+  await endCopies(ask, clock).catch((error: unknown) => {
+    throw new MysqldUnsafeError('the CLONE of a backup could not be ended', error);
+  });
 }
 
 /** The epoch ends before any long wait, so that another node can take over meanwhile. */

@@ -6,10 +6,13 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { Query } from '../mysqld-admin.ts';
 
-const END_MS_MAX = 30_000;
+const END_MS_MAX = 60_000;
 const POLL_MS = 50;
-/** A CLONE that has not begun to copy by then waits for something else, such as a lock of the donor. */
-const CONNECT_S_MAX = 10;
+/**
+ * A CLONE waits 30 s for a silent donor, tries to connect once more, and gives up. One that has not begun to copy even
+ * after that waits for something else, such as a lock of the donor.
+ */
+const CONNECT_S_MAX = 45;
 
 /** clone_progress still shows an earlier CLONE until clone_status names this session, so clone_status is read first. */
 const HAS_BEGUN_SQL = `SELECT 1 FROM performance_schema.clone_status s STRAIGHT_JOIN performance_schema.clone_progress p

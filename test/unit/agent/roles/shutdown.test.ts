@@ -45,7 +45,7 @@ async function stop(connectMs: number, endsOnKill: boolean): Promise<readonly (r
     } as unknown as AgentContext,
     0,
   );
-  await clock.pass(60_000);
+  await clock.pass(90_000);
   await stopped;
   return [...got];
 }
@@ -60,6 +60,6 @@ test('a shutdown begins only when the CLONE of a backup has connected and was en
 test('a mysqld whose CLONE does not end is killed, because its shutdown could hang', async () => {
   expect(await stop(0, false)).toEqual([
     ['KILL 9', 0],
-    ['SIGKILL', 30],
+    ['SIGKILL', 60],
   ]);
 });
