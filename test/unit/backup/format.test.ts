@@ -126,7 +126,7 @@ it.each([
   });
 });
 
-it('puts every byte into exactly one piece, and fills all pieces but the last', () => {
+it('puts every byte into exactly one piece, and fills all pieces but the last', async () => {
   const property = fc.property(fc.array(fc.nat(40)), fc.integer({ min: 1, max: 30 }), (sizes, pieceBytes) => {
     const files = sizes.map((bytes, i) => ({ path: String(i), bytes }));
     const bytesOf = (path: string, offset: number, length: number): string[] =>
@@ -137,7 +137,7 @@ it('puts every byte into exactly one piece, and fills all pieces but the last', 
     expect(pieces.flat()).toEqual(files.flatMap(({ path, bytes }) => bytesOf(path, 0, bytes)));
     expect(pieces.slice(0, -1).every(({ length }) => length === pieceBytes)).toBe(true);
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });
 
 it.each([0, 1, 2, 3])('is no backup if the target fails from write %i on', async (failing) => {
@@ -191,7 +191,7 @@ describe('a manifest', () => {
   const text = readFileSync(join(fixtureOf(1), 'plain', FOLDER, 'manifest.json'), 'utf8');
   const manifest = parseManifest(text, SAMPLE_FACTS.id, 'm');
 
-  it('is refused after any change that alters its meaning', () => {
+  it('is refused after any change that alters its meaning', async () => {
     const property = fc.property(fc.nat(text.length - 1), fc.string({ maxLength: 2 }), (at, typed) => {
       let parsed: unknown;
       try {
@@ -201,7 +201,7 @@ describe('a manifest', () => {
       }
       return JSON.stringify(parsed) === JSON.stringify(manifest);
     });
-    fc.assert(property, { seed: 1, numRuns: 300 });
+    await fc.assert(property, { seed: 1, numRuns: 300 });
   });
 
   it('may gain fields, but a newer format is neither restored nor pruned', async () => {

@@ -65,7 +65,7 @@ describe('a time as people type it', () => {
     expect(() => parseTime(text, NOW)).toThrow(why);
   });
 
-  it('reads every moment back from RFC 3339 with any offset and any number of digits', () => {
+  it('reads every moment back from RFC 3339 with any offset and any number of digits', async () => {
     const property = fc.property(
       fc.integer({ min: 1e12, max: NOW }),
       fc.integer({ min: -14 * 60, max: 14 * 60 }),
@@ -79,7 +79,7 @@ describe('a time as people type it', () => {
         expect(parseTime(text, NOW).ms).toBe(ms - (ms % 10 ** Math.max(0, 3 - digits)));
       },
     );
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    await fc.assert(property, { seed: 1, numRuns: 500 });
   });
 
   it('takes one stop point, and one transaction as a GTID', () => {

@@ -27,7 +27,7 @@ it.each([
   expect(() => parseTargetUrl(text)).toThrow(why);
 });
 
-it('throws no other error than its own', () => {
+it('throws no other error than its own', async () => {
   const part = fc.constantFrom(
     's3://',
     'file:///',
@@ -49,5 +49,5 @@ it('throws no other error than its own', () => {
       return error instanceof PhxError;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });

@@ -78,9 +78,9 @@ function randomHistory(seed: number): Given[] {
 }
 
 describe('list-append and its reference checker', () => {
-  it('agree on small histories', () => {
+  it('agree on small histories', async () => {
     const answers = new Map<boolean, number>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => {
         const given = randomHistory(seed);
         const expected = serializable(operations(given));
@@ -156,9 +156,9 @@ function innodb(seed: number): Given[] {
 }
 
 describe('list-append at repeatable read', () => {
-  it('finds no anomaly in the behaviour of InnoDB', () => {
+  it('finds no anomaly in the behaviour of InnoDB', async () => {
     const allowed = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => {
         const verdict = judge(new AppendChecker('test', 'repeatable-read'), innodb(seed));
         for (const { kind } of verdict.anomalies) allowed.add(kind);

@@ -116,9 +116,9 @@ function randomHistory(seed: number): Given[] {
 }
 
 describe('the register checker and its reference checker', () => {
-  it('agree on small histories', () => {
+  it('agree on small histories', async () => {
     const answers = new Map<boolean, number>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => {
         const given = randomHistory(seed);
         const expected = linearizable(operations(given));

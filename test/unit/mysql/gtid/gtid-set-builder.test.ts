@@ -14,8 +14,8 @@ const gtids = fc
   .array(fc.tuple(fc.constantFrom(...PREFIXES), fc.integer({ min: 1, max: 30 }), fc.nat(6)), { maxLength: 10 })
   .map((runs) => runs.flatMap(([sid, first, length]) => Array.from({ length }, (_, i) => `${sid}:${first + i}`)));
 
-test('it answers like a set to which the same GTIDs are added one by one', () => {
-  fc.assert(
+test('it answers like a set to which the same GTIDs are added one by one', async () => {
+  await fc.assert(
     fc.property(gtids, gtids, fc.integer({ min: 1, max: 20 }), (before, added, readEvery) => {
       const original = GtidSet.of(...before);
       const builder = new GtidSetBuilder(original);

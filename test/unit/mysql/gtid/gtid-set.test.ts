@@ -118,8 +118,8 @@ const listOf = (set: GtidSet): string[] =>
 const sorted = (naive: Iterable<string>): string[] => [...naive].sort();
 
 describe('beside a plain set of texts', () => {
-  it('adds, counts, contains, prints and encodes', () => {
-    fc.assert(
+  it('adds, counts, contains, prints and encodes', async () => {
+    await fc.assert(
       fc.property(gtids, fc.constantFrom(...SIDS), fc.integer({ min: 1, max: 31 }), (list, sid, gno) => {
         const naive = naiveOf(list);
         const set = setOf(naive);
@@ -136,8 +136,8 @@ describe('beside a plain set of texts', () => {
     );
   });
 
-  it('gives the same results for set operations', () => {
-    fc.assert(
+  it('gives the same results for set operations', async () => {
+    await fc.assert(
       fc.property(gtids, gtids, (left, right) => {
         const [a, b] = [naiveOf(left), naiveOf(right)];
         const [x, y] = [setOf(a), setOf(b)];
@@ -156,8 +156,8 @@ describe('beside a plain set of texts', () => {
     );
   });
 
-  it('reads any text form of the same set', () => {
-    fc.assert(
+  it('reads any text form of the same set', async () => {
+    await fc.assert(
       fc.property(gtids, (list) => {
         const text = list.map(([sid, gno]) => `${sid}:${gno}`).join(' ,\n');
         expect(listOf(GtidSet.parse(text))).toEqual(sorted(naiveOf(list)));

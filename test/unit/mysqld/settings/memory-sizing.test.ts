@@ -24,8 +24,8 @@ test.each([
   expect(() => checkUserSettings(settings)).not.toThrow();
 });
 
-test('mysqld has no reason to round the pool up, and the pool leaves room for the processes', () => {
-  fc.assert(
+test('mysqld has no reason to round the pool up, and the pool leaves room for the processes', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1024, max: 2 ** 21 }), (mib) => {
       const settings = memorySettings(mib * MIB);
       const pool = mibOf(settings.innodb_buffer_pool_size);

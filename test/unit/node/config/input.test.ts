@@ -126,7 +126,7 @@ it.each([
   expect(() => read(text)).toThrow(message);
 });
 
-it('any text gives settings or a configuration error', () => {
+it('any text gives settings or a configuration error', async () => {
   const pieces = [
     '[mysqld]',
     '[lease]',
@@ -142,7 +142,7 @@ it('any text gives settings or a configuration error', () => {
     'include',
   ];
   const piece = fc.oneof(fc.constantFrom(...pieces, ...'"\'#;[]{}\\,!', '"""', '3s', '!include x'), fc.string());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 30, size: 'max' }), (parts) => {
       const text = parts.join('');
       try {

@@ -110,9 +110,9 @@ describe('PacketTracker', () => {
     expect(tracker.loggedIn).toBe(true);
   });
 
-  it('finds packet boundaries however the stream is cut', () => {
+  it('finds packet boundaries however the stream is cut', async () => {
     const packets = fc.array(fc.integer({ min: 0, max: 300 }), { minLength: 1, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(packets, fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 }), (lengths, cuts) => {
         const stream = Buffer.concat(lengths.map((length, i) => encodePacket(Buffer.alloc(length, 0xff), i)));
         const ends = new Set<number>();
