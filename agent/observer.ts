@@ -68,7 +68,7 @@ export class Observer {
       masterEpoch: mastership.epoch,
       lastSwitchoverId: mastership.lastSwitchover.id,
       eventsAreStopped: mastership.eventsAreStopped,
-      refusesWrites: mastership.refusesWrites,
+      refusesWrites: mastership.refusal.isOn,
       writesWhenFull: options.writesWhenFull?.() ?? false,
       unhealthy: mastership.lease.unhealthy,
       unanswered: mastership.lease.unanswered,

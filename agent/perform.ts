@@ -11,7 +11,6 @@ import { resumeEvents, stopEvents } from './roles/event-pause.ts';
 import { GivenUp, promote, resume } from './roles/promotion.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { switchOver } from './roles/switchover.ts';
-import { acceptWrites, refuseWrites } from './roles/write-refusal.ts';
 import { isPaused } from './shared/context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from './shared/errors.ts';
 import { logRefusal, RPC_MS_MAX } from './shared/log-calls.ts';
@@ -102,17 +101,15 @@ export async function perform(
       mastership.eventsAreStopped = false;
       return;
     case 'refuseWrites':
-      mastership.refusesWrites = true;
-      return await refuseWrites(context, action.fullNodes);
+      return await mastership.refusal.begin(action.fullNodes);
     case 'acceptWrites':
-      await acceptWrites(context);
-      mastership.refusesWrites = false;
-      return;
+      return await mastership.refusal.end();
     case 'switchOver': {
       mastership.lastSwitchover = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.
+      const closed = { eventsAreStopped: mastership.eventsAreStopped, refusesWrites: mastership.refusal.isOn };
       mastership.lastSwitchover = {
         id: action.id,
-        undone: await switchOver(context, action, mastership.eventsAreStopped, () => unlogged.pollBeforeTransfer()),
+        undone: await switchOver(context, action, closed, () => unlogged.pollBeforeTransfer()),
       };
       if (mastership.lastSwitchover.undone === '') stepDown(parts);
       return await context.views.push();

@@ -68,7 +68,7 @@ export class Reporter {
       skipped: context.server.skipped.gtids,
       historyNote: context.server.history.text,
       gaveUp: data.gaveUp,
-      refusesWrites: mastership.refusesWrites,
+      refusesWrites: mastership.refusal.isOn,
       finishesPromotion: state.promotes && state.role === 'master',
       stopping: state.stopping,
       slow: slowdown.factor > 1 || mastership.lease.unhealthy?.isSlow === true,

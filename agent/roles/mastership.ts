@@ -6,16 +6,16 @@ import type { Slowdown } from '../health/slowdown.ts';
 import type { AgentContext } from '../shared/context.ts';
 import { StallWatch } from '../stalls/stall-watch.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
+import { WriteRefusal } from './write-refusal.ts';
 
 export class Mastership {
   readonly lease: LeaseKeeper;
   readonly disk: DiskProbe;
   readonly stalls: StallWatch;
+  readonly refusal: WriteRefusal;
   /** The last switchover order, and the reason if it was undone. */
   lastSwitchover = { id: 0, undone: '' };
   eventsAreStopped = false;
-  /** This agent has set read_only, because disks are nearly full. */
-  refusesWrites = false;
   readonly #context: AgentContext;
   #epoch = 0;
   #trustedUntil: number;
@@ -30,6 +30,7 @@ export class Mastership {
       () => server.diskWrites(),
     );
     this.stalls = new StallWatch(context, this.disk, slowdown, stalls);
+    this.refusal = new WriteRefusal(context);
     this.lease = new LeaseKeeper({
       client,
       clock,
@@ -66,7 +67,7 @@ export class Mastership {
     this.disk.stop();
     this.#epoch = 0;
     this.eventsAreStopped = false;
-    this.refusesWrites = false;
+    this.refusal.forget();
   }
 
   /** True if the log has ended the epoch that this node holds. */

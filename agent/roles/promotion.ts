@@ -27,16 +27,16 @@ const RELEASE_MS_MAX = 3_000;
 
 /**
  * Writes are enabled first, and clients are let in last. On the master of a standby cluster only the agent and the
- * applier may write, so it keeps read_only and the applier's settings.
+ * applier may write, so it keeps read_only and the applier's settings. A master with full disks keeps read_only too.
  */
 export function openStatements(
-  isStandby: boolean,
+  keepsReadOnly: boolean,
   masterSettings: readonly string[] = [],
 ): Readonly<Record<'writes' | 'clients', readonly string[]>> {
-  const unlessStandby = (...statements: readonly string[]): readonly string[] => (isStandby ? [] : statements);
+  const unlessReadOnly = (...statements: readonly string[]): readonly string[] => (keepsReadOnly ? [] : statements);
   return {
-    writes: ['SET GLOBAL super_read_only = OFF', ...unlessStandby('SET GLOBAL read_only = OFF')],
-    clients: [...unlessStandby(...masterSettings), 'SET GLOBAL offline_mode = OFF'],
+    writes: ['SET GLOBAL super_read_only = OFF', ...unlessReadOnly('SET GLOBAL read_only = OFF')],
+    clients: [...unlessReadOnly(...masterSettings), 'SET GLOBAL offline_mode = OFF'],
   };
 }
 

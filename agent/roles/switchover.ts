@@ -26,6 +26,9 @@ const OPEN_MS_MAX = 5_000;
 
 export type SwitchoverOrder = Readonly<{ id: number; epoch: number; to: number }>;
 
+/** What the master has closed already. Writes that it refuses stay refused if the switchover is undone. */
+export type Closed = Readonly<{ eventsAreStopped?: boolean; refusesWrites?: boolean }>;
+
 /** '' if the epoch is over. Otherwise the reason why the switchover was undone and this node is still master. */
 export type UndoReason = string;
 
@@ -45,7 +48,7 @@ export type UndoReason = string;
 export async function switchOver(
   context: AgentContext,
   order: SwitchoverOrder,
-  eventsAreStopped = false,
+  { eventsAreStopped = false, refusesWrites = false }: Closed = {},
   beforeTransfer: () => Promise<void> = async () => {},
 ): Promise<UndoReason> {
   const { log, options, clock, timeline, views } = context;
@@ -68,13 +71,13 @@ export async function switchOver(
       timeline.former.mark('drained');
     }
   } catch (error) {
-    return await undo(context, order, reasonOf(error));
+    return await undo(context, order, refusesWrites, reasonOf(error));
   }
   let end = `switchover to node ${to} completed`;
   let successorWrites = Promise.resolve();
   try {
     const outcome = await options.client.transfer(epoch, to, TRANSFER_MS_MAX);
-    if (!outcome.accepted) return await undo(context, order, outcome.reason);
+    if (!outcome.accepted) return await undo(context, order, refusesWrites, outcome.reason);
     timeline.former.mark('transferred');
     log.info('the switchover has completed', { ...order, instance: outcome.instance });
     // This node's disk votes for the successor's first values. The first append only names the binlog file.
@@ -82,7 +85,7 @@ export async function switchOver(
   } catch (error) {
     const reason = reasonOf(error);
     log.warn('the outcome of the switchover is unknown, so the log will decide', { ...order, reason });
-    if (!ruleHolds('no-way-back-from-a-transfer')) return await undo(context, order, reason);
+    if (!ruleHolds('no-way-back-from-a-transfer')) return await undo(context, order, refusesWrites, reason);
     await releaseEpoch(context, epoch);
     timeline.former.mark('released');
     end = `stepped down as master: ${reason}`;
@@ -121,7 +124,12 @@ async function drained(context: AgentContext, probe: Probe): Promise<void> {
 }
 
 /** Opens mysqld again. Nothing was proposed, and the lease has been renewed all the while. */
-async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, reason: string): Promise<UndoReason> {
+async function undo(
+  context: AgentContext,
+  { epoch, to, id }: SwitchoverOrder,
+  refusesWrites: boolean,
+  reason: string,
+): Promise<UndoReason> {
   const { admin, watch, views, options, log, timeline } = context;
   log.event('switchover', 'the switchover was rolled back', { epoch, to, id, reason });
   const { view } = views;
@@ -134,7 +142,7 @@ async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, r
     return '';
   }
   try {
-    const { writes, clients } = openStatements(watch.standby);
+    const { writes, clients } = openStatements(watch.standby || refusesWrites);
     await admin.work(['SET SESSION lock_wait_timeout = DEFAULT', ...writes, ...clients], OPEN_MS_MAX);
   } catch (error) {
     throw new MysqldUnsafeError(`open mysqld again: ${reasonOf(error)}`, error);

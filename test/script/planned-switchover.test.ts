@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { decide } from '../../agent/decide.ts';
 import { switchOver } from '../../agent/roles/switchover.ts';
 import type { AgentContext } from '../../agent/shared/context.ts';
@@ -112,6 +112,18 @@ test('a switchover that is refused before any proposal is undone, and the master
   expect({ role: context.role(), open: mysqld.sessions && mysqld.writable }).toEqual({ role: 'master', open: true });
   expect(holders(world)).toEqual([1]);
 });
+
+test.each([false, true])(
+  'an undone switchover keeps read_only if full disks have set it: %s',
+  async (refusesWrites) => {
+    const { world, context, mysqld } = await openMaster();
+    const work = vi.spyOn(mysqld.admin, 'work');
+    expect(await world.done(switchOver(context, { ...ORDER, to: 9 }, { refusesWrites }))).toMatch(/cannot take over/);
+    expect({ role: context.role(), open: mysqld.sessions && mysqld.writable }).toEqual({ role: 'master', open: true });
+    const statements = work.mock.calls.flatMap(([each]) => each);
+    expect(statements.includes('SET GLOBAL read_only = OFF')).toBe(!refusesWrites);
+  },
+);
 
 test('a commit that still waits for its ack undoes the switchover', async () => {
   const { world, context, mysqld } = await openMaster();
