@@ -82,7 +82,7 @@ export function roomOf(disks: readonly Space[], before: Room): Room {
   return disks.some((disk) => binlogBytesToFree(disk) > 0) ? 'short' : 'ample';
 }
 
-/** `room` is null if the voter is not connected. */
+/** `room` is null if the voter is not connected, unless it was last known to be full. */
 export type NodeRoom = Readonly<{ node: number; room: Room | null }>;
 
 export const hasRoom = ({ room }: NodeRoom): boolean => room === 'ample' || room === 'short';

@@ -67,10 +67,11 @@ export class FullDisks {
   #voters(): readonly NodeRoom[] {
     const { self, state, peers } = this.#port;
     const up = new Set([self, ...peers()]);
-    return votersOf(state().members).map(({ node }) => ({
-      node,
-      room: up.has(node) ? (this.#rooms.get(node) ?? 'ample') : null,
-    }));
+    return votersOf(state().members).map(({ node }) => {
+      const room = this.#rooms.get(node) ?? 'ample';
+      // A lost connection frees no space.
+      return { node, room: up.has(node) || room === 'full' ? room : null };
+    });
   }
 
   async #leave(voters: readonly NodeRoom[]): Promise<void> {

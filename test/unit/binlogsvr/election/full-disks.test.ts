@@ -1,0 +1,49 @@
+import { beforeEach, expect, test } from 'vitest';
+import { nodeId } from '../../../../base/brands.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import { FullDisks } from '../../../../binlogsvr/election/full-disks.ts';
+import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
+import { replicaReport } from '../../../support/fakes/agent-report.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
+
+const MEMBERS = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `store-${node}` }));
+
+let connected: readonly number[];
+let disks: FullDisks;
+
+beforeEach(() => {
+  const state: ReplicatedState = { ...initialState(), members: MEMBERS };
+  disks = new FullDisks({
+    self: 1,
+    state: () => state,
+    peers: () => connected,
+    isTrusted: () => true,
+    switchover: async () => ({ accepted: false, reason: 'not now' }),
+    clock: new HandClock(),
+    log: silentLogger,
+  });
+});
+
+function blockingWith(...peers: readonly number[]): readonly number[] {
+  connected = peers;
+  disks.reported(replicaReport({ role: 'master', room: 'tight' }));
+  return disks.blocking;
+}
+
+test('full replicas stop writes until one has room, whether or not they are connected', () => {
+  for (const node of [2, 3]) disks.heard(node, 'full');
+  expect([blockingWith(2, 3), blockingWith(3), blockingWith(), blockingWith(2, 3)]).toEqual(Array(4).fill([2, 3]));
+  disks.heard(3, 'short');
+  expect(blockingWith(3)).toEqual([]);
+});
+
+test('one full replica stops writes only while the other one is away', () => {
+  disks.heard(2, 'full');
+  expect([blockingWith(2, 3), blockingWith(3), blockingWith(2), blockingWith(2, 3)]).toEqual([[], [], [2], []]);
+});
+
+test('replicas that were only short of space stop no writes when they are away', () => {
+  for (const node of [2, 3]) disks.heard(node, 'tight');
+  expect(blockingWith()).toEqual([]);
+});
