@@ -14,7 +14,7 @@ import { handleFailure, perform } from './perform.ts';
 import { EndedAtStart } from './recovery/recovery.ts';
 import { Reporter } from './reporter.ts';
 import { stopMysqld } from './roles/shutdown.ts';
-import type { Agent, AgentOptions } from './shared/context.ts';
+import { type Agent, type AgentOptions, isServing } from './shared/context.ts';
 import { isSteady } from './shared/steady.ts';
 
 /** An action's effect takes a moment to reach the view. Deciding again at once would only repeat the action. */
@@ -71,6 +71,7 @@ class AgentRunner implements Agent {
       state.failure = reasonOf(error);
       context.become('failed', state.failure);
     }
+    await tasks.measureRoom(); // Otherwise the first report would say that a full disk has room.
     const found = server.processes.current();
     if (found === null) return;
     const ours = await server.processes.isOurs(found.pid);
@@ -198,8 +199,9 @@ class AgentRunner implements Agent {
   }
 
   #onView(turn: boolean): void {
-    const { context, state, mastership, candidacy } = this.#parts;
+    const { context, state, mastership, candidacy, tasks } = this.#parts;
     const { view } = context.views;
+    if (!isServing(context)) void tasks.measureRoom();
     if (view !== null) context.timeline.saw(view);
     if (mastership.isDeposed) {
       this.#action.abort();

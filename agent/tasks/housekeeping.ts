@@ -30,11 +30,12 @@ export class Housekeeping {
   readonly applier: ApplierWatch;
   readonly waits: WaitWatch;
   readonly unlogged: UnloggedWatch;
+  /** It is none of the duties, because it runs in every role. */
+  readonly room: RoomWatch;
   readonly #tables: TableSurvey;
   readonly #masterDdl: MasterDdlWatch;
   readonly #activity: ActivityWatch;
   readonly #objects: ObjectCheck;
-  readonly #room: RoomWatch;
   readonly #duties: readonly Duty[];
 
   constructor(context: TaskContext, following: FollowingNow = () => null) {
@@ -46,16 +47,15 @@ export class Housekeeping {
     this.#masterDdl = new MasterDdlWatch(context);
     this.#activity = new ActivityWatch(context);
     this.#objects = new ObjectCheck(context);
-    this.#room = new RoomWatch(context);
+    this.room = new RoomWatch(context);
     this.#duties = [
-      { name: 'disk_space', task: this.#room, hasOwnConnection: true },
       { name: 'history_note', task: new HistoryNoteKeeper(context), hasOwnConnection: true },
       // It comes first, because the next task is always due while its queries are slow.
       { name: 'applier_waits', task: this.waits },
       { name: 'applier', task: this.applier },
       { name: 'events', task: new EventKeeper(context) },
       { name: 'privileges', task: new PrivilegeGuard(context, this.unlogged), slowestMs: 2_000 },
-      { name: 'binlog_purge', task: new BinlogPurger(context, this.#room), hasOwnConnection: true },
+      { name: 'binlog_purge', task: new BinlogPurger(context, this.room), hasOwnConnection: true },
       { name: 'password_rotation', task: new PasswordRotation(context) },
       { name: 'table_survey', task: this.#tables, slowestMs: 3_600_000, hasOwnConnection: true, isLong: true },
       { name: 'stage_consumer', task: new StageConsumer(context) },
@@ -87,7 +87,7 @@ export class Housekeeping {
   /** The fields of the agent's report that the tasks fill in. */
   get findings(): Findings {
     return {
-      room: this.#room.room,
+      room: this.room.room,
       activity: this.#activity.notes,
       ddl: this.applier.ddl ?? this.#masterDdl.ddl,
       dataBytes: this.#tables.dataBytes,

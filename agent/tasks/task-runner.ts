@@ -27,6 +27,7 @@ export class TaskRunner {
   readonly #context: TaskContext;
   readonly #otherSites: readonly Duty[];
   readonly #deletions: DeletionWatch;
+  readonly #room: Duty;
   readonly #batches: Duty;
   readonly #guards: readonly Duty[];
   readonly #binlogSync: Duty;
@@ -45,6 +46,7 @@ export class TaskRunner {
     this.housekeeping = new Housekeeping(context, following);
     this.batchedApply = new BatchedApply(context);
     const standby = new StandbyUpkeep(context);
+    this.#room = { name: 'disk_space', task: this.housekeeping.room, hasOwnConnection: true };
     this.#batches = { name: 'batched_apply', task: this.batchedApply };
     this.#guards = [
       { name: 'safety_checks', task: new SafetyChecks(context) },
@@ -72,15 +74,22 @@ export class TaskRunner {
     this.#deletions.update();
     this.housekeeping.waits.update();
     // These do not use the local mysqld, and writes may be waiting for them.
-    for (const duty of this.#otherSites) {
-      const work = this.#running.has(duty) ? null : duty.task.due();
-      if (work !== null) void this.#run(duty, work);
-    }
+    for (const duty of [...this.#otherSites, this.#room]) void this.#runIfDue(duty);
     if (this.#isBusy) return;
     const batchWork = this.batchedApply.due();
     if (batchWork === null) this.#startNext();
     // Under load there are holes after every probe, so the other work follows and does not wait for a turn of its own.
     else void this.#run(this.#batches, batchWork).then(() => watch.probe !== null && this.#startNext());
+  }
+
+  /** The master must hear of a full disk also while mysqld does not run. It never rejects. */
+  measureRoom(): Promise<void> {
+    return this.#runIfDue(this.#room);
+  }
+
+  async #runIfDue(duty: Duty): Promise<void> {
+    const work = this.#running.has(duty) ? null : duty.task.due();
+    if (work !== null) await this.#run(duty, work);
   }
 
   get #isBusy(): boolean {

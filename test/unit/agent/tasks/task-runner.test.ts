@@ -18,6 +18,8 @@ let strangers: Row[];
 let failure: string;
 let takesMs: (sql: string) => number;
 let surveys: number;
+let role: string;
+let freeBytes: number;
 let aside: TaskRunner;
 
 /** A master of epoch 3 whose events are to be looked at, among other chores. */
@@ -31,14 +33,17 @@ beforeEach(() => {
   failure = '';
   takesMs = () => 0;
   surveys = 0;
+  role = 'master';
+  freeBytes = 2 ** 34;
   const context = {
     clock,
-    role: () => 'master',
+    role: () => role,
     options: { self: { id: 1 }, security: {} },
     views: { view: { open: true, master: 1, epoch: 3, lagMs: 0 } },
     watch: { probe, pid: 5, condemn: () => told.push('condemned') },
     server: {
       binlog: { deletions: NO_DELETIONS, index: async () => ({ lines: [newest] }) },
+      disks: async () => [{ freeBytes, sizeBytes: 2 ** 35 }],
       history: { text: '' },
       processes: { current: () => null },
     },
@@ -142,4 +147,18 @@ test('a safety check that keeps failing is named, although another one succeeds 
   failure = 'no such table';
   await runsWithin(130_000, '');
   expect(tasksOf(clock).failing).toContainEqual({ task: 'safety_checks', reason: 'no such table' });
+});
+
+test('a full disk is noticed while a statement of another task hangs', async () => {
+  takesMs = () => 60_000;
+  await look();
+  freeBytes = 0;
+  await runsWithin(1_200, '');
+  expect(aside.housekeeping.findings.room).toBe('full');
+});
+
+test('a full disk is noticed while mysqld does not run', async () => {
+  [role, freeBytes] = ['recovering', 0];
+  await aside.measureRoom();
+  expect(aside.housekeeping.findings.room).toBe('full');
 });
