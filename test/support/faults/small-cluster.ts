@@ -4,6 +4,8 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { runToEnd, TestCluster } from '../cluster.ts';
+import { eventually } from '../wait.ts';
+import { ACCEPTS, type Event, faultsOfRefusals, REFUSES } from './refusal-story.ts';
 import { SmallDisk } from './small-disk.ts';
 
 const [CLIENTS, ROWS, ROW_BYTES, ROWS_AT_ONCE] = [4, 6_400, 7_800, 16];
@@ -97,8 +99,7 @@ export class SmallCluster {
   async fillAndDrop(): Promise<number> {
     const { cluster } = this;
     const { epoch, nodes } = await cluster.healthy();
-    const refusals = async () => (await cluster.cli(['events'])).split('the master refuses writes').length;
-    const before = await refusals();
+    const since = Date.now();
     await using stack = new AsyncDisposableStack();
     const open = async (port: (typeof nodes)[0]['rw']) =>
       stack.adopt(await cluster.connect(port, 'd'), (each) => each.destroy());
@@ -127,11 +128,25 @@ export class SmallCluster {
     await expect.poll(statusWithFailure).toMatch(/^Writes are refused.*tables: d.big-one/s);
     const shown = JSON.parse(await cluster.cli(['disk', 'show', '--json']));
     console.log(await statusWithFailure(), await cluster.cli(['disk', 'show']));
+    const droppedAt = Date.now();
     expect(await cluster.cli(['disk', 'drop', 'd.big-one', '--yes'])).toContain('d.big-one was dropped.');
     await expect.poll(this.tryWrite).toBe('written');
     await read();
     expect((await cluster.status()).epoch).toBe(epoch);
-    expect(await refusals()).toBe(before + 1);
+    const voters = nodes.map(({ id }) => id);
+    const story = async () => {
+      const events: readonly Event[] = JSON.parse(await cluster.cli(['events', '--json', '--max', '1000']));
+      return { events, faults: faultsOfRefusals(events, voters, { since, droppedAt }) };
+    };
+    // A client can write a moment before the agent has recorded that.
+    const { events, faults } = await eventually('the end of the refusal in the events', async () => {
+      const told = await story();
+      return told.events.findLast(({ what }) => what === REFUSES || what === ACCEPTS)?.what === ACCEPTS && told;
+    });
+    const lines = events.map(
+      ({ at, node, what, facts }) => `${at - since} ms, node ${node}: ${what} ${JSON.stringify(facts)}`,
+    );
+    expect(faults, `The events were:\n${lines.join('\n')}\nThe DROP began at ${droppedAt - since} ms`).toEqual([]);
     return shown.nodes[0].disks[0].uses.find(({ use }: { use: string }) => use === 'data').bytes;
   }
 }
