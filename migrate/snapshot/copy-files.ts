@@ -12,7 +12,7 @@ import { exists } from '../../base/system/durable-file.ts';
 import { readBinlogIndex } from '../../mysqld/host/files/binlog-files.ts';
 import { nodePaths } from '../../mysqld/host/files/node-paths.ts';
 import { syncTree } from '../../mysqld/host/offline/datadir.ts';
-import type { FoundData } from './find-data.ts';
+import { type FoundData, isOfUnsyncedMaster } from './find-data.ts';
 
 const FILE_MODE = 0o640;
 
@@ -70,9 +70,10 @@ export async function copyFiles(data: FoundData, target: string, { signal, onPro
  * unsynced master's must not be used (agent/recovery/unsynced-master.ts), nor one whose end the cluster has rejected.
  * Without a binlog, MySQL rolls back what InnoDB has not committed.
  */
-async function binlogForRecovery({ datadir, nodeDir }: FoundData): Promise<string | null> {
-  const { unsynced, binlogIndex, truncationPlan } = nodePaths(nodeDir ?? '');
-  if (await exists(join(datadir, basename(unsynced)))) return null;
+async function binlogForRecovery(data: FoundData): Promise<string | null> {
+  const { datadir, nodeDir } = data;
+  const { binlogIndex, truncationPlan } = nodePaths(nodeDir ?? '');
+  if (isOfUnsyncedMaster(data)) return null;
   if (nodeDir !== null && (await exists(truncationPlan))) return null;
   const line = (await readBinlogIndex(join(datadir, basename(binlogIndex)))).lines.at(-1);
   if (line === undefined) return null;

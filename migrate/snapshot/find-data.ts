@@ -15,6 +15,9 @@ const UNFINISHED_CLONE = ['#status_in_progress', '#status_error', '#replace_file
 const isDatadir = (path: string): boolean => existsSync(join(path, 'mysql.ibd'));
 const ofNode = (nodeDir: string): FoundData => ({ datadir: nodePaths(nodeDir).datadir, nodeDir });
 
+export const isOfUnsyncedMaster = ({ datadir }: FoundData): boolean =>
+  existsSync(join(datadir, basename(nodePaths('').unsynced)));
+
 /**
  * Returns the data of each node in `dir` that has complete data, and at least one. Nothing is written to `dir`.
  * @throws PhxError DIR_FOREIGN, DIR_IN_USE

@@ -3,8 +3,9 @@ import { rm } from 'node:fs/promises';
 import type { Watched } from '../../backup/progress.ts';
 import type { DataCopy } from '../../backup/scratch-server.ts';
 import { PhxError } from '../../base/errors.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { FoundData } from './find-data.ts';
+import { type FoundData, isOfUnsyncedMaster } from './find-data.ts';
 import { type Contents, contentsOf, openCopy } from './open-copy.ts';
 
 export type Candidate = Contents & Readonly<{ data: FoundData }>;
@@ -28,15 +29,25 @@ export async function newestData(all: readonly FoundData[], copy: DataCopy, watc
 export function chooseNewest(candidates: readonly Candidate[]): FoundData {
   const all = candidates.reduce((set, { executed }) => set.union(executed), GtidSet.EMPTY);
   const [newest] = candidates
-    .filter(({ executed }) => all.isSubsetOf(withoutHoles(executed)))
+    .filter((candidate) => all.isSubsetOf(surelyHeld(candidate)))
     .sort((a, b) => a.replicatedEvents - b.replicatedEvents);
   if (newest !== undefined) return newest.data;
   const lines = candidates.map(({ data, executed }) => `  ${data.datadir}: ${executed}`);
-  throw new PhxError('DIVERGED', ['No node has all the transactions of the others:', ...lines].join('\n'), {
-    hint: 'Name the directory of the node whose data you want.',
-  });
+  throw new PhxError(
+    'DIVERGED',
+    ['No node is known to have all the transactions of the others:', ...lines].join('\n'),
+    {
+      hint: 'Name the directory of the node whose data you want.',
+    },
+  );
 }
 
-/** Every node commits in the order of the log, so it holds what its set omits (binlogsvr/api/prefix-holes.ts). */
-const withoutHoles = (set: GtidSet): GtidSet =>
-  set.sids().reduce((all, sid) => all.addRange(sid, 1, set.intervalsOf(sid).at(-1) ?? 1), set);
+/**
+ * Without the log, a hole is in doubt. A standby may list an ignored transaction before it has the previous one
+ * (binlogsvr/api/prefix-holes.ts), and its source may commit in another order than that of the numbers. Neither makes
+ * the hole of a batch. An unsynced master has the whole log before its last commit, and is never a standby's.
+ */
+function surelyHeld({ data, executed }: Candidate): GtidSet {
+  if (!isOfUnsyncedMaster(data)) return executed.union(batchHoles(executed));
+  return executed.sids().reduce((all, sid) => all.addRange(sid, 1, executed.intervalsOf(sid).at(-1) ?? 1), executed);
+}

@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FileLock } from '../../../../base/system/file-lock.ts';
 import { copyFiles } from '../../../../migrate/snapshot/copy-files.ts';
@@ -20,6 +20,7 @@ import { requireMysqlOf, settingsOf } from '../../../../migrate/snapshot/data-se
 import { type FoundData, findData, refuseOverlap } from '../../../../migrate/snapshot/find-data.ts';
 import { type Candidate, chooseNewest } from '../../../../migrate/snapshot/newest-data.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { nodePaths } from '../../../../mysqld/host/files/node-paths.ts';
 
 let home = '';
 beforeEach(() => {
@@ -182,11 +183,21 @@ describe("choosing among a cluster's nodes", () => {
     expect(chooseNewest([has('1', `${A}:1-60`), has('2', `${A}:1-34:68`)]).datadir).toBe('2');
   });
 
+  it('does not take a standby for complete that lists a heartbeat before the previous transaction', () => {
+    expect(chooseNewest([has('1', `${A}:1-8:10`), has('2', `${A}:1-10`, 2)]).datadir).toBe('2');
+    expect(() => chooseNewest([has('1', `${A}:1-8:10`), has('2', `${A}:1-9`)])).toThrow('No node is known');
+  });
+
+  it('counts the holes of an unsynced master as executed', () => {
+    const { datadir } = node('node-2', basename(nodePaths('').unsynced));
+    expect(chooseNewest([has('1', `${A}:1-9`), has(datadir, `${A}:1-8:10`)]).datadir).toBe(datadir);
+  });
+
   it('prefers the data that knows the states of its events', () => {
     expect(chooseNewest([has('1', `${A}:1-9`, 2), has('2', `${A}:1-9`), has('3', `${A}:1-8`)]).datadir).toBe('2');
   });
 
   it('refuses nodes that have gone different ways', () => {
-    expect(() => chooseNewest([has('1', `${A}:1-9`), has('2', `${A}:1-8,${B}:1`)])).toThrow('No node has all');
+    expect(() => chooseNewest([has('1', `${A}:1-9`), has('2', `${A}:1-8,${B}:1`)])).toThrow('No node is known');
   });
 });
