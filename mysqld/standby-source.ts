@@ -60,6 +60,8 @@ const SourceJson = z.object({
   passedOver: z.string().optional(),
   /** The promotion keeps the source as the way back. */
   isKept: z.literal(true).optional(),
+  /** The file on a kept server with which it checks the dump ports, or '' if the operator does without that. */
+  clusterCa: z.string().optional(),
 });
 
 export type Source = Readonly<z.infer<typeof SourceJson>>;
@@ -78,11 +80,13 @@ export type SourcePast = Pick<
   | 'upkeep'
   | 'demotion'
   | 'passedOver'
+  | 'clusterCa'
 >;
 
 export function pastOf(source: Source): SourcePast {
   const { skipped, sharedSkips, doubt, verifiedAt, differedAt, comparedAt, upkeep, demotion, passedOver } = source;
-  return { skipped, sharedSkips, doubt, verifiedAt, differedAt, comparedAt, upkeep, demotion, passedOver };
+  const { clusterCa } = source;
+  return { skipped, sharedSkips, doubt, verifiedAt, differedAt, comparedAt, upkeep, demotion, passedOver, clusterCa };
 }
 
 /** Returns null if the cluster is not a standby. */

@@ -31,13 +31,18 @@ const LOCK_WAIT = 'SET SESSION lock_wait_timeout = 3';
 const SOURCES_SQL = `SELECT HOST AS host, PORT AS port FROM performance_schema.replication_asynchronous_connection_failover
   WHERE CHANNEL_NAME = '${CHANNEL}'`;
 
+/** `ca` is a file on the old server. If it is '', the server accepts any certificate. */
+export type DumpPorts = Readonly<{ nodes: readonly Address[]; ca: string; checksNames: boolean }>;
+
 /** With the list of sources, MySQL itself moves on from a node that is down or cut off. */
-export function followStatements(upkeep: GtidSet, nodes: readonly Address[], password: string): readonly string[] {
+export function followStatements(upkeep: GtidSet, ports: DumpPorts, password: string): readonly string[] {
+  const { nodes, ca, checksNames } = ports;
   const [{ host, port }] = nodes as [Address];
   const options = [
     `SOURCE_HOST = ${sqlText(host)}, SOURCE_PORT = ${port}`,
     `SOURCE_USER = '${INTERNAL_ACCOUNTS.replica}', SOURCE_PASSWORD = ${sqlText(password)}`,
     'SOURCE_AUTO_POSITION = 1, SOURCE_SSL = 1, SOURCE_HEARTBEAT_PERIOD = 1',
+    `SOURCE_SSL_CA = ${sqlText(ca)}, SOURCE_SSL_VERIFY_SERVER_CERT = ${ca !== '' && checksNames ? 1 : 0}`,
     'SOURCE_CONNECTION_AUTO_FAILOVER = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 2',
   ];
   return [
@@ -136,10 +141,10 @@ export class OldServer implements Disposable {
   }
 
   /** Makes the server a read-only replica of these dump ports. Returns the GTIDs of `upkeep` that it did not have. */
-  async follow(upkeep: GtidSet, nodes: readonly Address[], password: string): Promise<GtidSet> {
+  async follow(upkeep: GtidSet, ports: DumpPorts, password: string): Promise<GtidSet> {
     await this.stopFollowing();
     const lacks = upkeep.subtract(await this.session.gtids('executed'));
-    await this.#run([LOCK_WAIT, ...followStatements(lacks, nodes, password)]);
+    await this.#run([LOCK_WAIT, ...followStatements(lacks, ports, password)]);
     return lacks;
   }
 

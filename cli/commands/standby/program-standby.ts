@@ -9,6 +9,8 @@ const HARMLESS = 'say that these transactions, which only the standby has, chang
 const ignoreAccount = (): Option =>
   new SetOption('--ignore-account <name>', 'leave USER@HOST, or USER at any host, out of the comparison of accounts');
 
+const CLUSTER_CA = "the path on the old server of a copy of the cluster's ca.pem, or none to check no certificate";
+
 export function addStandbyCommands(program: Command): void {
   withWhere(program.command('promote'))
     .description('make a standby cluster stop following its source and accept writes')
@@ -21,6 +23,7 @@ export function addStandbyCommands(program: Command): void {
       ).conflicts(['stopSourceWrites', 'whenReadOnly', 'keepSource']),
     )
     .option('--keep-source', 'make a MySQL source a replica of the cluster, so that you can go back to it')
+    .option('--cluster-ca <file>', `with --keep-source, ${CLUSTER_CA}`)
     .option('--print-sql', "with --keep-source, print the statements for a hosted source's owner, and run none")
     .addOption(new SetOption('--harmless <gtids>', `with --keep-source, ${HARMLESS}`))
     .addOption(ignoreAccount())
@@ -49,7 +52,7 @@ A cluster that was demoted in favour of this one counts as read-only. Once eithe
 source no longer counts as finished.
 
 Examples:
-  phxsql promote --stop-source-writes --keep-source
+  phxsql promote --stop-source-writes --keep-source --cluster-ca /etc/mysql/phxsql-ca.pem
   phxsql promote --when-read-only --timeout 600
   phxsql promote --force
 `,
@@ -123,6 +126,7 @@ function addWayBackCommands(program: Command): void {
     .description('make the old server follow the cluster again, with its present nodes and secret')
     .argument('[url]', "the old server's new address or account, as mysql://USER@HOST[:PORT]")
     .option('--password-file <file>', "a file with that account's password")
+    .option('--cluster-ca <file>', `${CLUSTER_CA} (default: as before)`)
     .option('--print-sql', "print the statements for a hosted server's owner, and run none")
     .option('--json', 'print the result as JSON')
     .addHelpText('after', '\nExample:\n  phxsql way-back resume\n')

@@ -102,7 +102,10 @@ export async function promote(cluster: ClusterClient, flags: PromoteOptions): Pr
   return (outcome.missing !== '' && flags.force === undefined) || hasFailed ? 3 : 0;
 }
 
-function requireFitFlags({ keepSource, printSql, harmless, stopSourceWrites, whenReadOnly }: PromoteOptions): void {
+function requireFitFlags(flags: PromoteOptions): void {
+  const { keepSource, printSql, harmless, clusterCa, stopSourceWrites, whenReadOnly } = flags;
+  if (!keepSource && clusterCa !== undefined)
+    throw new PhxError('CONFIG_INVALID', '--cluster-ca goes with --keep-source.');
   if (!keepSource && (printSql || harmless !== undefined))
     throw new PhxError('CONFIG_INVALID', '--print-sql and --harmless go with --keep-source.');
   if (keepSource && !stopSourceWrites && !whenReadOnly)

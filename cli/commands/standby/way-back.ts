@@ -2,6 +2,7 @@
 
 import { internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import type { Security } from '../../../base/topology.ts';
 import { guardsHandOvers } from '../../../binlogsvr/state/log-version.ts';
 import { GivenSource } from '../../../migrate/source/given-source.ts';
 import { isInGroup } from '../../../migrate/source/source-upstream.ts';
@@ -10,7 +11,16 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { askSite } from '../../../mysqld/host/connections/site-session.ts';
 import { ownSiteOf } from '../../../mysqld/site-facts.ts';
 import { copyFactsOf, differenceOf, foreignObstacle } from '../../../mysqld/site-rules.ts';
-import { pastOf, type Source, sourceIn, sourceName, WAY_BACK_HOLD, wayBackIn } from '../../../mysqld/standby-source.ts';
+import {
+  encodeSource,
+  pastOf,
+  type Source,
+  sourceIn,
+  sourceName,
+  WAY_BACK_HOLD,
+  wayBackIn,
+} from '../../../mysqld/standby-source.ts';
+import { namesCount } from '../../../proto/tls-files.ts';
 import type { ClusterClient } from '../../cluster-client.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
@@ -25,7 +35,7 @@ import {
 } from './old-server.ts';
 import { StandbyClient, type StandbyState } from './standby-client.ts';
 
-export type KeepFlags = Readonly<{ printSql?: true; harmless?: readonly string[] }>;
+export type KeepFlags = Readonly<{ printSql?: true; clusterCa?: string; harmless?: readonly string[] }>;
 type WayBackFlags = Where & Readonly<{ printSql?: true; json?: true }>;
 
 const ASK_MS = 5_000;
@@ -40,6 +50,23 @@ export function requireThisRelease({ view }: StandbyState, refusal: string): voi
   if (guardsHandOvers(view)) return;
   throw new PhxError('MEMBER_REFUSED', `${refusal}: not every node is known to run this release.`, {
     hint: 'Upgrade and start all nodes first.',
+  });
+}
+
+/**
+ * SQL cannot put a file on the old server, so the operator has to. That is not demanded on a network where the cluster
+ * does not check the old server either. `given` is the value of --cluster-ca. @throws PhxError CONFIG_INVALID
+ */
+export function clusterCaFor(
+  source: Pick<Source, 'sslCa' | 'clusterCa'>,
+  given: string | undefined,
+  { tls }: Pick<Security, 'tls'>,
+  refusal: string,
+): string | undefined {
+  if (given !== undefined) return given === 'none' ? '' : given;
+  if (source.clusterCa !== undefined || source.sslCa === '' || tls?.mysql == null) return source.clusterCa;
+  throw new PhxError('CONFIG_INVALID', `${refusal}: the old server could not check the nodes' certificates.`, {
+    hint: `Copy ${tls.mysqlCa} to the old server, where its mysqld may read it, and add --cluster-ca with its path there. On a network that you trust, --cluster-ca none does without the check.`,
   });
 }
 
@@ -63,6 +90,7 @@ export async function checkKeeping(standby: StandbyClient, flags: KeepFlags): Pr
       'the source is a replica of another server',
       'Point the standby at the primary with `phxsql follow`.',
     );
+  const clusterCa = clusterCaFor(source, flags.clusterCa, standby.security, 'Nothing was promoted');
   const faults = [
     ...(flags.printSql ? [] : await server.privilegeFaults()),
     ...(await server.replicaFaults(say)),
@@ -72,7 +100,7 @@ export async function checkKeeping(standby: StandbyClient, flags: KeepFlags): Pr
   const own = logged.subtract(await server.session.gtids('executed'));
   const foreign = own.subtract(upkeep).subtract(GtidSet.parse(flags.harmless?.join(',') ?? ''));
   if (!foreign.isEmpty) throw refused(...foreignObstacle('this cluster', 'the source', foreign));
-  return { isKept: true, upkeep: own.toString() };
+  return { isKept: true, upkeep: own.toString(), clusterCa };
 }
 
 /** @throws PhxError if the cluster lacks a transaction that the source has */
@@ -100,10 +128,12 @@ export async function startWayBack(cluster: ClusterClient, state: StandbyState, 
   const { nodes, holds } = await cluster.status(ASK_MS);
   if (!holds.some((hold) => hold.name === WAY_BACK_HOLD)) await new LogReaders(cluster).hold(WAY_BACK_HOLD, '');
   // The server begins with the first one, and only the master is sure to have everything.
-  const ports = nodes
+  const dumps = nodes
     .filter(({ kind }) => kind !== 'witness')
     .sort((a, b) => Number(b.id === view.node) - Number(a.id === view.node))
     .map(({ dump }) => dump);
+  const { tls } = cluster.source.security;
+  const ports = { nodes: dumps, ca: source.clusterCa ?? '', checksNames: tls !== null && namesCount(tls) };
   const upkeep = GtidSet.parse(source.upkeep ?? '').union(GtidSet.parse(view.sites?.upkeep ?? ''));
   using server = await OldServer.open(source, cluster.source.security);
   if (printSql) {
@@ -123,8 +153,9 @@ export async function startWayBack(cluster: ClusterClient, state: StandbyState, 
   const lastingFault = (): Promise<string> => cluster.until(faultNow, (seen) => seen !== '', STEADY_MS);
   const fault = await cluster.until(lastingFault, (seen) => seen === '', CONNECT_MS_MAX);
   if (fault !== '') {
+    const ofCa = ports.ca !== '' && /SSL/.test(fault) ? ` Its file ${ports.ca} must hold the cluster's authority.` : '';
     throw new PhxError('UNAVAILABLE', `${name} does not follow the cluster, because ${fault}`, {
-      hint: 'The cluster keeps its log meanwhile. Fix that, and run `phxsql way-back resume`.',
+      hint: `The cluster keeps its log meanwhile.${ofCa} Fix that, and run \`phxsql way-back resume\`.`,
     });
   }
   const ofReplicas = added.isEmpty || !(await server.hasReplicas()) ? [] : [countAsExecuted(added)];
@@ -141,7 +172,7 @@ export async function startWayBack(cluster: ClusterClient, state: StandbyState, 
 export async function resumeWayBack(
   cluster: ClusterClient,
   url: string | undefined,
-  flags: WayBackFlags & Readonly<{ passwordFile?: string }>,
+  flags: WayBackFlags & Readonly<{ passwordFile?: string; clusterCa?: string }>,
 ): Promise<number> {
   if ((url === undefined) !== (flags.passwordFile === undefined))
     throw new PhxError('CONFIG_INVALID', 'Give the URL and --password-file together, or neither.');
@@ -150,18 +181,21 @@ export async function resumeWayBack(
   const state = await standby.poll();
   const before = wayBackIn(state.view);
   if (before === null) throw noWayBack();
+  let source = before;
   if (url !== undefined) {
     const given = await GivenSource.examine(url, flags.passwordFile ?? '');
     if (given.kind !== 'mysql' || (await given.position()).executed.intersect(state.logged).isEmpty)
       throw new PhxError('MYSQL_UNSUITABLE', `Nothing was changed: ${given.name} is not the old server.`);
-    const to = given.encode(standby.security.clusterSecret, before.ignoredTables, pastOf(before));
-    using server = await OldServer.open(sourceIn({ source: to }) as Source, standby.security);
-    await requireFit(standby, server);
-    await standby.setWayBack(to);
-  } else {
-    using server = await OldServer.open(before, standby.security);
+    const encoded = given.encode(standby.security.clusterSecret, before.ignoredTables, pastOf(before));
+    source = sourceIn({ source: encoded }) as Source;
+  }
+  const clusterCa = clusterCaFor(source, flags.clusterCa, standby.security, 'Nothing was changed');
+  {
+    using server = await OldServer.open(source, standby.security);
     await requireFit(standby, server);
   }
+  if (url !== undefined || clusterCa !== before.clusterCa)
+    await standby.setWayBack(encodeSource({ ...source, clusterCa }));
   await cluster.confirmTurn();
   const { lines, ...kept } = await startWayBack(cluster, await standby.poll(), flags.printSql);
   const copy = copyFactsOf(before, GtidSet.parse(before.sharedSkips ?? ''));

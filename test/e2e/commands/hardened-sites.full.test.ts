@@ -47,7 +47,7 @@ test('a hardened server is moved in, and kept as a way back', async () => {
   const given = [source.url, '--password-file', source.passwordFile];
   const cluster = await standbyOf('moved', given);
   await type(cluster, 'follow', ...given);
-  const keep = ['promote', '--stop-source-writes', '--keep-source'];
+  const keep = ['promote', '--stop-source-writes', '--keep-source', '--cluster-ca', 'none'];
   const fixes = [...(await cluster.refused(...keep)).matchAll(/Fix: (.*)\.$/gm)].map(([, fix = '']) => fix);
   await source.server.query(...fixes.flatMap((fix) => fix.split('; ')));
   await type(cluster, ...keep);

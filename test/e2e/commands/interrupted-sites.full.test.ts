@@ -9,7 +9,7 @@ import { interruptions } from '../../support/interruptions.ts';
 import { eventually } from '../../support/wait.ts';
 import { initStandby, StockSource, statusOf, untilItHas } from '../standby/site.ts';
 
-const KEEP = ['promote', '--stop-source-writes', '--keep-source'];
+const KEEP = ['promote', '--stop-source-writes', '--keep-source', '--cluster-ca', 'none'];
 const home = mkdtempSync(join(tmpdir(), 'phx-e2e-sites-'));
 let source: StockSource;
 let cluster: TestCluster;

@@ -401,8 +401,10 @@ export const MOVING_IN: readonly Step[] = [
     phxsql init --follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password
     phxsql cluster start --detach && phxsql member add && phxsql member add
     phxsql follow "mysql://mover@old?ssl-ca=old-ca.pem" --password-file mover.password
-    phxsql verify --source
-    phxsql promote --stop-source-writes --keep-source
+    phxsql verify --source`),
+  aside('mkdir -p /etc/mysql && cp .phxsql/ca/ca.pem /etc/mysql/phxsql-ca.pem'),
+  ...plain(`
+    phxsql promote --stop-source-writes --keep-source --cluster-ca /etc/mysql/phxsql-ca.pem
     phxsql way-back resume
     phxsql swap
     phxsql promote --stop-source-writes`),

@@ -47,7 +47,7 @@ test.runIf(namespaceObstacle() === null)('the old server moves on, and the statu
     await cluster.startNode(id);
     await cluster.succeed(id, 'member add');
   }
-  await cluster.succeed(1, 'promote --stop-source-writes --keep-source');
+  await cluster.succeed(1, 'promote --stop-source-writes --keep-source --cluster-ca none');
   await cluster.succeed(1, 'switchover 2 --yes');
   await insert();
   await expect.poll(rows).toEqual(acked);

@@ -15,7 +15,7 @@ import { APP, initStandby, StockSource, statusOf, untilItHas } from './site.ts';
 import { argumentsFor, secretOf, untilItFollows, urlOf } from './two-sites.ts';
 
 const PROMOTE = ['promote', '--stop-source-writes'];
-const KEEP = [...PROMOTE, '--keep-source'];
+const KEEP = [...PROMOTE, '--keep-source', '--cluster-ca', 'none'];
 const ORDERS = "SELECT CONCAT(w, ':', n) AS id FROM shop.orders";
 const BEAT = 'INSERT INTO mysql.rds_heartbeat2 VALUES (1, 1) ON DUPLICATE KEY UPDATE value = value + 1';
 

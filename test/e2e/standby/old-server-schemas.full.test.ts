@@ -127,7 +127,7 @@ describe.runIf(noOtherMysql() === '')('random schemas with MySQL 8.4 as the old 
     cluster.expectDifferences(/./, 'fulltext');
     await cluster.resume();
     await untilItHas(cluster, await source.executed());
-    await cluster.cli(['promote', '--stop-source-writes', '--keep-source']);
+    await cluster.cli(['promote', '--stop-source-writes', '--keep-source', '--cluster-ca', 'none']);
     const { mysql } = await cluster.master();
     lists = await readServerLists(() => cluster.connect(mysql));
   });

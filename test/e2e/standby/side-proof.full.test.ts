@@ -17,7 +17,7 @@ import { STORED_CODE } from './stored-code.ts';
 
 const SETTINGS = [...GTIDS, '--mysql-native-password=ON'];
 const IGNORE = ['--ignore-account', 'service@localhost'];
-const PROMOTE = ['promote', '--stop-source-writes', '--keep-source', ...IGNORE];
+const PROMOTE = ['promote', '--stop-source-writes', '--keep-source', '--cluster-ca', 'none', ...IGNORE];
 const ORDERS = "SELECT CONCAT(w, ':', n) AS id FROM shop.orders";
 const rebuilt = (table: string, columns: string): string[] => [
   `CREATE TABLE shop.fresh (${columns}) ENGINE=InnoDB`,

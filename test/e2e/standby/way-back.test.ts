@@ -26,6 +26,7 @@ let source: StockSource;
 let cluster: TestCluster;
 let application: Application;
 
+const keep = (): string[] => [...KEEP, '--cluster-ca', join(cluster.dir, 'ca', 'ca.pem')];
 const sql = async (text: string) => await cluster.sql((await cluster.master()).rw, text);
 const wayBackIs = (state: string, error = '') =>
   eventually(`the way back is ${state}`, async () => {
@@ -71,10 +72,11 @@ afterAll(async () => {
 });
 
 test('the promotion says what the old server needs, and then makes it a replica', async () => {
-  const fixes = [...(await cluster.refused(...KEEP)).matchAll(/Fix: (.*)\.$/gm)].map(([, fix = '']) => fix);
+  expect(await cluster.refused(...KEEP)).toMatch(/could not check the nodes' certificates.*ca\.pem.*--cluster-ca/s);
+  const fixes = [...(await cluster.refused(...keep())).matchAll(/Fix: (.*)\.$/gm)].map(([, fix = '']) => fix);
   expect(fixes).toHaveLength(2);
   await source.server.query(...fixes.flatMap((fix) => fix.split('; ')), 'SET sql_log_bin = 1');
-  expect(await cluster.cli(KEEP)).toMatch(
+  expect(await cluster.cli(keep())).toMatch(
     /\nIt has every transaction of the source.\n.* is read-only and follows the cluster/,
   );
   await sql(`CREATE TABLE shop.notes (id INT PRIMARY KEY); ALTER TABLE shop.notes ADD note TEXT, ADD INDEX (note(9));
@@ -117,6 +119,17 @@ test('the status says why the old server has stopped, and a swap is refused unti
   expect(await cluster.refused('swap')).toContain('its applier has stopped');
   await cluster.cli(['way-back', 'resume']);
   await wayBackIs('following');
+  const [channel] = await source.server.query<{ Source_SSL_CA_File: string }>('SHOW REPLICA STATUS');
+  expect(channel?.Source_SSL_CA_File).toBe(keep().at(-1));
+});
+
+test('the old server refuses dump ports whose certificates are from another authority', async () => {
+  const other = join(source.server.datadir, 'ca.pem');
+  expect(await cluster.refused('way-back', 'resume', '--cluster-ca', other)).toMatch(
+    /certificate verify failed.*must hold the cluster's authority/s,
+  );
+  await cluster.cli(['way-back', 'resume', ...keep().slice(-2)]);
+  await wayBackIs('following');
 });
 
 test('a swap goes back, with all rows, accounts, views and events', async () => {
@@ -140,7 +153,7 @@ test('a swap goes back, with all rows, accounts, views and events', async () => 
 });
 
 test("the statements for a hosted server's owner work in both directions", async () => {
-  const { wayBack } = JSON.parse(await cluster.cli([...KEEP, '--print-sql', '--json']));
+  const { wayBack } = JSON.parse(await cluster.cli([...keep(), '--print-sql', '--json']));
   const password = JSON.parse(await cluster.cli(['account', 'replica', 'show', '--json'])).password;
   await source.server.query(...wayBack.statements.map((each: string) => each.replace("'PASSWORD'", `'${password}'`)));
   await wayBackIs('following');
@@ -156,7 +169,7 @@ test("the statements for a hosted server's owner work in both directions", async
 });
 
 test('the arrangement can be ended', async () => {
-  await cluster.cli(KEEP);
+  await cluster.cli(keep());
   await cluster.cli(['way-back', 'end']);
   expect(await source.server.query('SHOW REPLICA STATUS')).toEqual([]);
   const { wayBack, holds } = await statusOf(cluster);
