@@ -34,7 +34,7 @@ export class SmallCluster {
     onFailure.defer(() => small.destroy());
     await cluster.resume();
     await cluster.sql(
-      (await cluster.master()).rw,
+      (await cluster.healthyMaster()).rw,
       `CREATE DATABASE d; USE d; CREATE TABLE t (id INT PRIMARY KEY, n INT, pad VARBINARY(${ROW_BYTES}));
        SET cte_max_recursion_depth = ${ROWS}; INSERT INTO t WITH RECURSIVE s (i) AS
          (SELECT 0 UNION ALL SELECT i + 1 FROM s WHERE i < ${ROWS - 1}) SELECT i, 0, REPEAT('x', ${ROW_BYTES}) FROM s`,
