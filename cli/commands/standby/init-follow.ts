@@ -14,6 +14,7 @@ import {
   positionFaults,
   providerTables,
 } from '../../../migrate/source/source-faults.ts';
+import { parseSourceUrl } from '../../../migrate/source/source-url.ts';
 import { normaliseSettingName } from '../../../mysql/restrictions/mysql-settings.ts';
 import type { Fault } from '../../../mysqld/datadir/adoption.ts';
 import type { Adopted } from '../../../mysqld/host/files/adopted-file.ts';
@@ -41,6 +42,15 @@ const COMMIT_ORDER =
   'warning: the source runs with binlog_transaction_dependency_tracking = COMMIT_ORDER, so the standby applies few transactions at once and may never catch up. Set it to WRITESET there.';
 
 export async function initFollow(flags: FollowOptions): Promise<void> {
+  if (!flags.logical && parseSourceUrl(flags.follow).sslMode === 'VERIFY_IDENTITY') {
+    throw new PhxError(
+      'CONFIG_INVALID',
+      "MySQL's CLONE cannot check the source's name, which VERIFY_IDENTITY asks for.",
+      {
+        hint: 'For a MySQL source, add --logical. Or, if you trust every server of that authority, copy with ssl-mode=VERIFY_CA, and then give this URL to `phxsql follow`.',
+      },
+    );
+  }
   const source = await GivenSource.examine(flags.follow, flags.passwordFile);
   const { variables } = source.facts;
   const isLogical = flags.logical === true;
