@@ -120,12 +120,14 @@ export class Link {
         : endpoints.at(this.#at % Math.max(1, endpoints.length));
     if (endpoint === undefined) throw new StepFailed('fail', `no ${this.#kind} port is known`);
     const { host, port, node } = endpoint;
+    const { tlsAt, ...account } = this.#target.credentials;
     let connection: Connection | null = null;
     try {
       connection = await connectToMysql({
         host,
         port,
-        ...this.#target.credentials,
+        ...account,
+        ...tlsAt?.(host, port),
         connectTimeout: CONNECT_MS_MAX,
         supportBigNumbers: true,
         ...(this.#database === undefined ? {} : { database: this.#database }),

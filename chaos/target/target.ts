@@ -1,3 +1,4 @@
+import type { ConnectionOptions } from 'mysql2/promise';
 import type { Electorate, SelfReport } from '../history/event.ts';
 
 /**
@@ -68,7 +69,12 @@ export type Means = Readonly<{
 
 export interface ChaosTarget {
   readonly name: string;
-  readonly credentials: Readonly<{ user: string; password: string }>;
+  readonly credentials: Readonly<{
+    user: string;
+    password: string;
+    /** Returns the options with which a client checks the certificate of a port. Without them, it uses no TLS. */
+    tlsAt?: (host: string, port: number) => Pick<ConnectionOptions, 'ssl' | 'stream'>;
+  }>;
   /** Returns the current addresses of a kind of port. It is called whenever a client connects. */
   endpoints(kind: PortKind): readonly Endpoint[];
   view(): Promise<ClusterView>;

@@ -5,6 +5,7 @@ import { type Summary, summarize, summaryText } from '../../../chaos/report/summ
 import { runChaos } from '../../../chaos/run/run.ts';
 import { kindsOf } from '../../../chaos/run/schedule.ts';
 import type { Consistency } from '../../../chaos/target/target.ts';
+import { mysqlTls } from '../../../mysqld/host/connections/mysql-tls.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readRootPassword } from '../../../node/config/old-secrets.ts';
 import { version } from '../../../node/entry.ts';
@@ -43,7 +44,10 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
   const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
   const source = { ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 };
-  await using target = new RunningTarget('running cluster', source, { user: 'root', password }, dir);
+  const { tls } = source.security;
+  const tlsAt = (host: string, port: number): ReturnType<typeof mysqlTls> =>
+    tls?.mysql == null ? {} : mysqlTls(tls, host, port);
+  await using target = new RunningTarget('running cluster', source, { user: 'root', password, tlsAt }, dir);
   await target.view();
   // An interruption ends the faults early. The cluster is still healed, and the history is checked.
   const summary = await interruptibly(Infinity, (signal) =>

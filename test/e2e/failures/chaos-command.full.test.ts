@@ -8,12 +8,13 @@ import { FULL } from '../../support/tier.ts';
 const RUN_MS_MAX = 600_000;
 
 test.runIf(FULL)(
-  'phxsql chaos kills servers of a cluster that allows it, and --check repeats its verdict',
+  'phxsql chaos logs in with TLS, kills servers of a cluster that allows it, and --check repeats its verdict',
   async () => {
     const cluster = await TestCluster.start({ config: '[chaos]\nallow = true\n' });
     onTestFinished(() => cluster.destroy());
     const mysqlds = async () => (await cluster.healthy()).nodes.map(({ pids }) => pids.mysqld);
     const before = await mysqlds();
+    await cluster.sql((await cluster.master()).rw, 'ALTER USER CURRENT_USER() REQUIRE SSL');
     const out = join(cluster.dir, 'chaos');
     const command = ['chaos', '--minutes', '1', '--seed', '1', '--faults', 'kill-mysqld', '--out', out, '--json'];
     const { ok, injected } = JSON.parse(await cluster.cli(command, RUN_MS_MAX)) as Summary;

@@ -29,3 +29,16 @@ it('a client uses another node only while its own node refuses it', async () => 
   ports[1] = server.port;
   expect(await visit()).toBe('rw:2');
 });
+
+it('a client that is to check the certificate does not log in without TLS', async () => {
+  await using server = await FakeMysql.listen(() => []);
+  const target: ChaosTarget = {
+    name: 'fake',
+    credentials: { user: 'u', password: 'p', tlsAt: () => ({ ssl: { ca: '' } }) },
+    means: {},
+    heal: async () => {},
+    endpoints: (kind) => [{ node: 1, kind, host: server.host, port: server.port }],
+    view: async () => ({ master: 1, epoch: 1, nodes: [] }),
+  };
+  await expect(new Link(target, 'rw', 0, []).open()).rejects.toThrow('does not support secure');
+});
