@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { wayBackIn } from '../../../mysqld/standby-source.ts';
 import type { TestCluster } from '../../support/cluster.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { FULL } from '../../support/tier.ts';
@@ -130,6 +131,17 @@ test('the old server refuses dump ports whose certificates are from another auth
   );
   await cluster.cli(['way-back', 'resume', ...keep().slice(-2)]);
   await wayBackIs('following');
+});
+
+test('a comparison counts for the old server only if it has read that very address', async () => {
+  const verifiedAt = async () => wayBackIn(await cluster.viewAt((await cluster.master()).rpc))?.verifiedAt;
+  const verify = (url: string) =>
+    cluster.cli(['verify', '--load', '100', '--password-file', source.passwordFile, '--source', url]);
+  // For all that the cluster can tell, another address leads to another of its replicas.
+  expect(await verify(source.url.replace('127.0.0.1', 'localhost'))).toContain('found no difference');
+  expect(await verifiedAt()).toBeUndefined();
+  await verify(source.url);
+  await expect.poll(verifiedAt).toBeGreaterThan(0);
 });
 
 test('a swap goes back, with all rows, accounts, views and events', async () => {
