@@ -1,6 +1,7 @@
 /** `phxsql chaos`: injects faults into a test cluster and checks what its clients saw. */
 import { join, resolve } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
+import type { TlsFiles } from '../../../base/topology.ts';
 import { type Summary, summarize, summaryText } from '../../../chaos/report/summary.ts';
 import { runChaos } from '../../../chaos/run/run.ts';
 import { kindsOf } from '../../../chaos/run/schedule.ts';
@@ -40,11 +41,10 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   if (flags.minutes < 1 || flags.minutes > MINUTES_MAX) {
     throw new PhxError('CONFIG_INVALID', `--minutes ${flags.minutes} is not 1 to ${MINUTES_MAX}.`);
   }
-  const { passwordFile, dir, leaseMs, consistency } = testCluster(flags);
+  const { passwordFile, dir, leaseMs, consistency, tls } = testCluster(flags);
   const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
   const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
   const source = { ...sourceOf(flags), patienceMs: (flags.timeout ?? 0) * 1000 };
-  const { tls } = source.security;
   const tlsAt = (host: string, port: number): ReturnType<typeof mysqlTls> =>
     tls?.mysql == null ? {} : mysqlTls(tls, host, port);
   await using target = new RunningTarget('running cluster', source, { user: 'root', password, tlsAt }, dir);
@@ -77,9 +77,13 @@ async function end({ json }: ChaosOptions, summary: Summary, text: string): Prom
  * Chaos kills servers and drops a database, so every node's configuration must allow it. @throws PhxError
  * CONFIG_INVALID
  */
-export function testCluster(
-  flags: Pick<ChaosOptions, 'dir' | 'config'>,
-): Readonly<{ passwordFile: string; dir: string | null; leaseMs: number; consistency: Consistency }> {
+export function testCluster(flags: Pick<ChaosOptions, 'dir' | 'config'>): Readonly<{
+  passwordFile: string;
+  dir: string | null;
+  leaseMs: number;
+  consistency: Consistency;
+  tls: TlsFiles | null;
+}> {
   const dir = absoluteDir(flags.dir);
   const files =
     flags.config === undefined ? existingCluster(dir).nodes.map(({ id }) => configFileOf(dir, id)) : [flags.config];
@@ -91,7 +95,8 @@ export function testCluster(
     });
   }
   const { leaseMs } = configs[0]!.lease;
+  const { tls } = configs[0]!.security;
   const consistency = configs.some(({ split }) => split.consistency === 'session') ? 'session' : 'global';
-  if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir, leaseMs, consistency };
-  return { passwordFile: configs[0]!.rootPasswordFile, dir: null, leaseMs, consistency };
+  if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir, leaseMs, consistency, tls };
+  return { passwordFile: configs[0]!.rootPasswordFile, dir: null, leaseMs, consistency, tls };
 }

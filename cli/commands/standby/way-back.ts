@@ -64,7 +64,7 @@ export function clusterCaFor(
   refusal: string,
 ): string | undefined {
   if (given !== undefined) return given === 'none' ? '' : given;
-  if (source.clusterCa !== undefined || source.sslCa === '' || tls?.mysql == null) return source.clusterCa;
+  if (source.clusterCa !== undefined || source.sslCa === '' || tls === null) return source.clusterCa;
   throw new PhxError('CONFIG_INVALID', `${refusal}: the old server could not check the nodes' certificates.`, {
     hint: `Copy ${tls.mysqlCa} to the old server, where its mysqld may read it, and add --cluster-ca with its path there. On a network that you trust, --cluster-ca none does without the check.`,
   });

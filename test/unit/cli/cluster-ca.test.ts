@@ -4,7 +4,7 @@ import { followStatements } from '../../../cli/commands/standby/old-server.ts';
 import { clusterCaFor } from '../../../cli/commands/standby/way-back.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 
-const tls = { mysql: '/etc/phxsql/mysql.pem', mysqlCa: '/etc/phxsql/ca.pem' } as TlsFiles;
+const tls = { mysql: null, mysqlCa: '/etc/phxsql/ca.pem' } as TlsFiles;
 
 test.each([
   [{ sslCa: '/old.pem' }, '/there.pem', '/there.pem'],

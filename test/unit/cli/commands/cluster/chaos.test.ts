@@ -36,6 +36,7 @@ describe('the cluster that phxsql chaos is run against', () => {
       passwordFile: join(dir, 'data', 'root.password'),
       dir: null,
       leaseMs: 3000,
+      tls: null,
       consistency: 'global',
     });
   });
