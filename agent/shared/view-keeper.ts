@@ -32,6 +32,9 @@ export type ViewKeeperOptions = Readonly<{
  *
  * A steady node reports after each probe, with only a sign of life unless the report has changed. Any other node sends
  * its whole report at every beat.
+ *
+ * The subscription and the answers can overtake each other, and the full disks change without the applied index. So
+ * those are taken only from the answers, which come in order. A pushed view with other ones prompts a report.
  */
 export class ViewKeeper {
   readonly #options: ViewKeeperOptions;
@@ -47,6 +50,8 @@ export class ViewKeeper {
   /** The report that binlogsvr has; null if that is not known. */
   #delivered: AgentReport | null = null;
   #executed = '';
+  /** The full disks in the last answer; null before the first. */
+  #fullDisks: readonly number[] | null = null;
   #cancelTimer: () => void = () => {};
 
   constructor(options: ViewKeeperOptions) {
@@ -134,7 +139,7 @@ export class ViewKeeper {
     const rested = this.calm;
     this.#heardAt = this.#options.clock.now();
     this.#asOf = Math.max(this.#asOf, askedAt);
-    this.#view = view;
+    this.#view = this.#withFullDisks(view);
     this.#notify();
     const turn =
       before === null ||
@@ -178,6 +183,11 @@ export class ViewKeeper {
     });
   }
 
+  #withFullDisks(view: View): View {
+    const fullDisks = this.#fullDisks;
+    return fullDisks === null || fullDisks.join() === (view.fullDisks ?? []).join() ? view : { ...view, fullDisks };
+  }
+
   #notify(): void {
     for (const recheck of [...this.#waiters]) recheck();
   }
@@ -201,7 +211,10 @@ export class ViewKeeper {
       if (draft === null || this.#stop.signal.aborted) return;
       const askedAt = clock.now();
       this.#delivered = null;
-      this.accept(await client.report(draft, REPORT_MS_MAX), askedAt);
+      const answer = await client.report(draft, REPORT_MS_MAX);
+      this.#fullDisks = answer.fullDisks ?? [];
+      if (this.#view !== null) this.#view = this.#withFullDisks(this.#view); // The rest of the answer may be outdated.
+      this.accept(answer, askedAt);
       this.#delivered = draft;
     } catch (error) {
       log.debug('report to binlogsvr failed', { reason: reasonOf(error) });
@@ -214,7 +227,10 @@ export class ViewKeeper {
     while (!signal.aborted) {
       try {
         const views = untilSilent(clock, VIEW_AGE_MS_MAX, signal, (until) => client.subscribe(until));
-        for await (const view of views) this.accept(view, 0);
+        for await (const view of views) {
+          this.accept(view, 0);
+          if (this.#withFullDisks(view) !== view) void this.push();
+        }
       } catch (error) {
         if (!signal.aborted) log.debug('subscription to binlogsvr ended', { reason: reasonOf(error) });
       }

@@ -14,6 +14,7 @@ import { LeaseKeeper } from '../../../agent/roles/lease-keeper.ts';
 import { ViewKeeper } from '../../../agent/shared/view-keeper.ts';
 import { internalPassword } from '../../../base/accounts.ts';
 import type { FromAgent, ToAgent } from '../../../base/messages/ipc.ts';
+import { Newest } from '../../../base/newest.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/timing.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../../mysql/restrictions/privileges.ts';
@@ -260,6 +261,38 @@ describe('views', () => {
     await new Promise<void>((resolve) => setImmediate(resolve));
     answers.shift()?.();
     expect((await fresh).appliedIndex).toBe(3);
+    keeper.close();
+  });
+
+  test('full disks are taken from answers alone, so a pushed view that was overtaken brings none back', async () => {
+    const clock = new HandClock();
+    const pushed = new Newest<View>();
+    let answer = view(10, { fullDisks: [1] });
+    const seen: string[] = [];
+    const keeper: ViewKeeper = new ViewKeeper({
+      client: {
+        report: async () => answer,
+        signOfLife: () => {},
+        subscribe: (signal) => pushed.read(signal, () => {}),
+      },
+      clock,
+      log: silentLogger,
+      report: () => draft,
+      isSteady: () => true,
+      changed: () => seen.push(`${keeper.view?.fullDisks}`),
+    });
+    keeper.start();
+    await keeper.push();
+    answer = view(10, { fullDisks: [] });
+    await keeper.push();
+    seen.length = 0;
+    pushed.push(view(10, { fullDisks: [1] }));
+    await expect.poll(() => seen).toEqual(['', '']);
+
+    // The news of other nodes' disks is pushed first. Under load, the answer that confirms it may be outdated.
+    answer = view(10, { fullDisks: [2, 3] });
+    pushed.push(view(11, { fullDisks: [2, 3] }));
+    await expect.poll(() => keeper.view).toMatchObject({ appliedIndex: 11, fullDisks: [2, 3] });
     keeper.close();
   });
 
