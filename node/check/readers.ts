@@ -24,12 +24,20 @@ import type { Collected, StatusCollector, StatusSource } from '../status/status-
 const LOOK_MS = 3_000;
 const LAG_MS_MAX = 1_000;
 
-type Client = ReturnType<typeof createBinlogsvrClient>;
+type Client = Holds['client'] & Pick<ReturnType<typeof createBinlogsvrClient>, 'noteVerify'> & AsyncDisposable;
+
+/** Opens the connections to a node. The simulator has its own. */
+export type Dial = Readonly<{
+  reader: typeof NodeReader.open;
+  client: (address: string, security: Security, node: NodeId) => Client;
+}>;
+const DIAL: Dial = { reader: (node, options) => NodeReader.open(node, options), client: createBinlogsvrClient };
 
 export class Readers implements AsyncDisposable {
   /** Without patience, the nodes that are present are compared at once. */
   isPatient = true;
   readonly #security: Security;
+  readonly #dial: Dial;
   readonly #collector: Pick<StatusCollector, 'ask'>;
   readonly #clock: Clock;
   readonly #limits: () => Limits;
@@ -41,12 +49,13 @@ export class Readers implements AsyncDisposable {
   readonly #earlierMs = new Map<number, number>();
 
   constructor(
-    { security }: Pick<StatusSource, 'security'>,
+    { security, dial = DIAL }: Pick<StatusSource, 'security'> & Readonly<{ dial?: Dial }>,
     collector: Pick<StatusCollector, 'ask'>,
     clock: Clock,
     limits = (): Limits => COMMAND_LIMITS,
   ) {
     this.#security = security;
+    this.#dial = dial;
     this.#collector = collector;
     this.#clock = clock;
     this.#limits = limits;
@@ -183,7 +192,7 @@ export class Readers implements AsyncDisposable {
     const session = this.#sessions.get(node.id);
     if (session?.reader.isOpen && session.chunkMs === chunkMs) return;
     await this.#disconnect(node.id);
-    const reader = await NodeReader.open(node, {
+    const reader = await this.#dial.reader(node, {
       security: this.#security,
       clock: this.#clock,
       chunkMs,
@@ -203,7 +212,7 @@ export class Readers implements AsyncDisposable {
 
   #clientOf(node: NodeAddress): Client {
     const name = `${node.id} ${rpcAddress(node)}`;
-    const client = this.#clients.get(name) ?? createBinlogsvrClient(rpcAddress(node), this.#security, node.id);
+    const client = this.#clients.get(name) ?? this.#dial.client(rpcAddress(node), this.#security, node.id);
     this.#clients.set(name, client);
     return client;
   }

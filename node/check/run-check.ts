@@ -6,7 +6,7 @@ import { nextBeat } from '../../base/heartbeat.ts';
 import type { ProofNews, ProofNewsRequest } from '../../proto/binlogsvr-types.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import { Checker, type CheckerOptions } from './checker.ts';
-import { Readers } from './readers.ts';
+import { type Dial, Readers } from './readers.ts';
 
 /** Commits never wait longer than 50 ms for a snapshot. The master's own timer ends the hold, and may be a little late. */
 export const HOLD_COMMITS_MS = 45;
@@ -27,12 +27,12 @@ export type RunOptions = CheckerOptions &
 
 /** Runs until `signal` fires. It reports its own failures, and never throws. */
 export async function runCheck(
-  options: RunOptions & Readonly<{ collector: Pick<StatusCollector, 'ask'> }>,
+  options: RunOptions & Readonly<{ collector: Pick<StatusCollector, 'ask'>; dial?: Dial }>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, config, security, collector } = options;
+  const { clock, config, collector } = options;
   const limits = { masterMs: HOLD_COMMITS_MS, replicaMs: HOLD_REPLICA_MS, patienceMs: PATIENCE_MS };
-  await using readers = new Readers({ security }, collector, clock, () => ({
+  await using readers = new Readers(options, collector, clock, () => ({
     ...limits,
     chunkMs: config.snapshotMsMax,
     withOlderBuilds: false,
