@@ -20,7 +20,7 @@ import { drawLasting, type LastingPlan } from './plans/lasting-faults.ts';
 import { BURST, DEAF_MASTER, MYSQL_FAULTS, MysqlFaults } from './plans/mysql-faults.ts';
 import { drawSites } from './plans/sites-plan.ts';
 import { RecoveryTrial } from './recovery-trial.ts';
-import { SimWorld, type WorldOptions } from './world.ts';
+import { SimWorld, type WorldKind, type WorldOptions } from './world.ts';
 
 /** These times are half of production's. The agent's own intervals for probes and health checks are unchanged. */
 const LEASE: LeaseTimes = { leaseMs: 1500, renewMs: 250, takeoverMs: 1750 };
@@ -47,6 +47,9 @@ function drawSyncMaster(seed: number): () => boolean {
 const drawBursts = (seed: number): ReadonlyMap<string, number> =>
   new Map(new Prng(seed ^ 0x62_75_72_73).chance(1, 2) ? [[BURST, 1200]] : []);
 
+/** What a world that builds on this one changes. A dilution also slows the clients. */
+type FullKind = Partial<Pick<WorldKind, 'everyMs' | 'purges' | 'dilution' | 'allReturn'>>;
+
 /** Each node runs the production binlogsvr, sync and agent, a scripted mysqld, and clients on its read-write port. */
 export class FullWorld extends SimWorld {
   protected readonly sides = new Map<number, MysqlSide>();
@@ -54,22 +57,26 @@ export class FullWorld extends SimWorld {
   readonly #ports = new Map<SimNode, SimRwPort>();
   readonly #mysqlFaults: MysqlFaults;
 
-  constructor(options: WorldOptions, moreFaults: ReadonlyMap<string, number> = new Map()) {
+  constructor(options: WorldOptions, kind: FullKind = {}) {
+    const { everyMs: moreFaults = [], purges = false, dilution = 1, allReturn = false } = kind;
+    const own = [...drawDeaf(options.seed), ...drawBursts(options.seed)];
     const lasting = drawLasting(options.seed, options.sites ?? drawSites(options.seed));
     super(options, {
       lease: LEASE,
       decode: decodeEvents,
       extraFaults: MYSQL_FAULTS,
-      purges: false,
+      purges,
+      dilution,
+      allReturn,
       bounds: lasting === null ? null : DEFAULT_BOUNDS,
-      everyMs: new Map([...drawDeaf(options.seed), ...drawBursts(options.seed), ...moreFaults]),
+      everyMs: new Map([...own.map(([name, ms]) => [name, ms * dilution ** 2] as const), ...moreFaults]),
     });
     this.#lasting = lasting;
     const { random, kernel, tally } = this;
     const { stretch } = this.sites;
     const pace = {
-      writeMs: stretch * random.pick([60, 200]),
-      readMs: stretch * random.pick([60, 150]),
+      writeMs: dilution * stretch * random.pick([60, 200]),
+      readMs: dilution * stretch * random.pick([60, 150]),
       clients: random.pick([1, 2]),
     };
     const ids = this.nodes.map(({ id }) => id);

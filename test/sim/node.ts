@@ -266,7 +266,7 @@ export class SimNode {
           : { freeBytes: async () => Math.max(0, diskBytes - (await store.bytesFrom(instanceId(1)))) }),
         onFatal: () => process.kill('its store failed'),
       },
-      { pid: this.#life, version: 'sim', clients: this.clients?.(process) },
+      { pid: this.#life, version: 'sim', clients: this.clients?.(process), repairsItself: () => true },
     );
     let services: NodeServices;
     try {

@@ -7,15 +7,17 @@ import { FullWorld } from './full-world.ts';
 import { HistoryWorld } from './history/history-world.ts';
 import { LogWorld } from './log-world.ts';
 import type { FaultEvent } from './plans/faults.ts';
+import { ProofWorld } from './proof/proof-world.ts';
 import { TrustWorld } from './trust-world.ts';
 import type { WorldOptions, WorldResult } from './world.ts';
 
 /**
  * `log` is the replicated log with scripted masters. `full` has whole nodes with agent, sync and a scripted mysqld.
- * `trust` adds planted differences and re-clones to that. In `history` an operator loses, rolls back and copies disks.
+ * `trust` adds planted differences and re-clones to that, and `proof` adds statements that replicate wrongly, the check
+ * and its repairs. In `history` an operator loses, rolls back and copies disks.
  */
-export const WORLD_NAMES = ['log', 'full', 'trust', 'history'] as const;
-const WORLDS = { log: LogWorld, full: FullWorld, trust: TrustWorld, history: HistoryWorld };
+export const WORLD_NAMES = ['log', 'full', 'trust', 'proof', 'history'] as const;
+const WORLDS = { log: LogWorld, full: FullWorld, trust: TrustWorld, proof: ProofWorld, history: HistoryWorld };
 export type WorldName = (typeof WORLD_NAMES)[number];
 
 export type SeedJob = Readonly<{

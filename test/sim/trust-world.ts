@@ -19,7 +19,7 @@ import type { WorldOptions } from './world.ts';
 
 /** Like an upsert of a planted row, it stops the applier of every node whose data is not the master's. */
 const DEPENDENT_WRITE = 'write that depends on a planted row';
-/** A node with wrong data seldom becomes master unless an operator names it. */
+/** A node with wrong data seldom becomes master unless an operator insists on it. */
 const WRONG_SUCCESSOR = 'switchover to a node with wrong data';
 const DEPENDENT_KEY = 'needs ';
 const STEP_MS = 500;
@@ -35,14 +35,13 @@ export class TrustWorld extends FullWorld {
   #hasSkipped = false;
 
   constructor(options: WorldOptions) {
-    super(
-      options,
-      new Map([
+    super(options, {
+      everyMs: new Map([
         [DEPENDENT_WRITE, 5_000],
         ['switchover', 2_500],
         [WRONG_SUCCESSOR, 3_000],
       ]),
-    );
+    });
     const world: CloneWorld = {
       network: this.network,
       members: () => this.#withData(),
@@ -66,7 +65,7 @@ export class TrustWorld extends FullWorld {
       const server = this.#master()?.server;
       const wrong = this.#withData().find(({ id }) => this.#variant(id) === 'wrong');
       if (!server || !wrong) return false;
-      server.process.deliver(() => void server.services.switchover(wrong.id, CALL_MS).catch(() => {}));
+      server.process.deliver(() => void server.services.switchover(wrong.id, CALL_MS, { force: true }).catch(() => {}));
       return true;
     });
   }
@@ -88,12 +87,12 @@ export class TrustWorld extends FullWorld {
       this.#hasSkipped || !key.startsWith(DEPENDENT_KEY) || key.includes(this.#variant(id));
   }
 
-  /** Tells the checker of the successors that operators name, and of each new master. */
+  /** Tells the checker of the successors that operators insist on, and of each new master. */
   #watch({ services }: Server): void {
     const switchover = services.switchover.bind(services);
-    services.switchover = (to, timeoutMs) => {
-      this.#checker.namedAsSuccessor(to);
-      return switchover(to, timeoutMs);
+    services.switchover = (to, timeoutMs, terms) => {
+      if (terms?.force) this.#checker.namedAsSuccessor(to);
+      return switchover(to, timeoutMs, terms);
     };
     services.replicatedLog.onApplied(({ instance, value }, { epoch, master, members }) => {
       const [before, { now }] = [this.#newest, this.kernel];

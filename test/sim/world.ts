@@ -69,6 +69,10 @@ export type WorldKind = Readonly<{
   extraFaults: readonly string[];
   /** The kinds of faults that are on regardless of the drawn plan, each with its mean interval in ms. */
   everyMs?: ReadonlyMap<string, number>;
+  /** The faults go on for this many times as long, and the common kinds are as much rarer. */
+  dilution?: number;
+  /** If true, no node stays away when the faults end. */
+  allReturn?: boolean;
   /** If true, some seeds purge the log. */
   purges: boolean;
   /** If this is null, the seed may draw a limit so small that a promise takes two round trips for each value. */
@@ -120,14 +124,16 @@ export abstract class SimWorld {
     const size = options.nodes ?? drawn;
     this.tally.add(`world of ${size} nodes`);
     this.upkeep = drawUpkeep(seed, kind.purges);
-    this.#someStayAway = someStayAway(seed, kind.purges);
+    this.#someStayAway = kind.allReturn !== true && someStayAway(seed, kind.purges);
     const { purge, pace, everyMs: storeFaults } = this.upkeep;
     this.sites = options.sites ?? drawSites(seed);
     const { links, lease, stretch } = this.sites;
     const bounds = kind.bounds ?? (links.roundTripMs > SMALL_PARTS_TRIP_MS_MAX ? DEFAULT_BOUNDS : this.upkeep.bounds);
     this.leaseTimes = lease ?? kind.lease;
-    const kinds = [...drawnPlan.everyMs, ...storeFaults, ...(kind.everyMs ?? [])];
-    if (losesAppends(seed)) kinds.push([LOST_APPEND, 500]);
+    const { dilution = 1 } = kind;
+    const diluted = [...drawnPlan.everyMs, ...storeFaults].map(([name, ms]) => [name, ms * dilution] as const);
+    const kinds = [...diluted, ...(kind.everyMs ?? [])];
+    if (losesAppends(seed)) kinds.push([LOST_APPEND, 500 * dilution]);
     const everyMs = new Map(kinds.map(([name, ms]) => [name, ms * stretch]));
     const plan = { ...drawnPlan, everyMs, longMs: drawnPlan.longMs * stretch };
     const ids: readonly NodeId[] = Array.from({ length: size }, (_, i) => nodeId(i + 1));
@@ -155,7 +161,7 @@ export abstract class SimWorld {
     this.faults = new Faults(kernel, this.network, this.nodes, plan, this.tally, options.skip);
     new StoreFaults(kernel, this.faults, this.nodes);
     this.faults.define(LOST_APPEND, lostAppend(kernel, this.faults, this.leaseTimes.takeoverMs));
-    this.#chaosMs = stretch * (CHAOS_MS[0] + random.below(CHAOS_MS[1] - CHAOS_MS[0]));
+    this.#chaosMs = dilution * stretch * (CHAOS_MS[0] + random.below(CHAOS_MS[1] - CHAOS_MS[0]));
     kernel.trace(
       'world',
       () =>

@@ -13,6 +13,8 @@ export const CHECKERS = {
   disks: 'in the end every log reads well from end to end, and is the same bytes on every disk',
   recovery: 'writes resume within the promised time while a fault lasts, and a large transaction causes no failover',
   trust: 'a node that is known to be wrong does not become master by itself, and no clone replaces data that differs',
+  proof: 'a switchover that is not forced changes nothing that clients have read',
+  repair: "only the writer's data replaces other data by itself, once, on one node at a time, and the old data is kept",
   together: 'nodes that act together have the same history, a copy leaves its original alone, and a fork is named',
   ledger: 'an acknowledged commit is served, or is on some disk and named by an alarm, unless an operator gave it up',
   liveness:

@@ -217,6 +217,11 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
     return newest.read(signal, () => stop());
   }
 
+  /** Makes any other call. This method is not part of the BinlogsvrClient interface. */
+  call<T>(what: string, timeoutMs: number, work: (services: NodeServices, ms: number) => Promise<T> | T): Promise<T> {
+    return this.#call(what, timeoutMs, work);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {}
 
   #call<T>(what: string, timeoutMs: number, work: (services: NodeServices, ms: number) => Promise<T> | T): Promise<T> {

@@ -4,8 +4,11 @@ import { DEFAULT_FLOW } from '../../../base/flow-policy.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
 import type { OnChange, Waiting } from '../../../binlogsvr/dump/feed.ts';
+import { LogHold } from '../../../binlogsvr/log/log-hold.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import type { RecloneOptions } from '../../../mysqld/clone/clone-host.ts';
+import { VerifyHolds } from '../../../node/main/verify-holds.ts';
+import { AppendGate } from '../../../sync/append-gate.ts';
 import { type AppendStore, appendStoreOf } from '../../../sync/append-store.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { addressOf } from '../machine/addresses.ts';
@@ -43,6 +46,10 @@ export class MysqlSide {
   readonly mysqld: MysqldNode;
   /** Without this the agent never re-clones its node. */
   reclone: ((agent: SimProcess) => RecloneOptions) | null = null;
+  /** Only then can a comparison pause sync and the stream to mysqld. */
+  isCompared = false;
+  /** Those of the running binlogsvr. */
+  holds: VerifyHolds | null = null;
   readonly #o: MysqlSideOptions;
   #served: Readonly<{ server: Server; log: LogSource }> | null = null;
 
@@ -60,8 +67,11 @@ export class MysqlSide {
     const before = node.onServer;
     const onServer = (server: Server): void => {
       before?.(server);
-      this.#served = { server, log: new ServedLog(server) };
-      this.#startSync(server.process, server.services);
+      const { replicatedLog } = server.services;
+      const store = counted(appendStoreOf(replicatedLog), options.tally);
+      const { log, appends } = this.isCompared ? this.#holdable(server, store) : { log: replicatedLog, appends: store };
+      this.#served = { server, log: new ServedLog(server, log) };
+      this.#startSync(server, appends);
     };
     node.onServer = onServer;
     node.hostFacts = () => {
@@ -78,7 +88,25 @@ export class MysqlSide {
     this.mysqld.powerCut();
   }
 
-  #startSync(process: SimProcess, services: Server['services']): void {
+  #holdable({ process: { clock }, services }: Server, store: AppendStore): { log: LogSource; appends: AppendStore } {
+    const { replicatedLog } = services;
+    const log = new LogHold({
+      source: replicatedLog,
+      clock,
+      takesOver: () => services.waiting === 'election',
+      onChange: (listener) => {
+        const stops = [replicatedLog.events.onChange(listener), replicatedLog.events.onSuccession(listener)];
+        return () => {
+          for (const stop of stops) stop();
+        };
+      },
+    });
+    const appends = new AppendGate(store, clock);
+    this.holds = new VerifyHolds(log, appends);
+    return { log, appends };
+  }
+
+  #startSync({ process, services }: Server, store: AppendStore): void {
     const { kernel, node } = this.#o;
     const sync = new Sync({
       guardFile: async () => {},
@@ -86,7 +114,7 @@ export class MysqlSide {
       replicaUuid: `00000000-0000-0000-0000-00000000000${node.id}`,
       connect: this.mysqld.sourceFor(process),
       pid: node.id,
-      store: counted(appendStoreOf(services.replicatedLog), this.#o.tally),
+      store,
       flow: { policy: DEFAULT_FLOW, candidateLagMs: () => services.candidateLagMs },
       clock: process.clock,
       log: simLogger(kernel, process.name),
@@ -128,9 +156,9 @@ class ServedLog implements LogSource {
   readonly #log: LogSource;
   readonly #services: Server['services'];
 
-  constructor({ process, services }: Server) {
+  constructor({ process, services }: Server, log: LogSource) {
     this.#process = process;
-    this.#log = services.replicatedLog;
+    this.#log = log;
     this.#services = services;
   }
 

@@ -189,11 +189,19 @@ export class Faults {
     this.#kernel.post(1 + this.#schedule.below(2 * everyMs), () => {
       if (this.#healed) return;
       this.#arm(kind, everyMs);
-      if (this.#begins(kind) && this.#inject(kind)) {
-        this.#tally.add(kind);
-        this.#kernel.trace('world', () => `fault: ${kind}`);
-      }
+      this.#happens(kind);
     });
+  }
+
+  /** Injects one fault outside the plan, unless the world is healed by then. */
+  injectAfter(ms: number, kind: string): void {
+    this.#kernel.post(ms, () => this.#healed || this.#happens(kind));
+  }
+
+  #happens(kind: string): void {
+    if (!this.#begins(kind) || !this.#inject(kind)) return;
+    this.#tally.add(kind);
+    this.#kernel.trace('world', () => `fault: ${kind}`);
   }
 
   /** Records the next event. Returns false if it is to be skipped. */

@@ -13,6 +13,7 @@ import type { SimProcess } from '../../machine/process.ts';
 import type { CommitPipeline } from '../commit.ts';
 import { decodeTransaction, INSERTED_KEY, type LoggedTransaction } from '../storage/binlog-bytes.ts';
 import type { MysqldDisk } from '../storage/disk.ts';
+import { asApplied } from '../storage/tables.ts';
 import type { MysqldTimes } from '../times.ts';
 
 const CONNECT_RETRY_MS = 1_000;
@@ -243,7 +244,7 @@ export class ReplicaThreads {
             );
             if (twice !== undefined)
               kernel.fail(new Error(`${process.name} applies '${twice}' twice, in ${next.gtid}`));
-            disk.engine.commit(next, this.#mysqld.flushLog === 1, kernel.now);
+            disk.engine.commit({ ...next, writes: asApplied(next.writes) }, this.#mysqld.flushLog === 1, kernel.now);
             return true;
           });
         }

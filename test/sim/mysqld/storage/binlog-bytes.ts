@@ -10,8 +10,10 @@ import {
   parseEventHeader,
   parseGtidEvent,
 } from '../../../../mysql/binlog/binlog-event.ts';
+import { ddlIn } from '../../../../mysql/binlog/ddl-event.ts';
 import { formatGtid, uuidToBytes } from '../../../../mysql/gtid/gtid.ts';
 import { encodeLenenc, u16le, u32le, u64le } from '../../../../mysql/lenenc.ts';
+import { cellOf, SCHEMA, STATEMENT_KEY } from './tables.ts';
 
 /** The values that a simulated transaction writes, by key. */
 export type Writes = Readonly<Record<string, string>>;
@@ -56,7 +58,39 @@ function fillerEvents(writes: Writes, serverId: number, timestamp: number): read
   });
 }
 
-/** Encodes a GTID event, BEGIN, a row event with the writes as JSON, and an XID event, for file offset `start`. */
+/** The map of a table with one INT column. */
+const tableMapBody = (table: string): Buffer =>
+  Buffer.concat([
+    ROWS_HEAD,
+    ...[SCHEMA, table].flatMap((name) => [Buffer.from([name.length]), Buffer.from(`${name}\0`)]),
+    Buffer.from([1, 3, 0, 0]),
+  ]);
+
+/** Returns BEGIN, a row event with the writes as JSON, and an XID event. DDL is one query event with them in a comment. */
+function eventsOf(
+  writes: Writes,
+  { serverId, timestamp, sequence, connectionId }: Readonly<Record<EventFact, number>>,
+): readonly Buffer[] {
+  const event = (type: number, ...body: Buffer[]): Buffer =>
+    encodeEvent({ type, serverId, timestamp, body: Buffer.concat(body) });
+  // The execution time, the schema, the error and the status variables are all empty.
+  const query = (sql: string): Buffer =>
+    event(EVENT_TYPE.QUERY, u32le(connectionId), Buffer.alloc(10), Buffer.from(sql));
+  const { [STATEMENT_KEY]: statement, ...cells } = writes;
+  if (statement !== undefined) return [query(`${statement} /* ${JSON.stringify(cells)} */`)];
+  const table = cellOf(Object.keys(writes)[0] ?? '')?.table;
+  return [
+    query('BEGIN'),
+    ...fillerEvents(writes, serverId, timestamp),
+    ...(table === undefined ? [] : [event(EVENT_TYPE.TABLE_MAP, tableMapBody(table))]),
+    event(EVENT_TYPE.WRITE_ROWS, ROWS_HEAD, Buffer.from(JSON.stringify(writes))),
+    event(EVENT_TYPE.XID, u64le(sequence)),
+  ];
+}
+
+type EventFact = 'serverId' | 'timestamp' | 'sequence' | 'connectionId';
+
+/** Encodes a GTID event and the events behind it, for file offset `start`. */
 export function encodeTransaction(
   transaction: Readonly<{
     uuid: string;
@@ -70,12 +104,6 @@ export function encodeTransaction(
   }>,
 ): Buffer {
   const { uuid, gno, writes, serverId, timestamp, sequence, start, connectionId = 1 } = transaction;
-  const sql = Buffer.from('BEGIN');
-  const queryBody = [u32le(connectionId), u32le(0), Buffer.from([0]), u16le(0), u16le(0), Buffer.from([0]), sql];
-  const query = encodeEvent({ type: EVENT_TYPE.QUERY, serverId, timestamp, body: Buffer.concat(queryBody) });
-  const body = Buffer.concat([ROWS_HEAD, Buffer.from(JSON.stringify(writes))]);
-  const rows = encodeEvent({ type: EVENT_TYPE.WRITE_ROWS, serverId, timestamp, body });
-  const xid = encodeEvent({ type: EVENT_TYPE.XID, serverId, timestamp, body: u64le(sequence) });
   const gtid = (length: number): Buffer =>
     encodeEvent({
       type: EVENT_TYPE.GTID,
@@ -93,7 +121,7 @@ export function encodeTransaction(
         u32le(90_704),
       ]),
     });
-  const tail = [query, ...fillerEvents(writes, serverId, timestamp), rows, xid];
+  const tail = eventsOf(writes, { serverId, timestamp, sequence, connectionId });
   const rest = tail.reduce((sum, { length }) => sum + length, 0);
   // The GTID event holds the transaction's length, and its own size depends on how many bytes that number takes.
   let head = gtid(rest);
@@ -125,7 +153,8 @@ export function decodeTransaction(events: readonly Buffer[]): LoggedTransaction 
   if (first === undefined) throw new Error('a transaction without events');
   const { gtid } = parseGtidEvent(first);
   if (gtid === null) throw new Error('a transaction without GTID');
-  const writes: Record<string, string> = {};
+  const [, cells] = /\/\* (.*) \*\/$/.exec((events.length === 2 && ddlIn(events[1] as Buffer)) || '') ?? [];
+  const writes: Record<string, string> = cells === undefined ? {} : JSON.parse(cells);
   for (const event of events) {
     if (parseEventHeader(event).type !== EVENT_TYPE.WRITE_ROWS || event[EVENT_HEADER_BYTES] === FILLER_TABLE) continue;
     Object.assign(
