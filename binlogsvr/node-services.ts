@@ -544,7 +544,7 @@ export class NodeServices {
       unreadable: unreadable.length > 0,
       damaged: damage.length > 0,
       unlogged: Boolean(report.unlogged),
-      replays: attached && attached.position < this.replicatedLog.state.definedAt ? attached : null,
+      replays: attached && this.replicatedLog.state.definedAt > 0 ? attached : null,
     });
     this.#tellReport();
     this.#succession.reported();

@@ -84,8 +84,10 @@ export type NodeProof = Readonly<{
   upTo: number;
   /** The last start of its mysqld that `upTo` takes into account (Attached in proof.ts), or 0. */
   attachId: number;
-  /** What it wrote as master up to this position has been replaced by a clone since. */
+  /** What it wrote as master up to this position has been replaced by a clone since, or may have been lost. */
   clonedAt: number;
+  /** The position of the first start with its present data. A start before that has other data. */
+  beganAt?: number | undefined;
 }>;
 
 /** All rows have to be compared if the table has at most `rewrittenBytes` (mysql/binlog/defined-tables.ts). */

@@ -1,6 +1,6 @@
 /** Says which nodes have been compared since the last statement that could replicate wrongly. All functions are pure. */
 import { ruleHolds } from '../rules.ts';
-import { type CheckState, disputesIn, groupOf, type ProofState } from './check-state.ts';
+import { type CheckState, disputesIn, groupOf, type NodeProof } from './check-state.ts';
 
 /** The position from which a running mysqld has applied the log by itself. `id` changes with each start. */
 export type Attached = Readonly<{ id: number; position: number }>;
@@ -12,15 +12,17 @@ export type ProofFacts = Readonly<{
   attachedOf: (node: number) => Attached | null | undefined;
 }>;
 
+const isNewStart = ({ attachId }: NodeProof, { id }: Attached): boolean =>
+  id !== attachId && ruleHolds('replayed-data-is-proved-again');
+
+/** The data directory was wiped, or is from before the node's last clone. Nothing that was known of the node holds then. */
+export const hasOtherData = (record: NodeProof, attached: Attached): boolean =>
+  isNewStart(record, attached) && attached.position < Math.max(record.beganAt ?? 0, 1);
+
 /** A clone, a crash or an older disk can take a node back, and it then applies the later statements once more. */
-export function recordedUpTo(
-  proof: Pick<ProofState, 'nodes'> | undefined,
-  node: number,
-  attached?: Attached | null,
-): number {
-  const { upTo = 0, attachId = 0 } = proof?.nodes[node] ?? {};
-  const isNew = attached && attached.id !== attachId && ruleHolds('replayed-data-is-proved-again');
-  return isNew ? Math.min(upTo, attached.position) : upTo;
+export function recordedUpTo(record: NodeProof | undefined, attached?: Attached | null): number {
+  if (record === undefined || !attached || !isNewStart(record, attached)) return record?.upTo ?? 0;
+  return hasOtherData(record, attached) ? 0 : Math.min(record.upTo, attached.position);
 }
 
 /**
@@ -30,7 +32,7 @@ export function recordedUpTo(
 export function provedUpTo({ check, master, attachedOf }: ProofFacts, node: number): number {
   if (node === master || check.off !== '') return Number.POSITIVE_INFINITY;
   if (disputesIn(check.findings).some(({ groups }) => groupOf(groups, node) === undefined)) return -1;
-  return Math.min(...[node, master].map((each) => recordedUpTo(check.proof, each, attachedOf(each))));
+  return Math.min(...[node, master].map((each) => recordedUpTo(check.proof?.nodes[each], attachedOf(each))));
 }
 
 const NAMED_MAX = 5;

@@ -118,7 +118,7 @@ export type Software = Readonly<{
   unreadable?: boolean;
   damaged?: boolean;
   unlogged?: boolean;
-  /** It is present if that MySQL has applied some DDL since it started, which matters for its proof. */
+  /** From where that MySQL has applied the log by itself, which matters for its proof. It is absent before any DDL. */
   replays?: Attached | null;
 }>;
 

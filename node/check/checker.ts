@@ -11,7 +11,6 @@ import {
   type Subject,
   subjectKey,
 } from '../../base/check/check-state.ts';
-import type { Attached } from '../../base/check/proof.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
@@ -26,6 +25,7 @@ import { sealPassword, unsealPassword } from '../../mysqld/host/connections/seal
 import type { DefinitionsReply, ProofNews, WritersReply, WritersRequest } from '../../proto/binlogsvr-types.ts';
 import type { CheckConfig } from '../config/check-schema.ts';
 import type { Collected } from '../status/status-collector.ts';
+import { type DataChange, dataChangesIn } from './data-changes.ts';
 import { withMembers } from './findings.ts';
 import { Ledger } from './ledger.ts';
 import { ProofPace, QUIET_MS } from './proof-pace.ts';
@@ -254,16 +254,12 @@ export class Checker {
     const own = collected.replies.get(self) ?? { error: 'it was not asked' };
     if ('error' in own) throw new PhxError('UNAVAILABLE', `this node's binlogsvr does not answer: ${own.error}`);
     this.#position = GtidSet.parse(own.status.view.gtidSet).count();
-    if (!this.#isLoaded) this.#load(checkStateOf(own.status.check?.json ?? ''), own.status.view.agent?.attached);
+    if (!this.#isLoaded && !own.status.view.agent)
+      throw new PhxError('UNAVAILABLE', "this node's agent does not report");
+    if (!this.#isLoaded) this.#load(checkStateOf(own.status.check?.json ?? ''));
     const members: readonly number[] = withData(collected).map(({ id }) => id);
-    const starts = new Map<number, Attached>();
-    for (const [node, reply] of collected.replies) {
-      const { reclone, attached } = ('status' in reply && members.includes(node) && reply.status.view.agent) || {};
-      const { cloneId = 0, donor = 0 } = reclone ?? {};
-      if (cloneId !== 0 && this.#state.clones[node] !== cloneId) this.#cloned(node, donor, cloneId, members);
-      if (attached) starts.set(node, attached);
-    }
-    this.#prover.follow(members, starts);
+    for (const change of dataChangesIn(collected, members, this.#state.clones)) this.#takeChange(change, members);
+    this.#prover.follow(members);
     const { findings, masters, wereEqual, clones } = this.#state;
     const alone = members.length < 2 ? 'only one node has data' : '';
     this.#ledger.change({
@@ -275,23 +271,26 @@ export class Checker {
     });
   }
 
-  #cloned(node: number, donor: number, cloneId: number, members: readonly number[]): void {
+  #takeChange(change: DataChange, members: readonly number[]): void {
+    const { node } = change;
+    if (change.kind === 'clone') this.#prover.cloned(node, change.donor, this.#position);
+    else if (!this.#prover.started(node, change.attached, this.#position, this.#ledger.isWriter(node))) return;
     // What these have seen so far is about the data from before.
     for (const finding of this.#state.findings) this.#work.delete(subjectKey(finding));
     this.#confirming = null;
-    this.#ledger.cloned(node, donor, cloneId);
-    this.#prover.cloned(node, donor, this.#position);
+    if (change.kind === 'clone') this.#ledger.cloned(node, change.donor, change.cloneId);
+    else this.#ledger.forget(node);
     const { pass } = this.#schedule;
     if (pass !== null) this.#schedule.pass = { ...pass, nodes: (pass.nodes ?? members).filter((id) => id !== node) };
   }
 
-  #load(state: CheckState, attached: Attached | null | undefined): void {
+  #load(state: CheckState): void {
     const { clock } = this.#options;
     this.#isLoaded = true;
     this.#saved = { ...this.#saved, state };
     this.#ledger.load(state);
     this.#schedule = new Schedule(state.pass);
-    this.#prover.load(state.proof, attached);
+    this.#prover.load(state.proof);
     // The last master's wall clock may be ahead of ours.
     if (state.last !== null) this.#passEndedAt = clock.now() - Math.max(0, clock.wall() - state.last.endedAt);
   }

@@ -148,6 +148,14 @@ export function withClone(findings: readonly Finding[], node: number, donor: num
   });
 }
 
+/** The node has other data than was compared, so it is on no side and stands for nothing that it wrote. */
+export function withoutNode(findings: readonly Finding[], node: number): readonly Finding[] {
+  return changed(findings, (old) => ({
+    ...only(old, (each) => each !== node),
+    ...(old.writers && { writers: [...new Set(old.writers.map((each) => (each === node ? 0 : each)))] }),
+  }));
+}
+
 /** Forgets the nodes that are no longer members. */
 export function withMembers(findings: readonly Finding[], members: readonly number[]): readonly Finding[] {
   return changed(findings, (old) => only(old, (node) => members.includes(node)));

@@ -16,7 +16,7 @@ import type { Comparison, Mismatch } from '../../compare/comparison.ts';
 import type { Readability } from '../../compare/readability.ts';
 import { recordAlarms, recordUnproved } from './alarm-events.ts';
 import { afterClone, followFaults, recentRepairs, withFault } from './faults.ts';
-import { topicOf, withClone, withMismatch, withOutcome, withReadability } from './findings.ts';
+import { topicOf, withClone, withMismatch, withOutcome, withoutNode, withReadability } from './findings.ts';
 import { Origins, type OriginsOptions } from './origins.ts';
 import type { Task } from './proof-queue.ts';
 
@@ -96,6 +96,20 @@ export class Ledger {
       masters: masters.filter((each) => each !== node),
       wereEqual: wereEqual.filter((each) => each !== node),
       clones: { ...clones, [node]: cloneId },
+    });
+  }
+
+  isWriter(node: number): boolean {
+    return this.#state.findings.some(({ writers }) => writers?.includes(node));
+  }
+
+  /** The node has other data than was compared, although it has not been cloned. */
+  forget(node: number): void {
+    const { findings, masters, wereEqual } = this.#state;
+    this.change({
+      findings: withoutNode(findings, node),
+      masters: masters.filter((each) => each !== node),
+      wereEqual: wereEqual.filter((each) => each !== node),
     });
   }
 

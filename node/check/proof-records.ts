@@ -1,31 +1,48 @@
 /** Follows how far each node is proved while the nodes restart, are cloned, join and leave. It does no I/O. */
-import type { NodeProof, ProofState } from '../../base/check/check-state.ts';
-import { type Attached, recordedUpTo } from '../../base/check/proof.ts';
+import type { NodeProof } from '../../base/check/check-state.ts';
+import { type Attached, hasOtherData, recordedUpTo } from '../../base/check/proof.ts';
 
 export type Records = Readonly<Record<string, NodeProof>>;
 
 const NO_PROOF: NodeProof = { upTo: 0, attachId: 0, clonedAt: 0 };
 
 /** The records of an earlier master hold only as far as this master was proved itself. */
-export function takenOver(proof: ProofState | undefined, self: number, attached?: Attached | null): Records {
-  const own = recordedUpTo(proof, self, attached);
-  const others = Object.entries(proof?.nodes ?? {}).map(([id, each]) => [
-    id,
-    { ...each, upTo: Math.min(each.upTo, own) },
-  ]);
-  return { ...Object.fromEntries(others), [self]: { ...NO_PROOF, ...proof?.nodes[self], attachId: attached?.id ?? 0 } };
+export function takenOver(records: Records, self: number): Records {
+  const own = records[self] ?? NO_PROOF;
+  const others = Object.entries(records).map(([id, each]) => [id, { ...each, upTo: Math.min(each.upTo, own.upTo) }]);
+  return { ...Object.fromEntries(others), [self]: own };
 }
 
-/** A clone is proved as far as its donor. Its mysqld then says from where it applies the log by itself. */
-export const withClone = (records: Records, node: number, donor: number, position: number): Records => ({
-  ...records,
-  [node]: { upTo: records[donor]?.upTo ?? 0, attachId: 0, clonedAt: position },
-});
+/**
+ * A clone is proved as far as its donor. Its mysqld then says from where it applies the log by itself, which also shows
+ * if the copy is older than the donor's present data. `end` is the end of the log.
+ */
+export function withClone(records: Records, node: number, donor: number, end: number): Records {
+  const { upTo, clonedAt } = records[donor] ?? NO_PROOF;
+  return { ...records, [node]: { upTo, attachId: 0, clonedAt: end, beganAt: clonedAt } };
+}
 
-export function withStart(records: Records, node: number, attached: Attached): Records {
-  if (records[node]?.attachId === attached.id) return records;
-  const upTo = recordedUpTo({ nodes: records }, node, attached);
-  return { ...records, [node]: { ...NO_PROOF, ...records[node], upTo, attachId: attached.id } };
+/** What a start shows about a node's data: it has lost nothing, or some statements, or it is other data altogether. */
+export type Loss = 'none' | 'some' | 'all';
+
+export function lossOf(record: NodeProof | undefined, attached: Attached): Loss {
+  if (record === undefined || record.attachId === attached.id) return 'none';
+  if (hasOtherData(record, attached)) return 'all';
+  return recordedUpTo(record, attached) < record.upTo ? 'some' : 'none';
+}
+
+/** A former master applies what it has lost as any replica does, so it no longer stands for what it wrote. */
+export function withStart(records: Records, node: number, attached: Attached, loss: Loss, end: number): Records {
+  const record = records[node] ?? NO_PROOF;
+  if (record.attachId === attached.id) return records;
+  const isFirst = record.attachId === 0 || loss === 'all';
+  const started: NodeProof = {
+    upTo: loss === 'all' ? 0 : recordedUpTo(record, attached),
+    attachId: attached.id,
+    clonedAt: loss === 'none' ? record.clonedAt : end,
+    beganAt: isFirst ? attached.position : record.beganAt,
+  };
+  return { ...records, [node]: started };
 }
 
 export const withMembers = (records: Records, members: readonly number[]): Records =>

@@ -16,7 +16,7 @@ import { riskyTablesOfCluster } from '../../compare/risky-tables.ts';
 import type { Opened, Snapshot } from '../../compare/snapshot.ts';
 import type { DefinitionsReply, ProofNews } from '../../proto/binlogsvr-types.ts';
 import { EVERY_TABLE, ProofQueue, type Task } from './proof-queue.ts';
-import { type Records, takenOver, withClone, withMembers, withStart } from './proof-records.ts';
+import { lossOf, type Records, takenOver, withClone, withMembers, withStart } from './proof-records.ts';
 
 /** After a statement that computes no values, the definition and this many chunks of rows are enough. */
 const SAMPLED_CHUNKS = 2;
@@ -43,6 +43,8 @@ export class Prover {
   news: ProofNews = { definedAt: 0, unproved: [], demand: 0 };
   readonly #options: ProverOptions;
   #records: Records = {};
+  /** The records with the clones and starts that `follow` has yet to take into account, or null if there are none. */
+  #changed: Readonly<{ records: Records; hasOtherData: boolean }> | null = null;
   #queue: ProofQueue;
   /** What the stored state names, for the case that the log has purged those statements. */
   #noted: readonly Unproved[] = [];
@@ -106,24 +108,40 @@ export class Prover {
     return this.#queue.taskOf(subject);
   }
 
-  load(proof: ProofState | undefined, attached?: Attached | null): void {
+  load(proof: ProofState | undefined): void {
     this.#noted = proof?.subjects ?? [];
-    this.#restart(takenOver(proof, this.#options.self, attached));
+    this.#changed = { records: proof?.nodes ?? {}, hasOtherData: true };
   }
 
-  /** `position` is the end of the log. */
-  cloned(node: number, donor: number, position: number): void {
-    if (node !== this.#options.self) this.#restart(withClone(this.#current, node, donor, position));
+  /** `end` is the end of the log. */
+  cloned(node: number, donor: number, end: number): void {
+    const records = withClone(this.#changed?.records ?? this.#current, node, donor, end);
+    this.#changed = { records, hasOtherData: true };
   }
 
-  /** Takes the members that have data, and what those that answer say about their mysqlds. */
-  follow(members: readonly number[], starts: ReadonlyMap<number, Attached>): void {
+  /**
+   * Takes what a node says about its mysqld. Returns true if nothing that was known of its data holds any longer. For the
+   * writer of a difference any loss means that, because it may now be on the other side.
+   */
+  started(node: number, attached: Attached, end: number, isWriter: boolean): boolean {
+    if ((this.#changed?.records ?? this.#records)[node]?.attachId === attached.id) return false;
+    const { records = this.#current, hasOtherData = false } = this.#changed ?? {};
+    const shown = lossOf(records[node], attached);
+    const loss = shown === 'some' && isWriter ? 'all' : shown;
+    this.#changed = {
+      records: withStart(records, node, attached, loss, end),
+      hasOtherData: hasOtherData || loss !== 'none',
+    };
+    return loss === 'all';
+  }
+
+  /** Takes the members that have data. Call this after `load`, `cloned` and `started`. */
+  follow(members: readonly number[]): void {
     const before = this.#current;
-    let records = withMembers(before, members);
-    for (const [node, attached] of starts)
-      if (node !== this.#options.self) records = withStart(records, node, attached);
-    const ids = Object.keys({ ...before, ...records });
-    if (ids.some((id) => before[id]?.upTo !== records[id]?.upTo)) this.#restart(records);
+    const { records: changed = before, hasOtherData = false } = this.#changed ?? {};
+    const records = takenOver(withMembers(changed, members), this.#options.self);
+    this.#changed = null;
+    if (hasOtherData || Object.keys(records).join() !== Object.keys(before).join()) this.#restart(records);
     else this.#records = records;
   }
 

@@ -237,6 +237,47 @@ describe('a repaired difference', () => {
     expect([holds(2, 0, 1), holds(2, 0, 2), holds(2, 2, 2), holds(1, 0, 2)]).toEqual([false, true, false, false]);
   });
 
+  function restart(scene: Scene, node: number, position: number): void {
+    scene.nodes.set(node, 'z', 1, 'other');
+    scene.nodes.starts.set(node, { id: 9, position });
+    scene.desk.poke();
+  }
+
+  it.each([0, 1])(
+    'does not follow its writer, which has gone back to position %i and replayed it',
+    async (position) => {
+      const scene = await repaired();
+      scene.elect(2);
+      await scene.clock.pass(5_000);
+      restart(scene, 1, position);
+      await scene.proved(5_000);
+      expect(scene.state.findings).toMatchObject([{ groups: [[1], [2, 3]], writers: [0] }]);
+    },
+  );
+
+  it('is found again on a node that starts with the data from before its clone', async () => {
+    const scene = await repaired();
+    scene.write('other');
+    clone(scene, 2, 1);
+    await scene.clock.pass(MINUTE);
+    restart(scene, 2, 2);
+    expect(scene.unproved).toEqual([2]);
+    await scene.proved(5_000);
+    expect(scene.state.findings).toMatchObject([{ groups: [[1, 3], [2]] }]);
+  });
+
+  it('has no right side any longer if its writer is wiped after the first of two clones', async () => {
+    const scene = await settled({ other: 1 });
+    createDiffering(scene, 'z');
+    await scene.proved(3_000);
+    clone(scene, 2, 1);
+    restart(scene, 1, 0);
+    scene.elect(1);
+    await scene.proved(10_000);
+    expect(scene.state.findings).toMatchObject([{ groups: [[1, 3], [2]] }]);
+    expect(scene.verdict.kind).toBe('operator');
+  });
+
   it('is left to an operator when it comes back, and spoils every replay until it ends', async () => {
     const scene = await repaired();
     scene.write('z');
