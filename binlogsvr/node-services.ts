@@ -1,6 +1,6 @@
 // The services of one binlogsvr, independent of the network transport.
 
-import type { FailingTask } from '../base/background.ts';
+import { type FailingTask, runTask } from '../base/background.ts';
 import { nodeId } from '../base/brands.ts';
 import { type Suspect, suspicionOf } from '../base/check/trust.ts';
 import { PhxError } from '../base/errors.ts';
@@ -44,10 +44,12 @@ import { GivingUp } from './history/giving-up.ts';
 import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
 import { OperationKeeper } from './operation-keeper.ts';
+import { DataTrail, TRAIL_META } from './proof/data-trail.ts';
 import { DefinitionSearch } from './proof/definition-search.ts';
 import { ProofDesk } from './proof/proof-desk.ts';
 import type { ReplicatedLogOptions } from './replicated-log.ts';
 import { ReplicatedLog } from './replicated-log.ts';
+import { loggedCheck } from './state/check-rule.ts';
 import { logEvent } from './state/log-events.ts';
 import { memberAt, memberStatus } from './state/membership.ts';
 import { pauseAt } from './state/pause.ts';
@@ -64,7 +66,7 @@ const CATCH_UP_MS = 60_000;
 /** The lease's renewals alone add this many values in ten seconds. */
 const OLD_INSTANCES = 20;
 
-type Metered = ReplicatedLogOptions & Readonly<{ meters: LogMeters }>;
+type Opening = ReplicatedLogOptions & Readonly<{ meters: LogMeters; trailJson: string | null }>;
 
 /** Facts about the enclosing process. */
 export type ProcessFacts = Readonly<{
@@ -107,6 +109,7 @@ export class NodeServices {
   readonly #succession: Succession;
   readonly #switchover: Switchover;
   readonly #damage: DamageKeeper;
+  readonly #trail: DataTrail;
   readonly #fullDisks: FullDisks;
   readonly #givingUp: GivingUp;
   readonly #candidates: Candidates;
@@ -121,7 +124,7 @@ export class NodeServices {
   /** Those of all the node's processes, as the supervisor has told them. */
   failingTasks: readonly FailingTask[] = [];
 
-  private constructor(replicatedLog: ReplicatedLog, options: Metered, process: ProcessFacts, startedAt: number) {
+  private constructor(replicatedLog: ReplicatedLog, options: Opening, process: ProcessFacts, startedAt: number) {
     const { clock, self, transport, log, meters } = options;
     this.replicatedLog = replicatedLog;
     this.meters = meters;
@@ -154,6 +157,9 @@ export class NodeServices {
       isUp: (node) => node === self || replicatedLog.peers().some((peer) => peer.node === node && peer.connected),
       changed: () => this.feed.touch(),
     });
+    const saveTrail = (json: string): void =>
+      void runTask(options, 'data_trail', () => options.store.putMeta(TRAIL_META, json));
+    this.#trail = new DataTrail({ self, check: () => loggedCheck(state()), save: saveTrail }, options.trailJson);
     this.definitions = new DefinitionSearch(replicatedLog);
     this.proofDesk = new ProofDesk({
       clock,
@@ -278,8 +284,8 @@ export class NodeServices {
 
   static async open(options: ReplicatedLogOptions, process: ProcessFacts): Promise<NodeServices> {
     const startedAt = options.clock.now();
-    const metered = { ...options, meters: new LogMeters() };
-    return new NodeServices(await ReplicatedLog.open(metered), metered, process, startedAt);
+    const opening = { ...options, meters: new LogMeters(), trailJson: await options.store.getMeta(TRAIL_META) };
+    return new NodeServices(await ReplicatedLog.open(opening), opening, process, startedAt);
   }
 
   view(): View {
@@ -528,9 +534,10 @@ export class NodeServices {
     return this.#report !== null && this.#clock.now() - this.#report.atMs < AGENT_REPORT_STALE_MS;
   }
 
-  #takeReport(report: AgentReport): void {
+  #takeReport(received: AgentReport): void {
     // This comes first, so that an unreadable report is rejected and does not look like an idle replica.
-    this.#progress.reported(report);
+    this.#progress.reported(received);
+    const report = this.#trail.complete(received);
     this.replicatedLog.history.noted(report.historyNote ?? '');
     this.#givingUp.reported(report);
     const hasNews = report !== this.agentReport;
@@ -538,13 +545,13 @@ export class NodeServices {
     this.repairedTables.reported(report);
     // A node that is stopping need not be able to follow the next master, so newer nodes do not wait for it.
     const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
-    const { unreadable = [], damage = [], attached } = report;
+    const { unreadable = [], damage = [] } = report;
     this.replicatedLog.describeMysql({
       mysql,
       unreadable: unreadable.length > 0,
       damaged: damage.length > 0,
       unlogged: Boolean(report.unlogged),
-      replays: attached && this.replicatedLog.state.definedAt > 0 ? attached : null,
+      replays: this.replicatedLog.state.definedAt > 0 ? this.#trail.replays : null,
     });
     this.#tellReport();
     this.#succession.reported();
