@@ -32,9 +32,17 @@ export type VerdictFacts = Readonly<{
   master: number;
   /** Some node may hold writes that are not in the log. */
   hasUnlogged: boolean;
+  /** If this is absent, any node may be elected. */
+  members?: readonly Seat[] | undefined;
 }>;
 
-export function repairVerdict(check: CheckState, { epoch, master, hasUnlogged }: VerdictFacts): RepairVerdict {
+type Seat = Readonly<{ node: number; kind?: string; election?: string; maintenance?: boolean }>;
+
+const mayBeElected = ({ kind = 'voter', election, maintenance }: Seat): boolean =>
+  kind === 'voter' && election !== 'never' && !maintenance;
+
+export function repairVerdict(check: CheckState, facts: VerdictFacts): RepairVerdict {
+  const { epoch, master, hasUnlogged, members } = facts;
   const { findings, repaired = [], proof } = check;
   const disputes = disputesIn(findings);
   if (disputes.length === 0) return { kind: 'equal' };
@@ -54,6 +62,9 @@ export function repairVerdict(check: CheckState, { epoch, master, hasUnlogged }:
       return leave(`${subjectText(finding)} differs again after the repair of ${nodeList(again)}`, true);
   }
   if (hasUnlogged) return leave('a node may hold writes that are not in the log');
+  // A wrong master may write the table at any time, so nothing is repaired until it has switched over.
+  if (!right.includes(master) && members?.some((each) => right.includes(each.node) && mayBeElected(each)) === false)
+    return leave(`the master's data is wrong, and ${nodeList(right)} may not be elected`);
   const wrong = [...new Set(disputes.flatMap(wrongIn))].sort((a, b) => a - b);
   // A wrong node may still have the only right copy of something else that it has defined.
   const awaitsProof = proof?.authors.some((node) => node !== master && wrong.includes(node));

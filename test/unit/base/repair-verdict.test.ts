@@ -38,6 +38,17 @@ test.each<[string, Partial<CheckState>]>([
   expect(verdictOn(check)).toMatchObject({ kind: 'operator', why: expect.stringContaining(why) });
 });
 
+test.each([
+  [{}, 'repair'],
+  [{ election: 'never' }, 'operator'],
+  [{ kind: 'learner' }, 'operator'],
+  [{ maintenance: true }, 'operator'],
+])('if the master is wrong and the only right node is %j, the verdict is %s', (seat, kind) => {
+  const check = { ...NO_CHECK_STATE, findings: [found('1 23', [1])] };
+  const members = [{ node: 1, ...seat }, { node: 2 }, { node: 3 }];
+  expect(repairVerdict(check, { epoch: 7, master: 2, hasUnlogged: false, members }).kind).toBe(kind);
+});
+
 test('an operator decides beside unlogged writes, but not after the repair of another node or table', () => {
   const findings = [found('12 3', [1])];
   const repaired = [
