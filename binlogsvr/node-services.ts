@@ -2,6 +2,7 @@
 
 import { type FailingTask, runTask } from '../base/background.ts';
 import { nodeId } from '../base/brands.ts';
+import { rivalsOf } from '../base/check/repair-verdict.ts';
 import { type Suspect, suspicionOf } from '../base/check/trust.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
@@ -183,6 +184,7 @@ export class NodeServices {
         desk: this.proofDesk,
         provedUpTo: (node) => replicatedLog.membership.provedUpTo(node),
         verdict: () => this.check.verdict,
+        rivals: () => rivalsOf(loggedCheck(state()).findings, state()),
       },
       isFuller: (node) => this.#fullDisks.isFuller(node),
       succession: this.#succession,

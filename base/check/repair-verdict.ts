@@ -1,7 +1,16 @@
 /** Decides whose data is right when nodes differ, and whether the cluster may act on that by itself (docs/SAFETY.md, I13). */
 import { ruleHolds } from '../rules.ts';
 import { nodeList } from '../text/wording.ts';
-import { type CheckState, disputesIn, type Finding, groupOf, sidesOf, subjectKey, subjectText } from './check-state.ts';
+import {
+  type CheckState,
+  differingFrom,
+  disputesIn,
+  type Finding,
+  groupOf,
+  sidesOf,
+  subjectKey,
+  subjectText,
+} from './check-state.ts';
 
 /** Returns the side of the masters that wrote the subject. It is empty unless they are known, and all on one side. */
 function rightSideOf(finding: Finding): readonly number[] {
@@ -16,6 +25,15 @@ function rightSideOf(finding: Finding): readonly number[] {
 export function rightNodes(findings: readonly Finding[]): readonly number[] {
   const [first = [], ...others] = disputesIn(findings).map(rightSideOf);
   return ruleHolds('the-writer-is-right') ? first.filter((node) => others.every((side) => side.includes(node))) : [];
+}
+
+/** Returns the nodes that differ from the master, unless it has searched the log and found them to be right. */
+export function rivalsOf(
+  findings: readonly Finding[],
+  { epoch, master }: Pick<VerdictFacts, 'epoch' | 'master'>,
+): readonly number[] {
+  const right = disputesIn(findings).every(({ tracedIn }) => tracedIn === epoch) ? rightNodes(findings) : [];
+  return differingFrom(findings, master).filter((node) => !right.includes(node));
 }
 
 export type RepairVerdict = Readonly<

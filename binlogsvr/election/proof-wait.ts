@@ -18,6 +18,8 @@ export type ProofPort = Readonly<{
   desk: Readonly<{ demand(): Disposable; isAnswered: boolean }>;
   provedUpTo: (node: number) => number;
   verdict: () => RepairVerdict;
+  /** The nodes that differ from the master, and are not known to be right. */
+  rivals: () => readonly number[];
 }>;
 
 type Port = ProofPort &

@@ -170,7 +170,15 @@ export class Switchover {
   #trustObjection(to: number): string {
     const { node, mayDiffer } = this.#named;
     const counts = ({ differs }: Suspect): boolean => to !== node || (differs === true && !mayDiffer);
-    return trustObjection(this.#p.suspects().filter(counts), to);
+    return trustObjection(this.#suspects().filter(counts), to);
+  }
+
+  /** If it is not certain whose data is right, an election may prefer other data than the master's. A switchover may not. */
+  #suspects(): readonly Suspect[] {
+    const { suspects, proof, self } = this.#p;
+    const why = `its data differs from that of node ${self}`;
+    const rivals = this.#neededProof === null ? [] : proof.rivals();
+    return [...suspects(), ...rivals.map((node): Suspect => ({ node, why, differs: true }))];
   }
 
   /** Returns by when the successor has to be close behind, and by when the switchover has to end. */
@@ -253,9 +261,9 @@ export class Switchover {
   }
 
   async #choose(epoch: number, readyBy: number, proof: ProofWait): Promise<NodeId> {
-    const { clock, state, self, succession, chosenUpTo, peer, suspects } = this.#p;
+    const { clock, state, self, succession, chosenUpTo, peer } = this.#p;
     const electable = state().members.filter((each) => each.node !== self && isElectable(each));
-    const nodes = electable.map(({ node }) => node).filter((node) => trustObjection(suspects(), node) === '');
+    const nodes = electable.map(({ node }) => node).filter((node) => trustObjection(this.#suspects(), node) === '');
     const choose = () =>
       chooseSuccessor(
         state(),
@@ -267,7 +275,7 @@ export class Switchover {
           isFull: this.#p.isFuller(node),
           isUnproved: !proof.isClose(node),
         }),
-        suspects(),
+        this.#suspects(),
       );
     const all = (): boolean => nodes.every((node) => succession.wordOf(node, epoch)?.refusal === '');
     await succession.until(nodes, epoch, all, Math.min(readyBy, clock.now() + CHOICE_MS));

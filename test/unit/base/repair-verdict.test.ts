@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type CheckState, NO_CHECK_STATE } from '../../../base/check/check-state.ts';
 import { provedUpTo } from '../../../base/check/proof.ts';
-import { repairVerdict } from '../../../base/check/repair-verdict.ts';
+import { repairVerdict, rivalsOf } from '../../../base/check/repair-verdict.ts';
 import { withClone } from '../../../node/check/findings.ts';
 import { findingOf } from '../../support/fakes/check-states.ts';
 
@@ -47,6 +47,14 @@ test.each([
   const check = { ...NO_CHECK_STATE, findings: [found('1 23', [1])] };
   const members = [{ node: 1, ...seat }, { node: 2 }, { node: 3 }];
   expect(repairVerdict(check, { epoch: 7, master: 2, hasUnlogged: false, members }).kind).toBe(kind);
+});
+
+test.each([
+  [[1], 7, []],
+  [[1], 8, [1]],
+  [[1, 2], 7, [1]],
+])('after writes of %j, the rivals of the wrong master of epoch %i are %j', (writers, epoch, rivals) => {
+  expect(rivalsOf([found('1 23', writers)], { epoch, master: 2 })).toEqual(rivals);
 });
 
 test('an operator decides beside unlogged writes, but not after the repair of another node or table', () => {

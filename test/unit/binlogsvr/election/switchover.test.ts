@@ -64,6 +64,7 @@ class Trio {
   readonly lagMs: Record<number, number> = { 1: 0, 2: 0, 3: 0 };
   suspects: readonly Suspect[] = [];
   readonly proved: Record<number, number> = { 2: 0, 3: 0 };
+  rivals: readonly number[] = [];
   verdict: RepairVerdict = { kind: 'equal' };
   readonly desk = new ProofDesk({ clock: this.clock, definedAt: () => this.state.definedAt, unproved: () => [] });
   sessions = 0;
@@ -105,7 +106,12 @@ class Trio {
     }
     this.service = new Switchover({
       suspects: () => this.suspects,
-      proof: { desk: this.desk, provedUpTo: (node) => this.proved[node] as number, verdict: () => this.verdict },
+      proof: {
+        desk: this.desk,
+        provedUpTo: (node) => this.proved[node] as number,
+        verdict: () => this.verdict,
+        rivals: () => this.rivals,
+      },
       isFuller: () => false,
       self: nodeId(1),
       clock: this.clock,
@@ -256,6 +262,17 @@ describe('after DDL, a switchover', () => {
       expect(await trio.of(trio.service.switchover(2, 5000))).toMatchObject({ accepted });
     },
   );
+
+  test.each([
+    [0, false, { accepted: true, master: 3 }],
+    [2, false, { accepted: false, reason: expect.stringContaining('switchover 2 --force') }],
+    [2, true, { accepted: true, master: 2 }],
+  ])('to node %i, with force %s, minds a trusted node that is not known to be right', async (to, force, outcome) => {
+    Object.assign(trio.proved, { 2: 5, 3: 5 });
+    trio.rivals = [2];
+    answerAt(10);
+    expect(await trio.of(trio.service.switchover(to, 5000, { force }))).toMatchObject(outcome);
+  });
 
   test('is refused at the transfer if DDL has committed after the drain', async () => {
     trio.proved[2] = 5;
