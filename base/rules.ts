@@ -160,7 +160,8 @@ export const RULES = {
   'proved-node-goes-first': 'in an election, a proved node that is connected gets a head start',
   'the-writer-is-right': 'the data of the master that wrote it is right, however many nodes disagree',
   'two-writers-leave-a-doubt': 'nothing is replaced if masters on both sides of a difference may have written it',
-  'an-author-is-compared-first': 'a former master is repaired only after all that it has defined was compared',
+  'an-author-is-compared-first':
+    'a former master is repaired only after what it has defined, and the risky tables, were compared',
   'a-repair-is-not-repeated': 'an operator decides if a repaired node differs again in the same table',
   'repair-copies-proved-data': 'an automatic repair copies only a node that is trusted and proved',
   'histories-do-not-mix': 'nodes compare their histories, and refuse each other if neither is a prefix of the other',

@@ -3,6 +3,7 @@
 import { checkStateOf } from '../base/check/check-state.ts';
 import { type RepairVerdict, repairVerdict } from '../base/check/repair-verdict.ts';
 import { PhxError } from '../base/errors.ts';
+import { ruleHolds } from '../base/rules.ts';
 import type { AgentReport, CheckReport, RepairOrder } from '../proto/binlogsvr-types.ts';
 import type { ReplicatedLog } from './replicated-log.ts';
 import { Retreat, type RetreatPort } from './retreat.ts';
@@ -125,7 +126,10 @@ export class CheckKeeper {
     if (!verdict.right.includes(state.master)) return;
     const now = clock.now();
     this.#automatic ??= { since: now, due: now + TURN_MS * verdict.wrong.indexOf(self.node) };
-    const takesOrders = servingReads || reclone?.waitsFor === 'operator';
+    // A node that does not serve cannot be compared, so it need not wait for that.
+    const isUnreviewed =
+      loggedCheck(state).proof?.unreviewed?.includes(self.node) && ruleHolds('an-author-is-compared-first');
+    const takesOrders = servingReads ? !isUnreviewed : reclone?.waitsFor === 'operator';
     if (!takesOrders || this.order !== null || now < this.#automatic.due) return;
     const pauseMs = Math.min(AGAIN_MS.max, Math.max(AGAIN_MS.min, (now - this.#automatic.since) / 4));
     this.#automatic.due = now + pauseMs + TURN_MS * verdict.wrong.indexOf(self.node);

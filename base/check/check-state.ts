@@ -100,6 +100,8 @@ export type ProofState = Readonly<{
   count: number;
   /** The former masters that have yet to be compared in what they have defined themselves. */
   authors: readonly number[];
+  /** The former masters that differ, and have yet to be compared in the tables that a write can make differ. */
+  unreviewed?: readonly number[] | undefined;
 }>;
 
 /** These nodes differed in the subject, and were re-cloned. */

@@ -176,6 +176,7 @@ export class Checker {
       if (round === 'proof') this.#pace.charge(now, this.#stretched(costMs));
       this.#wasForProof = round === 'proof';
     }
+    this.#prover.review(this.#state);
     if (this.#isLoaded && this.#state.off === '') this.#ledger.change({ proof: this.#prover.state });
     if (this.#isLoaded) this.#ledger.settle(this.#position);
     const { answered } = this.#prover;

@@ -26,6 +26,8 @@ export type Task = {
   rewrittenBytes: number;
   /** The rows that a comparison has read so far may have changed since. */
   beginsAnew: boolean;
+  /** Something other than a switchover has asked for it. */
+  isLasting: boolean;
   /** It is known to exist, under this spelling. */
   isLookedUp: boolean;
   /** The chunks that have been read since the last statement. */
@@ -104,16 +106,17 @@ export class ProofQueue {
     }
   }
 
-  /** Has these nodes compared in all rows of a subject, which no statement has asked for. */
-  request(subject: Subject, nodes: readonly number[]): Task {
+  /** Has these nodes compared in a subject which no statement has asked for, in all rows if it has at most `bytes`. */
+  request(subject: Subject, nodes: readonly number[], { isLasting = true, bytes = ANY } = {}): Task {
     const task = this.taskOf(subject) ?? this.#add(subject, blank(subject), true);
     for (const node of nodes) task.since.set(node, task.since.get(node) ?? ANY);
-    return Object.assign(task, { rewrittenBytes: ANY, beginsAnew: true });
+    task.isLasting ||= isLasting;
+    return Object.assign(task, { rewrittenBytes: Math.max(task.rewrittenBytes, bytes), beginsAnew: true });
   }
 
-  /** Takes back such a request, unless a statement needs the comparison too. */
+  /** Takes back a request that is not lasting, unless something else needs the comparison too. */
   withdraw(task: Task): void {
-    if (!holdsProof(task)) this.#remove(task);
+    if (!holdsProof(task) && !task.isLasting) this.#remove(task);
   }
 
   #add(subject: Subject, more: Task, isLookedUp: boolean): Task {
@@ -188,6 +191,7 @@ const blank = (subject: Subject): Task => ({
   lastOfOthers: 0,
   rewrittenBytes: 0,
   beginsAnew: false,
+  isLasting: false,
   isLookedUp: false,
   chunks: 0,
   notBefore: 0,

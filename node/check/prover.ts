@@ -1,6 +1,8 @@
 /** Proves the replicas: it compares what a statement has defined, and at a switchover what a write can have made differ. */
 import type { NodeId } from '../../base/brands.ts';
 import {
+  type CheckState,
+  differingFrom,
   disputesIn,
   type Finding,
   groupOf,
@@ -11,7 +13,7 @@ import {
 import type { Attached } from '../../base/check/proof.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { Comparison } from '../../compare/comparison.ts';
-import { Obstacle } from '../../compare/node-reader.ts';
+import { type NodeReader, Obstacle } from '../../compare/node-reader.ts';
 import { riskyTablesOfCluster } from '../../compare/risky-tables.ts';
 import type { Opened, Snapshot } from '../../compare/snapshot.ts';
 import type { DefinitionsReply, ProofNews } from '../../proto/binlogsvr-types.ts';
@@ -52,6 +54,8 @@ export class Prover {
   readonly #work = new WeakMap<Task, ProofWork & { last: number }>();
   /** The nodes that were put into the queue because a finding leaves them out, each with that finding's time. */
   readonly #placed = new Set<string>();
+  /** The former masters that are in a difference. Each has its tasks for the risky tables, once those are known. */
+  readonly #reviews = new Map<number, readonly Task[] | null>();
   #risky: Readonly<{ tables: readonly Subject[]; definedAt: number }> | null = null;
   #demanded: Readonly<{ demand: number; tasks: readonly Task[]; nodes: readonly number[] }> = NO_DEMAND;
 
@@ -79,7 +83,20 @@ export class Prover {
         [...task.authors].filter(([node, last]) => (task.since.get(node) ?? last) < last).map(([node]) => node),
       ),
     );
-    return { nodes: this.#current, subjects, count: unproved.length, authors: [...authors].sort((a, b) => a - b) };
+    const unreviewed = [...this.#reviews].flatMap(([node, tasks]) =>
+      tasks === null || this.#awaits(tasks, [node]) ? node : [],
+    );
+    return {
+      nodes: this.#current,
+      subjects,
+      count: unproved.length,
+      authors: [...authors].sort((a, b) => a - b),
+      ...(unreviewed.length > 0 && { unreviewed }),
+    };
+  }
+
+  #awaits(tasks: readonly Task[], nodes: readonly number[]): boolean {
+    return tasks.some((task) => this.taskOf(task.subject) === task && nodes.some((node) => task.since.has(node)));
   }
 
   /** The master is equal to itself in everything that has been defined. */
@@ -100,8 +117,7 @@ export class Prover {
   /** The demand of a switchover whose tables have all been compared, or 0. */
   get answered(): number {
     const { demand, tasks, nodes } = this.#demanded;
-    const waits = (task: Task): boolean => this.taskOf(task.subject) === task && nodes.some((id) => task.since.has(id));
-    return tasks.some(waits) ? 0 : demand;
+    return this.#awaits(tasks, nodes) ? 0 : demand;
   }
 
   taskOf(subject: Subject): Task | undefined {
@@ -152,6 +168,7 @@ export class Prover {
     const replicas = Object.entries(records).filter(([id]) => Number(id) !== self);
     this.#queue = new ProofQueue(new Map(replicas.map(([id, { upTo }]) => [Number(id), upTo])), epoch);
     this.#placed.clear();
+    for (const node of this.#reviews.keys()) this.#reviews.set(node, null);
     this.#demanded = NO_DEMAND;
   }
 
@@ -175,10 +192,23 @@ export class Prover {
     }
   }
 
+  /** A former master may have the only right rows of a risky table, and its repair for another one would replace them. */
+  review({ findings, masters }: Pick<CheckState, 'findings' | 'masters'>): void {
+    const { self } = this.#options;
+    const differing = differingFrom(findings, self).filter((node) => node !== self && masters.includes(node));
+    for (const node of this.#reviews.keys()) if (!differing.includes(node)) this.#reviews.delete(node);
+    for (const node of differing) this.#reviews.getOrInsert(node, null);
+  }
+
+  #dueForReview(present: readonly number[]): readonly number[] {
+    return present.filter((node) => this.#reviews.get(node) === null);
+  }
+
   /** `present` are the replicas that could take part. */
   hasWorkFor(present: readonly number[]): boolean {
     const isDemanded = this.isUrgent && !this.hasNoRisk && this.#demanded.demand !== this.news.demand;
     if (!this.isUrgent || isDemanded) this.#endDemand();
+    if (this.#dueForReview(present).length > 0) return true;
     return (isDemanded && present.length > 0) || this.#queue.hasWorkFor(present, this.#options.clock.now());
   }
 
@@ -200,20 +230,42 @@ export class Prover {
     this.#queue.lookedUp(named, (await Promise.all(lists)).flat());
   }
 
-  /** Puts the small risky tables that were written lately into the queue, once for each switchover. */
-  async takeDemand({ readers: [master, ...replicas], damage }: Snapshot): Promise<void> {
-    const { demand, definedAt } = this.news;
+  /** Puts the risky tables into the queue, if a switchover or the repair of a former master waits for them. */
+  async takeDemand(snapshot: Snapshot): Promise<void> {
+    await this.#takeSwitchover(snapshot);
+    for (const node of this.#dueForReview(nodesOf(snapshot.readers))) {
+      const tables = await this.#riskyTables(snapshot.readers[0]).catch((error: unknown) => {
+        if (!(error instanceof Obstacle)) throw error;
+        return [];
+      });
+      this.#reviews.set(
+        node,
+        tables.map((table) => this.#queue.request(table, [node], { bytes: RISKY_BYTES_MAX })),
+      );
+    }
+  }
+
+  async #riskyTables(master: NodeReader): Promise<readonly Subject[]> {
+    const { definedAt } = this.news;
+    if (this.#risky?.definedAt !== definedAt) this.#risky = { tables: await riskyTablesOfCluster(master), definedAt };
+    return this.#risky.tables;
+  }
+
+  /** Asks for the small ones that were written lately, once for each switchover. */
+  async #takeSwitchover({ readers: [master, ...replicas], damage }: Snapshot): Promise<void> {
+    const { demand } = this.news;
     if (demand === 0 || this.#demanded.demand === demand) return;
     const nodes = replicas.map(({ node }) => node);
     try {
-      if (this.#risky?.definedAt !== definedAt) this.#risky = { tables: await riskyTablesOfCluster(master), definedAt };
+      const tables = await this.#riskyTables(master);
       // InnoDB opens a table to tell its last change, which could crash a damaged node.
-      const { tables } = this.#risky;
       const changed = tables.length === 0 || damage?.get(master.node)?.length ? [] : await master.changesAmong(tables);
       const wanted = changed
         .filter(({ bytes }) => bytes <= RISKY_BYTES_MAX)
         .sort((a, b) => b.changedMsAgo - a.changedMsAgo);
-      const tasks = wanted.map(({ schema, name }) => this.#queue.request({ schema, name }, nodes));
+      const tasks = wanted.map(({ schema, name }) =>
+        this.#queue.request({ schema, name }, nodes, { isLasting: false }),
+      );
       this.#demanded = { demand, tasks, nodes };
     } catch (error) {
       // The first master of this release has yet to create the procedure.

@@ -141,6 +141,20 @@ describe('an order for a repair', () => {
     expect([orderOf(2, false), orderOf(3, true), orderOf(2, true, 77)]).toEqual([null, null, null]);
   });
 
+  test('waits until a former master has been compared in the risky tables, unless it cannot be', async () => {
+    const world = await World.start();
+    const proof = { nodes: {}, subjects: [], count: 0, authors: [], unreviewed: [2] };
+    const json = JSON.stringify({ ...JSON.parse(DIFFERENCE), proof });
+    await world.done(keeperOf(world, 1).write(await world.elect(1), json, 2000));
+    await world.until('all have it', () => world.allApplied(world.at(1).state.appliedIndex));
+    const keeper = keeperOf(world, 2, true);
+    keeper.reported(took(0));
+    expect(keeper.order).toBeNull();
+    const reclone = { orderId: 0, refusal: '', cloneId: 0, donor: 0, waitsFor: 'operator' };
+    keeper.reported(replicaReport({ servingReads: false, reclone }));
+    expect(keeper.order).toMatchObject({ automatic: true });
+  });
+
   test('is given to no node while the master is wrong itself, which switches over first', async () => {
     const world = await World.start();
     const findings = [findingOf([[1, 2], [3]], { writers: [3], tracedIn: 1 })];

@@ -180,6 +180,23 @@ it('a switchover has the small tables compared that a write can make differ', as
   expect(new Set(scene.nodes.read.map((each) => each.split(' ')[0]))).toEqual(new Set(['risky']));
 });
 
+it('a former master that differs is compared in the risky tables before it may be repaired', async () => {
+  const scene = await settled({ risky: 3, other: 1 });
+  scene.nodes.risky.add('risky');
+  scene.write('risky');
+  for (const node of [2, 3]) scene.nodes.set(node, 'risky', 2, 'other');
+  scene.elect(2);
+  createDiffering(scene, 'z');
+  await scene.until(({ findings }) => findings.length > 0, 5_000, 10);
+  expect(scene.state.proof?.unreviewed).toEqual([1]);
+  await scene.until(({ proof }) => proof?.unreviewed === undefined, 5_000, 10);
+  await scene.until(() => scene.verdict.kind !== 'pending', 2_000, 10);
+  expect(scene.verdict).toMatchObject({
+    kind: 'operator',
+    why: 'no node has the right data in all of the differences',
+  });
+});
+
 describe('after a failover without a proof', () => {
   async function failedOver(): Promise<Scene> {
     const scene = await settled({ other: 1 });
