@@ -57,8 +57,13 @@ export class DataTrail {
       const { position } = (this.#hasUnseenStart && before.attached) || attached;
       this.#trail = { ...this.#trail, attached: { id: attached.id, position: Math.min(position, attached.position) } };
     }
+    // While the copy has not started, the last start is one of the data that it has replaced.
     if (reclone?.cloneId && reclone.cloneId !== before.cloneId)
-      this.#trail = { ...this.#trail, cloneId: reclone.cloneId, donor: reclone.donor };
+      this.#trail = {
+        attached: attached ? this.#trail.attached : null,
+        cloneId: reclone.cloneId,
+        donor: reclone.donor,
+      };
     if (this.#trail !== before) this.#port.save(JSON.stringify(this.#trail));
   }
 

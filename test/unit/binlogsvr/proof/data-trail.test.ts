@@ -16,7 +16,7 @@ class Node {
     };
     const trail = new DataTrail({ self: 2, check: () => ({ proof, clones: { 2: seenClone } }), save }, this.#json);
     const reclone = { orderId: 0, refusal: '', cloneId, donor: cloneId === 0 ? 0 : 3 };
-    const report = trail.complete(replicaReport({ attached: { id, position }, reclone }));
+    const report = trail.complete(replicaReport({ attached: id === 0 ? null : { id, position }, reclone }));
     expect(trail.complete(report)).toBe(report);
     return { ...report, replays: trail.replays };
   }
@@ -29,6 +29,14 @@ test('a second start hides no replay from the check', () => {
   expect(node.reports(2, 70)).toMatchObject({ attached: hidden, replays: hidden });
   node.seen.attachId = 2;
   expect(node.reports(3, 80)).toMatchObject({ attached: { id: 3, position: 80 } });
+});
+
+test('a start before a clone does not count against the copy', () => {
+  const node = new Node();
+  node.reports(1, 0);
+  node.reports(0, 0, 7);
+  node.seen = { attachId: 0, cloneId: 7 };
+  expect(node.reports(2, 70, 7)).toMatchObject({ attached: { position: 70 }, replays: { position: 70 } });
 });
 
 test('a new agent hides no clone from the check, and the node has no proof until the check knows of it', () => {
