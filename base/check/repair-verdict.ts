@@ -70,7 +70,8 @@ export function repairVerdict(check: CheckState, facts: VerdictFacts): RepairVer
   if (disputes.some(({ tracedIn, groups }) => tracedIn !== epoch || groupOf(groups, master) === undefined))
     return { kind: 'pending' };
   const right = rightNodes(findings);
-  if (right.length === 0) return leave(doubtAbout(disputes));
+  if (right.length === 0)
+    return disputes.some((each) => awaitsWriter(each, members)) ? { kind: 'pending' } : leave(doubtAbout(disputes));
   const wrongIn = (finding: Finding): readonly number[] =>
     sidesOf(finding).flatMap((side) => (side.some((node) => right.includes(node)) ? [] : side));
   for (const finding of disputes) {
@@ -89,6 +90,17 @@ export function repairVerdict(check: CheckState, facts: VerdictFacts): RepairVer
   return awaitsProof && ruleHolds('an-author-is-compared-first')
     ? { kind: 'pending' }
     : { kind: 'repair', right, wrong };
+}
+
+/** Its only writers that have not been compared are still members, and the others are on one side. */
+function awaitsWriter({ writers = [], groups }: Finding, members: readonly Seat[] = []): boolean {
+  const { placed = [], missing = [] } = Object.groupBy(writers, (node) =>
+    groupOf(groups, node) ? 'placed' : 'missing',
+  );
+  const isMember = (node: number): boolean => members.some((each) => each.node === node);
+  return (
+    missing.length > 0 && missing.every(isMember) && new Set(placed.map((node) => groupOf(groups, node))).size <= 1
+  );
 }
 
 function doubtAbout(disputes: readonly Finding[]): string {

@@ -57,6 +57,18 @@ test.each([
   expect(rivalsOf([found('1 23', writers)], { epoch, master: 2 })).toEqual(rivals);
 });
 
+test.each([
+  [[3], 'pending'],
+  [[1, 3], 'pending'],
+  [[1, 2, 3], 'operator'],
+  [[0, 3], 'operator'],
+  [[4], 'operator'],
+])('while member 3 has not been compared, the verdict on what %j have written is %s', (writers, kind) => {
+  const check = { ...NO_CHECK_STATE, findings: [found('1 2', writers)] };
+  const members = [1, 2, 3].map((node) => ({ node }));
+  expect(repairVerdict(check, { epoch: 7, master: 1, hasUnlogged: false, members }).kind).toBe(kind);
+});
+
 test('an operator decides beside unlogged writes, but not after the repair of another node or table', () => {
   const findings = [found('12 3', [1])];
   const repaired = [
