@@ -125,11 +125,13 @@ export type CheckState = Readonly<{
   wereEqual: readonly number[];
   /** The id of each node's last clone that `findings` takes into account. */
   clones: Readonly<Record<string, number>>;
-  /** These four are absent until there is something to say. */
+  /** These five are absent until there is something to say. */
   proof?: ProofState | undefined;
   /** What the last pass that skipped nothing has shown. */
   equal?: Equality | undefined;
   repaired?: readonly Repaired[] | undefined;
+  /** Where the log stood when each node was found to have left. A new node may have its number. */
+  leftAt?: Readonly<Record<string, number>> | undefined;
   /** The oldest comes first. */
   faults?: readonly Fault[] | undefined;
 }>;

@@ -261,6 +261,7 @@ export class Checker {
     const members: readonly number[] = withData(collected).map(({ id }) => id);
     for (const change of dataChangesIn(collected, members, this.#state.clones)) this.#takeChange(change, members);
     this.#prover.follow(members);
+    this.#ledger.follow(members, this.#position);
     const { findings, masters, wereEqual, clones } = this.#state;
     const alone = members.length < 2 ? 'only one node has data' : '';
     this.#ledger.change({

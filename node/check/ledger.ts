@@ -113,6 +113,21 @@ export class Ledger {
     });
   }
 
+  /** Takes the members that have data. `position` is the end of the log. */
+  follow(members: readonly number[], position: number): void {
+    for (const node of Object.keys(this.#state.proof?.nodes ?? {}).map(Number)) {
+      if (members.includes(node)) continue;
+      this.forget(node);
+      const { leftAt, repaired, proof } = this.#state;
+      const { [node]: _, ...nodes } = proof?.nodes ?? {};
+      this.change({
+        leftAt: { ...leftAt, [node]: position },
+        proof: proof && { ...proof, nodes },
+        repaired: repaired?.map((each) => ({ ...each, nodes: each.nodes.filter((id) => id !== node) })),
+      });
+    }
+  }
+
   /** Searches the log for the masters that have written what differs. `withParents` adds the tables that cascade into one. */
   async trace(withParents: (table: Subject) => Promise<readonly Subject[]>): Promise<void> {
     this.#origins.forget(this.#state);

@@ -111,6 +111,6 @@ export class Origins {
   }
 }
 
-/** A master that has been cloned since that write no longer stands for it. */
-const writerOf = (node: number, position: number, { proof }: CheckState): number =>
-  position <= (proof?.nodes[node]?.clonedAt ?? 0) ? 0 : node;
+/** A master that has been cloned since that write, or has left, no longer stands for it. */
+const writerOf = (node: number, position: number, { proof, leftAt }: CheckState): number =>
+  position <= Math.max(proof?.nodes[node]?.clonedAt ?? 0, leftAt?.[node] ?? 0) ? 0 : node;

@@ -272,6 +272,18 @@ describe('a repaired difference', () => {
     },
   );
 
+  it('does not follow a new node that has the number of its writer', async () => {
+    const scene = await repaired();
+    scene.elect(2);
+    const tables = scene.nodes.data.get(1)!;
+    scene.nodes.data.delete(1);
+    await scene.until(({ proof }) => proof?.nodes[1] === undefined);
+    scene.nodes.data.set(1, tables);
+    restart(scene, 1, 0);
+    await scene.proved(5_000);
+    expect(scene.state.findings).toMatchObject([{ groups: [[1], [2, 3]], writers: [0] }]);
+  });
+
   it('is found again on a node that starts with the data from before its clone', async () => {
     const scene = await repaired();
     scene.write('other');
