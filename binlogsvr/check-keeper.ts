@@ -119,6 +119,7 @@ export class CheckKeeper {
     const isCurrent = !reclone?.cloneId || reclone.cloneId === loggedCheck(state).clones[self.node];
     if (verdict.kind !== 'repair' || !verdict.wrong.includes(self.node) || !isCurrent || !state.open) {
       this.#automatic = null;
+      if (this.#order?.order.automatic) this.#order = null;
       return;
     }
     // A wrong master goes first, because clients use its data.

@@ -141,6 +141,20 @@ describe('an order for a repair', () => {
     expect([orderOf(2, false), orderOf(3, true), orderOf(2, true, 77)]).toEqual([null, null, null]);
   });
 
+  test('is withdrawn if the verdict changes before the agent has taken it up', async () => {
+    const world = await World.start();
+    const epoch = await world.elect(1);
+    const keeper = keeperOf(world, 2, true);
+    const orders = [];
+    for (const json of [DIFFERENCE, PROGRESS]) {
+      await world.done(keeperOf(world, 1).write(epoch, json, 2000));
+      await world.until('all have it', () => world.allApplied(world.at(1).state.appliedIndex));
+      keeper.reported(took(0));
+      orders.push(keeper.order?.automatic);
+    }
+    expect(orders).toEqual([true, undefined]);
+  });
+
   test('waits until a former master has been compared in the risky tables, unless it cannot be', async () => {
     const world = await World.start();
     const proof = { nodes: {}, subjects: [], count: 0, authors: [], unreviewed: [2] };
