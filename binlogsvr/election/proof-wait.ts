@@ -70,14 +70,7 @@ export class ProofWait implements Disposable {
   /** Returns why that node may not take over yet, or ''. */
   objection(node: number): string {
     if (this.isClose(node)) return '';
-    return `${this.#lacks(node)}. The comparison goes on; to wait longer for it, use phxsql switchover --timeout 3600`;
-  }
-
-  /** Returns the same for the statements up to this moment. */
-  lateObjection(node: number): string {
-    const { provedUpTo, state } = this.#p;
-    if (provedUpTo(node) >= state().definedAt || !ruleHolds('transfer-needs-the-proof')) return '';
-    return `${this.#lacks(node)}. Try again when no DDL runs`;
+    return `${lacks(this.#p.state(), node)}. The comparison goes on; to wait longer for it, use phxsql switchover --timeout 3600`;
   }
 
   /** Says what becomes of the nodes that differ, as a sentence, or returns ''. */
@@ -97,10 +90,16 @@ export class ProofWait implements Disposable {
     if (trusted.length > 0) return false;
     return suspect.length === 0 || !['pending', 'repair'].includes(this.#p.verdict().kind);
   }
+}
 
-  #lacks(node: number): string {
-    const { proof, stalled } = loggedCheck(this.#p.state());
-    const what = proof?.count ? unprovedText(proof.subjects.map(subjectText), proof.count) : 'the last DDL';
-    return `node ${node} has not been compared with the master in ${what}${stalled === '' ? '' : ` (${stalled})`}`;
-  }
+/** Returns why that node may not take over after the statements up to this moment, or ''. */
+export function lateObjection({ provedUpTo }: ProofPort, state: ReplicatedState, node: number): string {
+  if (provedUpTo(node) >= state.definedAt || !ruleHolds('transfer-needs-the-proof')) return '';
+  return `${lacks(state, node)}. Try again when no DDL runs`;
+}
+
+function lacks(state: ReplicatedState, node: number): string {
+  const { proof, stalled } = loggedCheck(state);
+  const what = proof?.count ? unprovedText(proof.subjects.map(subjectText), proof.count) : 'the last DDL';
+  return `node ${node} has not been compared with the master in ${what}${stalled === '' ? '' : ` (${stalled})`}`;
 }

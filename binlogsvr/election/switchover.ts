@@ -12,7 +12,7 @@ import type { Drainer } from '../drain/drainer.ts';
 import { recordEnded } from '../drain/ended-sessions.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import { type Hopes, type ProofPort, ProofWait } from './proof-wait.ts';
+import { type Hopes, lateObjection, type ProofPort, ProofWait } from './proof-wait.ts';
 import type { Succession } from './succession.ts';
 import { chooseSuccessor, trustObjection } from './successor.ts';
 
@@ -98,8 +98,8 @@ export class Switchover {
   #lastId = 0;
   /** The successor that was named for the last switchover, or 0. `mayDiffer` means that the operator knew and insisted. */
   #named = NOBODY;
-  /** The proof that the last switchover needs, or null if it may go on without. */
-  #neededProof: ProofWait | null = null;
+  /** Whether the last switchover needs the proof. One that an earlier process has ordered does. */
+  #needsProof = true;
   /** The last switchover may leave unlogged writes behind. */
   #isForced = false;
   /** Whoever asked for the last switchover has cancelled the call, or is gone. */
@@ -163,8 +163,13 @@ export class Switchover {
    */
   requireTrusted(to: number): void {
     this.#requireAllLogged();
-    const objection = this.#trustObjection(to) || this.#neededProof?.lateObjection(to);
+    const objection = this.#lateObjection(to);
     if (objection) throw refused(objection);
+  }
+
+  #lateObjection(to: number): string {
+    const { proof, state } = this.#p;
+    return this.#trustObjection(to) || (this.#needsProof ? lateObjection(proof, state(), to) : '');
   }
 
   #trustObjection(to: number): string {
@@ -177,7 +182,7 @@ export class Switchover {
   #suspects(): readonly Suspect[] {
     const { suspects, proof, self } = this.#p;
     const why = `its data differs from that of node ${self}`;
-    const rivals = this.#neededProof === null ? [] : proof.rivals();
+    const rivals = this.#needsProof ? proof.rivals() : [];
     return [...suspects(), ...rivals.map((node): Suspect => ({ node, why, differs: true }))];
   }
 
@@ -236,7 +241,7 @@ export class Switchover {
     using proof = new ProofWait({ ...this.#p.proof, clock, state, until });
     this.#busy = what;
     this.#named = NOBODY;
-    this.#neededProof = terms.force || terms.isUrgent ? null : proof;
+    this.#needsProof = !terms.force && !terms.isUrgent;
     this.#isForced = terms.force === true;
     this.#isCancelled = terms.isCancelled ?? (() => false);
     try {
@@ -304,7 +309,7 @@ export class Switchover {
     if (this.#trustObjection(to) !== '') throw refused(`${this.#trustObjection(to)}${proof.outlook}`);
     await this.#untilClose(to, epoch, readyBy, isOff, 'nothing was done');
     this.#requireAllLogged();
-    const unproved = this.#neededProof?.objection(to);
+    const unproved = this.#needsProof && proof.objection(to);
     if (unproved) throw refused(`nothing was done: ${unproved}`);
     const leftMs = attempt.deadline - clock.now();
     if (!this.#isCancelled()) await this.#giveNotice(to, epoch, isOff);
@@ -405,11 +410,11 @@ export class Switchover {
 
   /** DDL may have committed since the proof. The transfer would be refused after sessions were ended. */
   async #requireProved(to: NodeId, epoch: number, proof: ProofWait, isOff: () => boolean): Promise<void> {
-    const { succession, clock } = this.#p;
-    const isSettled = (): boolean => isOff() || proof.lateObjection(to) === '';
+    const { succession, clock, state } = this.#p;
+    const isSettled = (): boolean => isOff() || lateObjection(this.#p.proof, state(), to) === '';
     if (proof.isClose(to) && !isSettled())
       await succession.until([to], epoch, isSettled, clock.now() + CATCH_UP_MS_MAX);
-    const objection = this.#trustObjection(to) || this.#neededProof?.lateObjection(to);
+    const objection = this.#lateObjection(to);
     if (objection && !isOff()) throw refused(this.#calledOff(to, objection));
   }
 

@@ -274,6 +274,10 @@ describe('after DDL, a switchover', () => {
     expect(await trio.of(trio.service.switchover(to, 5000, { force }))).toMatchObject(outcome);
   });
 
+  test('needs the proof at the transfer also if binlogsvr has restarted since the order', () => {
+    expect(() => trio.service.requireTrusted(2)).toThrow('node 2 has not been compared');
+  });
+
   test('is refused at the transfer if DDL has committed after the drain', async () => {
     trio.proved[2] = 5;
     answerAt(10);
