@@ -23,6 +23,8 @@ import type { Collected, StatusCollector, StatusSource } from '../status/status-
 /** A status request can take this long on a busy machine. */
 const LOOK_MS = 3_000;
 const LAG_MS_MAX = 1_000;
+/** An append takes one round trip, and may have to wait for the one before it. */
+const APPEND_TRIPS = 2;
 
 type Client = Holds['client'] & Pick<ReturnType<typeof createBinlogsvrClient>, 'noteVerify'> & AsyncDisposable;
 
@@ -127,7 +129,11 @@ export class Readers implements AsyncDisposable {
     const [master, ...replicas] = readers.map(({ node }) => this.#sessions.get(node) as Holds);
     const beganAt = this.#clock.now();
     try {
-      const options = { ...this.#limits(), epoch, clock: this.#clock, pinned };
+      const limits = this.#limits();
+      // The master's hold begins with a wait for the appends in flight. Under load there always are some.
+      const masterMs =
+        limits.masterMs + Math.floor(APPEND_TRIPS * Math.max(...readers.map((each) => each.roundTripMs)));
+      const options = { ...limits, masterMs, epoch, clock: this.#clock, pinned };
       const { gtids, masterHeldMs, missed } = await takeSnapshots(master as Holds, replicas, options);
       const [first, ...others] = readers;
       const present = others.filter(({ node }) => !missed.has(node));
