@@ -546,6 +546,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     // A node that is still fetching the log accepts every store, so its word counts only once it is a member.
     if (hasStore(hello.members ?? [], hello)) this.removal.forgetReport(hello.node);
     this.#recordHello(hello);
+    // The hello with which this node has dialled may be older than its last announcement.
+    if (this.#runs !== undefined) this.#options.transport.announce();
     this.#repeats.peerUp(hello.node);
     this.#roundTrips.peerUp(hello.node);
     this.#step({ kind: 'peerUp', peer: hello.node });

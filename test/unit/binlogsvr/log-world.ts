@@ -14,6 +14,7 @@ import type {
   PeerLink,
   PeerMessage,
   PeerTransport,
+  Software,
 } from '../../../binlogsvr/peers/peer-transport.ts';
 import { ReplicatedLog } from '../../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../../binlogsvr/state/state-types.ts';
@@ -313,6 +314,9 @@ export class World {
     this.network = new Network(this.nodes, (from, to, message) => this.tamper(from, to, message));
   }
 
+  /** What the nodes that boot from now on say about their software. */
+  runs: Software | null = null;
+
   static async start(size = 3, seed = 1): Promise<World> {
     const world = new World(size, seed);
     for (const node of world.nodes) await world.boot(node);
@@ -357,6 +361,7 @@ export class World {
       log: silentLogger,
       lease: DEFAULT_LEASE,
       purge: this.purge,
+      ...(this.runs && { runs: this.runs }),
       freeBytes: async () => this.freeBytes,
       ...(this.nodes.includes(node) ? {} : { join: { host: '127.0.0.1', rpc } }),
       onFatal: (error) => this.fatal.push(error),
