@@ -160,7 +160,10 @@ export class NodeServices {
     });
     const saveTrail = (json: string): void =>
       void runTask(options, 'data_trail', () => options.store.putMeta(TRAIL_META, json));
-    this.#trail = new DataTrail({ self, check: () => loggedCheck(state()), save: saveTrail }, options.trailJson);
+    this.#trail = new DataTrail(
+      { self, check: () => loggedCheck(state()), logEnd: () => state().gtidSet.count(), save: saveTrail },
+      options.trailJson,
+    );
     this.definitions = new DefinitionSearch(replicatedLog);
     this.proofDesk = new ProofDesk({
       clock,

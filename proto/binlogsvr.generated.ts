@@ -211,6 +211,7 @@ export interface ApplierError {
 export interface Attached {
   'id': (number);
   'position': (number);
+  'logEnd': (number);
 }
 
 export interface BarrierRequest {

@@ -3,7 +3,12 @@ import { ruleHolds } from '../rules.ts';
 import { type CheckState, disputesIn, groupOf, type NodeProof } from './check-state.ts';
 
 /** The position from which a running mysqld has applied the log by itself. `id` changes with each start. */
-export type Attached = Readonly<{ id: number; position: number }>;
+export type Attached = Readonly<{
+  id: number;
+  position: number;
+  /** Where the log ended at that start, or 0 if that is not known. The node has lost no write behind that. */
+  logEnd?: number;
+}>;
 
 export type ProofFacts = Readonly<{
   check: Pick<CheckState, 'off' | 'proof' | 'findings'>;

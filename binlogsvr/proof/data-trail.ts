@@ -13,6 +13,7 @@ const NO_TRAIL: Trail = { attached: null, cloneId: 0, donor: 0 };
 export type DataTrailPort = Readonly<{
   self: number;
   check: () => Pick<CheckState, 'proof' | 'clones'>;
+  logEnd: () => number;
   save: (json: string) => void;
 }>;
 
@@ -41,7 +42,7 @@ export class DataTrail {
     this.#note(report);
     const { attached, cloneId, donor } = this.#trail;
     const { reclone } = report;
-    const lacksStart = this.#hasUnseenStart && report.attached?.position !== attached?.position;
+    const lacksStart = this.#hasUnseenStart && report.attached !== attached;
     const lacksClone = this.#hasUnseenClone && reclone?.cloneId === 0;
     if (!lacksStart && !lacksClone) return report;
     return {
@@ -55,7 +56,8 @@ export class DataTrail {
     const before = this.#trail;
     if (attached && attached.id !== before.attached?.id) {
       const { position } = (this.#hasUnseenStart && before.attached) || attached;
-      this.#trail = { ...this.#trail, attached: { id: attached.id, position: Math.min(position, attached.position) } };
+      const start = { id: attached.id, position: Math.min(position, attached.position), logEnd: this.#port.logEnd() };
+      this.#trail = { ...this.#trail, attached: start };
     }
     // While the copy has not started, the last start is one of the data that it has replaced.
     if (reclone?.cloneId && reclone.cloneId !== before.cloneId)

@@ -36,10 +36,13 @@ export function withStart(records: Records, node: number, attached: Attached, lo
   const record = records[node] ?? NO_PROOF;
   if (record.attachId === attached.id) return records;
   const isFirst = record.attachId === 0 || loss === 'all';
+  // A clone has ended before its first start. The node may have written as master since.
+  const lostUpTo = attached.logEnd || end;
+  const clonedAt = record.attachId === 0 ? Math.min(record.clonedAt, lostUpTo) : record.clonedAt;
   const started: NodeProof = {
     upTo: loss === 'all' ? 0 : recordedUpTo(record, attached),
     attachId: attached.id,
-    clonedAt: loss === 'none' ? record.clonedAt : end,
+    clonedAt: loss === 'none' ? clonedAt : lostUpTo,
     beganAt: isFirst ? attached.position : record.beganAt,
   };
   return { ...records, [node]: started };

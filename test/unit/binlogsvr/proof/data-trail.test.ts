@@ -14,7 +14,10 @@ class Node {
     const save = (json: string): void => {
       this.#json = json;
     };
-    const trail = new DataTrail({ self: 2, check: () => ({ proof, clones: { 2: seenClone } }), save }, this.#json);
+    const trail = new DataTrail(
+      { self: 2, check: () => ({ proof, clones: { 2: seenClone } }), logEnd: () => 90, save },
+      this.#json,
+    );
     const reclone = { orderId: 0, refusal: '', cloneId, donor: cloneId === 0 ? 0 : 3 };
     const report = trail.complete(replicaReport({ attached: id === 0 ? null : { id, position }, reclone }));
     expect(trail.complete(report)).toBe(report);
@@ -25,7 +28,7 @@ class Node {
 test('a second start hides no replay from the check', () => {
   const node = new Node();
   node.reports(1, 0);
-  const hidden = { id: 2, position: 0 };
+  const hidden = { id: 2, position: 0, logEnd: 90 };
   expect(node.reports(2, 70)).toMatchObject({ attached: hidden, replays: hidden });
   node.seen.attachId = 2;
   expect(node.reports(3, 80)).toMatchObject({ attached: { id: 3, position: 80 } });

@@ -284,6 +284,15 @@ describe('a repaired difference', () => {
     expect(scene.state.findings).toMatchObject([{ groups: [[1], [2, 3]], writers: [0] }]);
   });
 
+  it('leaves a wiped node the writer of what it runs as master before the check has seen its start', async () => {
+    const scene = await repaired();
+    scene.nodes.starts.set(2, { id: 9, position: 0, logEnd: scene.nodes.position });
+    scene.elect(2);
+    createDiffering(scene, 'y');
+    await scene.proved(10_000);
+    expect(scene.state.proof?.nodes[2]?.clonedAt).toBe(scene.nodes.position - 1);
+  });
+
   it('is found again on a node that starts with the data from before its clone', async () => {
     const scene = await repaired();
     scene.write('other');
