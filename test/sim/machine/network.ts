@@ -119,7 +119,7 @@ export class SimNetwork {
     const way = wayOf(from, to);
     const held = this.#blocked.get(way);
     if (held !== undefined) {
-      if (held.length < HELD_MAX) held.push({ deliver, stillWanted });
+      if (reliable || held.length < HELD_MAX) held.push({ deliver, stillWanted });
       return;
     }
     if (!reliable && random.below(1000) < p.lossChance) {
@@ -145,7 +145,7 @@ export class SimNetwork {
         // The direction may have been blocked while the message was in flight.
         const now = this.#blocked.get(way);
         if (now === undefined) deliver();
-        else if (now.length < HELD_MAX) now.push({ deliver, stillWanted });
+        else if (reliable || now.length < HELD_MAX) now.push({ deliver, stillWanted });
       });
     }
   }

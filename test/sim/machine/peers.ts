@@ -36,6 +36,9 @@ class End {
   open = true;
   /** The other side's hello, once it has been accepted. */
   hello: PeerHello | null = null;
+  /** The numbers of the last hello that this side has said, and of the last one that it has heard. */
+  saidHellos = 0;
+  heardHellos = 0;
   /** What waits to be sent, if the bandwidth is limited. */
   link: ThinLink | null = null;
 
@@ -282,7 +285,14 @@ export class SimPeers implements PeerTransport {
 
   #sayHello(end: End): void {
     const hello = (this.#handler as PeerHandler).hello();
-    this.#carry(end, true, (other) => other.owner.#heardHello(other, hello));
+    end.saidHellos += 1;
+    const number = end.saidHellos;
+    this.#carry(end, true, (other) => {
+      // The network may reorder what it has held back, but a real connection delivers no hello after a later one.
+      if (number < other.heardHellos) return;
+      other.heardHellos = number;
+      other.owner.#heardHello(other, hello);
+    });
   }
 
   #heardHello(end: End, hello: PeerHello): void {
