@@ -4,12 +4,13 @@ import { World } from '../log-world.ts';
 test('a hello that was under way during an announcement does not have the last word', async () => {
   const world = await World.start();
   world.runs = { build: '1', mysql: '9.7.4' };
-  const joiner = await world.join(4);
-  const dialledWith = joiner.hello();
-  joiner.describeMysql({ mysql: '9.7.4', replays: { id: 7, position: 0 } });
+  world.kill(3);
+  const restarted = await world.boot(3);
+  const dialledWith = restarted.hello();
+  restarted.describeMysql({ mysql: '9.7.4', replays: { id: 7, position: 0 } });
   await world.run(10);
   world.at(1).onPeerUp(dialledWith);
-  joiner.onPeerUp(world.at(1).hello());
+  restarted.onPeerUp(world.at(1).hello());
   await world.run(10);
-  expect(world.at(1).membership.connected.find(({ node }) => node === 4)?.runs?.replays?.id).toBe(7);
+  expect(world.at(1).membership.connected.find(({ node }) => node === 3)?.runs?.replays?.id).toBe(7);
 });
