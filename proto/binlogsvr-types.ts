@@ -155,7 +155,7 @@ export type AgentReport = Message<
     applierError?: ApplierError | null;
     unlogged?: UnloggedMark | null;
     reclone?: RecloneReport | null;
-    attached?: Message<Wire.Attached, 'logEnd'> | null;
+    attached?: Message<Wire.Attached, 'ledFrom'> | null;
     repairs?: Readonly<{ tables: readonly TableRepair[] }> | null;
     troubles?: Readonly<{ list: readonly SentTrouble[] }> | null;
   }

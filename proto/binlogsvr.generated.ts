@@ -211,7 +211,7 @@ export interface ApplierError {
 export interface Attached {
   'id': (number);
   'position': (number);
-  'logEnd': (number);
+  'ledFrom': (number);
 }
 
 export interface BarrierRequest {

@@ -6,8 +6,8 @@ import { type CheckState, disputesIn, groupOf, type NodeProof } from './check-st
 export type Attached = Readonly<{
   id: number;
   position: number;
-  /** Where the log ended at that start, or 0 if that is not known. The node has lost no write behind that. */
-  logEnd?: number;
+  /** Where the log ended when the node next became master, or else 0. It has lost none of its writes behind that. */
+  ledFrom?: number;
 }>;
 
 export type ProofFacts = Readonly<{

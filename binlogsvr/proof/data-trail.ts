@@ -52,13 +52,16 @@ export class DataTrail {
     };
   }
 
-  #note({ attached, reclone }: AgentReport): void {
+  #note({ attached, reclone, attachEpoch }: AgentReport): void {
     const before = this.#trail;
     if (attached && attached.id !== before.attached?.id) {
       const { position } = (this.#hasUnseenStart && before.attached) || attached;
-      const start = { id: attached.id, position: Math.min(position, attached.position), logEnd: this.#port.logEnd() };
-      this.#trail = { ...this.#trail, attached: start };
+      this.#trail = { ...this.#trail, attached: { id: attached.id, position: Math.min(position, attached.position) } };
     }
+    // This report makes sync attach, so the log has all earlier writes and none of this epoch.
+    const start = this.#trail.attached;
+    if (attachEpoch !== 0 && start !== null && start.ledFrom === undefined && this.#hasUnseenStart)
+      this.#trail = { ...this.#trail, attached: { ...start, ledFrom: this.#port.logEnd() } };
     // While the copy has not started, the last start is one of the data that it has replaced.
     if (reclone?.cloneId && reclone.cloneId !== before.cloneId)
       this.#trail = {

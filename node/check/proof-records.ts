@@ -37,7 +37,7 @@ export function withStart(records: Records, node: number, attached: Attached, lo
   if (record.attachId === attached.id) return records;
   const isFirst = record.attachId === 0 || loss === 'all';
   // A clone has ended before its first start. The node may have written as master since.
-  const lostUpTo = attached.logEnd || end;
+  const lostUpTo = attached.ledFrom || end;
   const clonedAt = record.attachId === 0 ? Math.min(record.clonedAt, lostUpTo) : record.clonedAt;
   const started: NodeProof = {
     upTo: loss === 'all' ? 0 : recordedUpTo(record, attached),

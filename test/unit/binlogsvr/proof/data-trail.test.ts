@@ -6,6 +6,8 @@ import { replicaReport } from '../../../support/fakes/agent-report.ts';
 class Node {
   /** What the check has taken note of. */
   seen = { attachId: 0, cloneId: 0 };
+  logEnd = 0;
+  attachEpoch = 0;
   #json: string | null = null;
 
   reports(id: number, position: number, cloneId = 0) {
@@ -15,11 +17,13 @@ class Node {
       this.#json = json;
     };
     const trail = new DataTrail(
-      { self: 2, check: () => ({ proof, clones: { 2: seenClone } }), logEnd: () => 90, save },
+      { self: 2, check: () => ({ proof, clones: { 2: seenClone } }), logEnd: () => this.logEnd, save },
       this.#json,
     );
     const reclone = { orderId: 0, refusal: '', cloneId, donor: cloneId === 0 ? 0 : 3 };
-    const report = trail.complete(replicaReport({ attached: id === 0 ? null : { id, position }, reclone }));
+    const report = trail.complete(
+      replicaReport({ attached: id === 0 ? null : { id, position }, reclone, attachEpoch: this.attachEpoch }),
+    );
     expect(trail.complete(report)).toBe(report);
     return { ...report, replays: trail.replays };
   }
@@ -28,10 +32,17 @@ class Node {
 test('a second start hides no replay from the check', () => {
   const node = new Node();
   node.reports(1, 0);
-  const hidden = { id: 2, position: 0, logEnd: 90 };
+  const hidden = { id: 2, position: 0 };
   expect(node.reports(2, 70)).toMatchObject({ attached: hidden, replays: hidden });
   node.seen.attachId = 2;
   expect(node.reports(3, 80)).toMatchObject({ attached: { id: 3, position: 80 } });
+});
+
+test('a start tells from where its node has written as master, and not where its log was while it caught up', () => {
+  const node = new Node();
+  const ledFrom = (logEnd: number, attachEpoch: number) =>
+    Object.assign(node, { logEnd, attachEpoch }).reports(1, 0).attached?.ledFrom;
+  expect([ledFrom(5, 0), ledFrom(60, 3), ledFrom(70, 3)]).toEqual([undefined, 60, 60]);
 });
 
 test('a start before a clone does not count against the copy', () => {

@@ -286,7 +286,7 @@ describe('a repaired difference', () => {
 
   it('leaves a wiped node the writer of what it runs as master before the check has seen its start', async () => {
     const scene = await repaired();
-    scene.nodes.starts.set(2, { id: 9, position: 0, logEnd: scene.nodes.position });
+    scene.nodes.starts.set(2, { id: 9, position: 0, ledFrom: scene.nodes.position });
     scene.elect(2);
     createDiffering(scene, 'y');
     await scene.proved(10_000);
