@@ -96,14 +96,19 @@ export class TrueData {
         this.#repaired.getOrInsert(node, new Set()).add(tableOf(key));
   }
 
+  /** The log has accepted a statement that its master had already lost. */
+  lostEarly(master: number): void {
+    this.#bereft.add(master);
+  }
+
   /** The node's mysqld starts with these cells. A crash, a wipe, a clone or an older disk may have taken some. */
   starts(node: number, cells: Cells): void {
     if (this.#statements.some(({ key, master }) => master === node && !cells.has(key))) this.#bereft.add(node);
   }
 
-  /** The node has left the cluster, and may join as a new one. */
-  left(node: number): void {
-    for (const records of [this.#replacements, this.#repaired]) records.delete(node);
+  /** The node has joined anew, or has lost the store that remembers its last clone. */
+  forget(node: number): void {
+    this.#repaired.delete(node);
   }
 
   /**

@@ -9,16 +9,22 @@ import type { SimNode } from '../node.ts';
 import type { Stage } from './stage.ts';
 
 const SWITCHOVER_MS = 10_000;
+/** A node that keeps its data gets this long for an automatic repair. */
+const PATIENCE_MS = 20_000;
+
+const keepsData = ({ server }: SimNode): boolean => server?.services.agentReport?.reclone?.waitsFor === 'operator';
 
 /** It takes the steps of `phxsql repair --from`. `left` has the id of each node's last clone before the command. */
 export class Arbiter {
   readonly #stage: Stage;
   readonly #random: Prng;
+  #patientUntil: number;
   #command: Readonly<{ from: number; left: Map<number, number> }> | null = null;
 
   constructor(stage: Stage) {
     this.#stage = stage;
     this.#random = stage.kernel.fork();
+    this.#patientUntil = stage.kernel.now + PATIENCE_MS;
   }
 
   get isBusy(): boolean {
@@ -42,14 +48,24 @@ export class Arbiter {
         (id === master.id || server?.services.agentReport?.servingReads) &&
         differences.every(({ groups }) => groups.flat().includes(id)),
     );
-    if (repair?.state !== 'operator' || serving.length === 0) return;
+    const keeping = members().filter(keepsData);
+    if (keeping.length === 0) this.#patientUntil = kernel.now + PATIENCE_MS;
+    if (kernel.now > this.#patientUntil) {
+      asked(`node ${keeping[0]?.id} keeps its data`);
+      this.#begin(
+        master.id,
+        keeping.map(({ id }) => id),
+      );
+    }
+    if (repair?.state !== 'operator' || serving.length === 0 || this.isBusy) return;
     asked(repair.why);
     const { id: from } = this.#random.pick(serving);
-    kernel.trace('operator', () => `keeps the data of node ${from}, because ${repair.why}`);
-    this.#command = {
-      from,
-      left: new Map(differingFrom(differences, from).map((node) => [node, this.#cloneOf(node)])),
-    };
+    this.#begin(from, differingFrom(differences, from));
+  }
+
+  #begin(from: number, nodes: readonly number[]): void {
+    this.#stage.kernel.trace('operator', () => `repairs nodes ${nodes} from node ${from}`);
+    this.#command = { from, left: new Map(nodes.map((node) => [node, this.#cloneOf(node)])) };
   }
 
   #repair({ id: master, server }: SimNode, from: number, left: Map<number, number>): void {
@@ -60,7 +76,7 @@ export class Arbiter {
       const isDone = report?.servingReads && report.reclone?.donor === from && this.#cloneOf(node) !== before;
       if (isDone || member === undefined) left.delete(node);
     }
-    if (left.size === 0 || !members().some(({ id }) => id === from)) {
+    if (left.size === 0 || !members().some((each) => each.id === from && !keepsData(each))) {
       this.#command = null;
       return;
     }

@@ -2,7 +2,7 @@
 
 import { loggedCheck } from '../../../binlogsvr/state/check-rule.ts';
 import type { CloneHost } from '../../../mysqld/clone/clone-host.ts';
-import type { LogChecker } from '../checkers/log.ts';
+import type { LogChecker, LoggedTransaction } from '../checkers/log.ts';
 import type { Order, TrueData } from '../checkers/true-data.ts';
 import type { SimNetwork } from '../machine/network.ts';
 import type { Server } from '../machine/rpc.ts';
@@ -26,6 +26,7 @@ export class Observer {
   readonly #shown = new Map<number, Readonly<{ node: number; cells: Cells }>>();
   #transferred: Readonly<{ epoch: number; to: number }> | null = null;
   readonly #orders = new Map<number, Order>();
+  readonly #stores = new Map<number, string>();
   readonly #outOfReachAt = new Map<number, number>();
   /** The nodes that are in an automatic repair, each with the nodes that it could reach when it began. */
   readonly #repairing = new Map<number, ReadonlySet<number>>();
@@ -44,6 +45,9 @@ export class Observer {
   watch(node: number, { services }: Server): void {
     const { replicatedLog, check } = services;
     const { kernel, tally } = this.#stage;
+    const { storeId } = replicatedLog.self;
+    if (this.#stores.get(node) !== storeId) this.#checker.forget(node);
+    this.#stores.set(node, storeId);
     const [switchover, transfer] = [services.switchover.bind(services), services.transfer.bind(services)];
     const orderRepair = check.orderRepair.bind(check);
     const watched: Pick<Server['services'], 'switchover' | 'transfer'> = {
@@ -79,12 +83,18 @@ export class Observer {
       if (instance <= this.#instance) return;
       this.#instance = instance;
       if (accepted && value.kind === 'transfer') this.#transferred = { epoch, to: master };
-      for (const { writes } of this.#log.transactions.slice(this.#position)) {
-        this.#position += 1;
-        for (const [key, cell] of Object.entries(writes))
-          if (cellOf(key) !== null) this.#checker.logged(key, cell, master, this.#position, this.cellsOf(master));
-      }
+      for (const transaction of this.#log.transactions.slice(this.#position)) this.#logged(transaction, master);
     });
+  }
+
+  #logged({ gtid, writes }: LoggedTransaction, master: number): void {
+    this.#position += 1;
+    for (const [key, value] of Object.entries(writes)) {
+      if (cellOf(key) === null) continue;
+      const { prepared, rows } = this.#stage.mysqldOf(master).disk.engine;
+      this.#checker.logged(key, value, master, this.#position, this.cellsOf(master));
+      if (!prepared.has(gtid) && !rows.has(key)) this.#checker.lostEarly(master);
+    }
   }
 
   /** Returns a host that tells when the agent gives up its data, and when its re-clone ends. */

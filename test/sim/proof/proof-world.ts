@@ -12,7 +12,6 @@ import { type CloneWorld, simCloneHost } from '../mysqld/clone-host.ts';
 import type { MysqlSide } from '../mysqld/mysql-side.ts';
 import { type Cells, PLAIN } from '../mysqld/storage/tables.ts';
 import type { SimNode } from '../node.ts';
-import type { LastingPlan } from '../plans/lasting-faults.ts';
 import { drawProof, type ProofPlan } from '../plans/proof-plan.ts';
 import type { WorldOptions } from '../world.ts';
 import { Arbiter } from './arbiter.ts';
@@ -23,6 +22,9 @@ import type { Stage } from './stage.ts';
 
 /** A proof and a repair take seconds, so the faults go on for longer than in other worlds, and leave more room. */
 const DILUTION = 3;
+/** A replica waits for ever for a bad value that the others have purged, and older disks may all be behind the log. */
+const NOT_WITH_PURGES = ['damaged value', 'old datadir restored'];
+const SWITCHOVER_MS = 20_000;
 const STEP_MS = 250;
 const WAIT_MS_MAX = 100_000;
 const checkLiveness: Check = checkOf('liveness');
@@ -50,21 +52,18 @@ export class ProofWorld extends FullWorld {
     };
     this.#observer = new Observer(this.#stage, this.#checker, this.log, this.network);
     this.#disturbances = new Disturbances(this.#stage, this.faults, plan);
+    if (this.upkeep.purge !== null) for (const fault of NOT_WITH_PURGES) this.faults.define(fault, () => false);
     for (const node of this.nodes) this.#equip(node, plan);
   }
 
   #equip(node: SimNode, { chunkMs, cloneMs }: ProofPlan): void {
     const { kernel, network, nodes, sides, tally } = this;
-    const { id, onServer, onEmptied, hostFacts } = node;
+    const { id, onServer, hostFacts } = node;
     const side = sides.get(id);
     node.hostFacts = () => ({ ...hostFacts(), runs: { build: 'sim', mysql: side === undefined ? '' : '9.7.4' } });
     node.onServer = (server) => {
       onServer?.(server);
       this.#observer.watch(id, server);
-    };
-    node.onEmptied = () => {
-      onEmptied?.();
-      this.#checker.left(id);
     };
     if (side === undefined) return;
     const clones: CloneWorld = {
@@ -106,6 +105,7 @@ export class ProofWorld extends FullWorld {
       const writer = hasDecided || isPurged ? null : this.#checker.soleWriter(this.#cells);
       const mayLead = this.newest()?.members.some((each) => each.node === writer && isElectable(each));
       checkRepair(!mayLead, () => `only node ${writer} has written, but an operator has to decide: ${why}`);
+      this.kernel.trace('operator', () => `has to decide: ${why}`);
       this.tally.add('decision of an operator');
       hasDecided = true;
     };
@@ -131,16 +131,36 @@ export class ProofWorld extends FullWorld {
     );
   }
 
-  /** DDL comes first, so that the candidates are unproved. */
-  override async survive(plan: LastingPlan): Promise<void> {
+  /** Harmless DDL must not delay the failover after a lasting fault. In a third of the seeds, a switchover must succeed instead. */
+  protected override async afterRecovery(): Promise<void> {
     const master = this.#stage.master();
-    let hasEnded = master === undefined;
-    if (master !== undefined)
-      void this.#disturbances.define(master, PLAIN).then(() => {
-        hasEnded = true;
-      });
-    await this.#until('DDL', () => hasEnded, 1);
-    await super.survive(plan);
+    if (master === undefined) return;
+    await this.#outcomeOf('DDL', this.#disturbances.define(master, PLAIN));
+    const heirs = this.newest()?.members.filter((each) => each.node !== master.id && isElectable(each)) ?? [];
+    if (this.kernel.seed % 3 !== 0 || heirs.length === 0 || master.server === null) return await super.afterRecovery();
+    const switching = master.server.services.switchover(0, SWITCHOVER_MS, { proofMs: SWITCHOVER_MS });
+    const { accepted, reason } = await this.#outcomeOf('a switchover', switching);
+    checkLiveness(accepted, () => `a healthy cluster refuses a switchover after harmless DDL: ${reason}`);
+    this.tally.add('switchover right after DDL');
+    await this.becomesWell();
+  }
+
+  /** The purge may have left a node behind during the lasting fault. */
+  protected override async verifyEnd(): Promise<void> {
+    const follows = ({ server }: SimNode): boolean =>
+      server?.services.view().needsClone === '' && server.services.agentReport?.cloneBase === '';
+    await this.#until('the last clones', () => this.#stage.members().every(follows));
+    await super.verifyEnd();
+  }
+
+  async #outcomeOf<T>(what: string, work: Promise<T>): Promise<T> {
+    let hasEnded = false;
+    const end = (): void => {
+      hasEnded = true;
+    };
+    work.then(end, end);
+    await this.#until(what, () => hasEnded, 5);
+    return await work;
   }
 
   async #until(what: string, holds: () => boolean, stepMs = STEP_MS): Promise<void> {
