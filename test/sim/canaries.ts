@@ -5,6 +5,8 @@ import type { Checker } from './checkers/check.ts';
 import { storyOf } from './history/history-world.ts';
 import { someStayAway } from './plans/away-plan.ts';
 import { drawMembers } from './plans/members-plan.ts';
+import { drawProof, type ProofFault, type ProofPlan } from './plans/proof-plan.ts';
+import { drawSites } from './plans/sites-plan.ts';
 import { drawUpkeep } from './plans/upkeep-plan.ts';
 import type { Pool } from './pool.ts';
 import { runSeed, type SeedJob, type SeedOutcome, type WorldName } from './seed.ts';
@@ -15,6 +17,8 @@ import { runSeed, type SeedJob, type SeedOutcome, type WorldName } from './seed.
  */
 export type Canary = Readonly<{
   rule: Rule;
+  /** A second rule that is off too, because it would make up for the first. */
+  alsoOff?: Rule;
   world: WorldName;
   by: Checker | 'code';
   /** `by: 'code'` matches any exception, so this pattern identifies the expected one. */
@@ -34,6 +38,12 @@ const goesBack = (seed: number): boolean => drawUpkeep(seed, true).everyMs.has('
 const loses = (seed: number): boolean => someStayAway(seed, true);
 const changes = (seed: number): boolean => drawMembers(seed).operator !== null;
 const tells = (words: string) => (seed: number) => storyOf(seed)?.includes(words) === true;
+/** Such seeds of the world `proof` are the cheapest, and their log tells all writers. */
+const plans = (holds: (plan: ProofPlan) => boolean) => (seed: number) =>
+  !purges(seed) && !changes(seed) && drawSites(seed).stretch === 1 && holds(drawProof(seed));
+const follows = (fault: ProofFault) => (plan: ProofPlan) => plan.sequels['wrong DDL'].includes(fault);
+const keepsMaster = ({ everyMs, sequels }: ProofPlan): boolean =>
+  ![...everyMs.keys(), ...sequels['wrong DDL']].some((fault) => /switchover|master|wiped/.test(fault));
 
 export const CANARIES: readonly Canary[] = [
   { rule: 'majority', by: 'log', world: 'log', seeds: 20 },
@@ -74,6 +84,30 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'suspect-is-elected-last', by: 'trust', world: 'trust', seeds: 100 },
   { rule: 'suspect-must-be-named', by: 'trust', world: 'trust', seeds: 200 },
   { rule: 'differing-data-is-kept', by: 'trust', world: 'trust', seeds: 100 },
+  {
+    rule: 'switchover-waits-for-the-proof',
+    alsoOff: 'transfer-needs-the-proof',
+    by: 'proof',
+    saying: /as computed on node \d, and as miscomputed after a switchover/,
+    world: 'proof',
+    seeds: 6,
+    among: plans(follows('plain switchover')),
+  },
+  {
+    rule: 'the-writer-is-right',
+    by: 'repair',
+    saying: /an operator has to decide/,
+    world: 'proof',
+    seeds: 6,
+    among: plans(keepsMaster),
+  },
+  {
+    rule: 'two-writers-leave-a-doubt',
+    by: 'repair',
+    world: 'proof',
+    seeds: 12,
+    among: plans((plan) => follows('forced switchover')(plan) && plan.wrongMax === 4),
+  },
   { rule: 'histories-do-not-mix', by: 'together', world: 'history', seeds: 6, among: tells('not mounted') },
   { rule: 'data-waits-for-its-log', by: 'together', world: 'history', seeds: 3, among: tells('newer data') },
   { rule: 'copy-stands-still', by: 'together', world: 'history', seeds: 6, among: tells('a copy') },
@@ -105,11 +139,11 @@ export function isCaught({ by, saying }: Canary, found: Caught | null): boolean 
 
 /** Returns the first seed that fails with the rule off and passes with it on, or null if there is none in range. */
 export async function hunt(
-  { world, rule, seeds, among = () => true, besides, checkersOff = [] }: Canary,
+  { world, rule, alsoOff, seeds, among = () => true, besides, checkersOff = [] }: Canary,
   pool: Pool,
   wanted: (done: number) => boolean = () => true,
 ): Promise<Caught | null> {
-  const make = (seed: number): SeedJob => ({ seed, world, rulesOff: [rule], checkersOff });
+  const make = (seed: number): SeedJob => ({ seed, world, rulesOff: alsoOff ? [rule, alsoOff] : [rule], checkersOff });
   let done = 0;
   // Outcomes arrive in any order. They are judged in seed order, so that the result is deterministic.
   const waiting = new Map<number, SeedOutcome | null>();

@@ -48,7 +48,7 @@ export type SeedOutcome = Readonly<{
 
 /** Whole nodes cost several times as much as the log world, so only every fourth seed runs them. */
 export function worldOf({ seed, world }: SeedJob): WorldName {
-  return world ?? (seed % 4 !== 0 ? 'log' : seed % 32 === 12 ? 'trust' : 'full');
+  return world ?? (seed % 4 !== 0 ? 'log' : seed % 32 === 12 ? 'trust' : seed % 128 === 28 ? 'proof' : 'full');
 }
 
 /** Runs a seed to its end. The same job gives the same outcome in any process. */

@@ -21,7 +21,8 @@ import { Tally } from './tally.ts';
 const SEEDS = 2_000;
 /** In CI this file gets only the processor time that other tests leave idle. */
 const TEST_MS_MAX = 5_400_000;
-const ONCE_MORE = 6;
+/** The seeds of each world that are run several times. */
+const ONCE_MORE = { log: 6, full: 6, trust: 6, proof: 1, history: 2 };
 const TRACE_TAIL = 80;
 /** Each of these must happen many times across the seeds. Otherwise the run says nothing about it. */
 const HAPPENS = [
@@ -52,6 +53,10 @@ const HAPPENS = [
   'master with wrong data',
   'node that kept its data',
   're-cloned by its agent',
+  'DDL that replicates wrongly',
+  'switchover with the proof',
+  'automatic repair',
+  'decision of an operator',
   'large transaction committed',
   ...Object.keys(LASTING_FAULTS).map((fault) => `lasting fault: ${fault}`),
   'answer withheld by the lease guard',
@@ -152,7 +157,7 @@ it.each(WORLD_NAMES)(
   'in world %s the same seed gives the same run in another process, with or without tracing',
   async (world) => {
     const job = (seed: number): SeedJob => ({ seed, world });
-    const seeds = Array.from({ length: world === 'history' ? 2 : ONCE_MORE }, (_, i) => FIRST + i);
+    const seeds = Array.from({ length: ONCE_MORE[world] }, (_, i) => FIRST + i);
     const here = new Map<number, string>();
     for (const seed of seeds) {
       const traced = await runSeed({ ...job(seed), trace: true });

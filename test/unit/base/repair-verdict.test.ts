@@ -3,6 +3,7 @@ import { type CheckState, NO_CHECK_STATE } from '../../../base/check/check-state
 import { provedUpTo } from '../../../base/check/proof.ts';
 import { repairVerdict, rivalsOf } from '../../../base/check/repair-verdict.ts';
 import { withClone } from '../../../node/check/findings.ts';
+import { without } from '../../script/steps.ts';
 import { findingOf } from '../../support/fakes/check-states.ts';
 
 /** `13 2` means that nodes 1 and 3 are equal, and node 2 differs. */
@@ -84,6 +85,16 @@ test.each<[string, Partial<CheckState>]>([
   ['a wrong node has unproved DDL of its own', { findings: [found('1 23', [1])], proof: proof([2]) }],
 ])('nothing is decided while %s', (_, check) => expect(verdictOn(check)).toEqual({ kind: 'pending' }));
 
+test.each([
+  ['an-author-is-compared-first', { proof: proof([2]) }, 'pending'],
+  ['a-repair-is-not-repeated', { repaired: [{ schema: 's', name: 't', nodes: [2], at: 0 }] }, 'operator'],
+] as const)('without %s, node 2 is repaired all the same', (rule, more, kind) => {
+  const check = { findings: [found('1 23', [1])], ...more };
+  expect(verdictOn(check).kind).toBe(kind);
+  without(rule);
+  expect(verdictOn(check)).toMatchObject({ kind: 'repair', wrong: [2, 3] });
+});
+
 test('a node is proved only as far as the master is, and not beyond a position to which it has gone back', () => {
   const record = (upTo: number) => ({ upTo, attachId: 5, clonedAt: 0 });
   const check = { ...NO_CHECK_STATE, proof: proof([], { 1: record(90), 2: record(80), 3: record(40) }) };
@@ -98,4 +109,6 @@ test('a node is proved only as far as the master is, and not beyond a position t
   expect(upTo(3, 5)).toEqual([40, 40, 0]);
   expect(upTo(1, 6)).toEqual([Infinity, 7, 0]);
   expect(upTo(1, 5, [found('1 3', [1])])).toEqual([Infinity, -1, -1]);
+  without('replayed-data-is-proved-again');
+  expect(upTo(1, 6)).toEqual([Infinity, 80, 0]);
 });

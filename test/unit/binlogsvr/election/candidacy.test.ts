@@ -12,6 +12,7 @@ import { chooseSuccessor, SUCCESSOR_LAG_MAX } from '../../../../binlogsvr/electi
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { Member } from '../../../../binlogsvr/state/values.ts';
+import { without } from '../../../script/steps.ts';
 import { suspectsOf } from '../../../support/fakes/check-states.ts';
 
 const members: readonly Member[] = [
@@ -87,6 +88,19 @@ describe('campaigning', () => {
     now += 5000;
     running.view(own(true));
     expect([running, starting].map((each) => each.view(own(false)).standInMs)).toEqual([inFailoverMs, atStartMs]);
+  });
+
+  test('an unproved node campaigns at once without proved-node-goes-first', () => {
+    const three = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
+    const own = facts({
+      self: nodeId(2),
+      unproved: [2],
+      isUp: (node) => node === 3,
+      state: state({ members: three, open: false }),
+    });
+    expect(new Candidacy(clock).view(own).standInMs).toBe(PROVED_FIRST_MS);
+    without('proved-node-goes-first');
+    expect(new Candidacy(clock).view(own).standInMs).toBe(0);
   });
 
   test('a proved node does not wait for a preferred one that is unproved', () => {

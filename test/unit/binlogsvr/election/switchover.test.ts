@@ -278,7 +278,17 @@ describe('after DDL, a switchover', () => {
     expect(() => trio.service.requireTrusted(2)).toThrow('node 2 has not been compared');
   });
 
-  test('is refused at the transfer if DDL has committed after the drain', async () => {
+  test('is refused without switchover-waits-for-the-proof, if the proof takes longer than a drain may', async () => {
+    without('switchover-waits-for-the-proof');
+    at(20_000, () => Object.assign(trio.proved, { 2: 5, 3: 5 }));
+    expect(await trio.of(trio.service.switchover(0, 5000, { proofMs: 60_000 }))).toMatchObject({ accepted: false });
+  });
+
+  test.each([
+    ['is refused at the transfer if DDL has committed after the drain', [], { accepted: false, master: 1 }],
+    ['goes to an unproved node without transfer-needs-the-proof', ['transfer-needs-the-proof'], { accepted: true }],
+  ] as const)('%s', async (_, off, outcome) => {
+    without(...off);
     trio.proved[2] = 5;
     answerAt(10);
     const { onOrder } = trio;
@@ -286,7 +296,7 @@ describe('after DDL, a switchover', () => {
       trio.state = { ...trio.state, definedAt: 6 };
       onOrder(to, id);
     };
-    expect(await trio.of(trio.service.switchover(2, 5000))).toMatchObject({ accepted: false, master: 1 });
+    expect(await trio.of(trio.service.switchover(2, 5000))).toMatchObject(outcome);
   });
 });
 

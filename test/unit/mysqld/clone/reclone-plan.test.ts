@@ -12,6 +12,7 @@ import {
 import { progressOf } from '../../../../mysqld/host/clone/local-clone.ts';
 import { parseJournal } from '../../../../mysqld/host/files/reclone-journal.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
+import { without } from '../../../script/steps.ts';
 
 const U = '11111111-1111-1111-1111-111111111111';
 const GiB = 1024 ** 3;
@@ -39,6 +40,14 @@ const ask = (polled: readonly PolledNode[], more: Partial<DonorQuestion> = {}) =
   chooseDonor({ polled, mysqlVersion: '9.7.4', purged: `${U}:1-50`, holdsData: true, failures: new Map(), ...more });
 
 describe('the choice of a donor', () => {
+  test('for an automatic repair passes over an unproved replica, unless repair-copies-proved-data is off', () => {
+    const polled = [master(1, `${U}:1-100`, 100), polledNode(2, `${U}:1-100`, 100)];
+    const more = { terms: { mayDiffer: true, isAutomatic: true }, trust: { suspects: [], unlike: [], unproved: [2] } };
+    expect(ask(polled, more).donor?.node).toBe(1);
+    without('repair-copies-proved-data');
+    expect(ask(polled, more).donor?.node).toBe(2);
+  });
+
   test('prefers the most up-to-date replica, and takes the master only if there is none', () => {
     const polled = [master(1, `${U}:1-100`, 100), polledNode(2, `${U}:1-90`, 90), polledNode(3, `${U}:1-95`, 95)];
     expect(ask(polled).donor).toEqual({
