@@ -9,14 +9,13 @@ import {
   sidesOf,
   subjectKey,
 } from '../../base/check/check-state.ts';
-import { type Fault, NO_END, type WrongData } from '../../base/check/fault.ts';
+import { type Fault, NO_END, TABLES_MAX, type WrongData } from '../../base/check/fault.ts';
 import type { RepairVerdict } from '../../base/check/repair-verdict.ts';
 import { referenceOf } from '../../base/check/trust.ts';
 
 /** Both records are part of the replicated state. Beyond these lengths the oldest faults merge, and the oldest repairs go. */
 const FAULTS_MAX = 16;
 const REPAIRED_MAX = 32;
-const TABLES_MAX = 5;
 const WRONG_MAX = 64;
 /** After this time, another difference in a repaired table counts as a new one. */
 const REPAIRED_MS = 30 * 86_400_000;
@@ -56,12 +55,17 @@ export function followFaults(
   master: number,
   position: number,
 ): readonly Fault[] {
-  const { faults = [], findings, clones } = state;
+  const { faults = [], findings, clones, proof } = state;
   const last = faults.at(-1);
   if (!last?.isActive || verdict.kind === 'pending') return faults;
   if (verdict.kind === 'equal') {
-    const ended = (each: WrongData): WrongData =>
-      each.cloneId === (clones[each.node] ?? 0) ? { ...each, until: Math.min(each.until, position) } : each;
+    // Data that a clone has replaced, or whose node has left, was wrong to its last transaction.
+    const isMended = ({ node, cloneId }: WrongData): boolean =>
+      cloneId === (clones[node] ?? 0) && state.off === '' && proof?.nodes[node] !== undefined;
+    const ended = (each: WrongData): WrongData => ({
+      ...each,
+      until: Math.min(each.until, isMended(each) ? position : position + 1),
+    });
     return faults.with(-1, {
       ...last,
       upTo: Math.min(last.upTo, position),
