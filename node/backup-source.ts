@@ -1,7 +1,7 @@
 // Turns a node's configuration and the cluster's status into the plain values that a backup needs.
 
 import type { BackupSource } from '../backup/create/clone.ts';
-import { chooseBackupDonor, type DonorCandidate } from '../backup/create/donor.ts';
+import { awaitProof, chooseBackupDonor, type DonorCandidate } from '../backup/create/donor.ts';
 import { ownSuspicion } from '../base/check/trust.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import type { NodeConfig } from './config/config.ts';
@@ -18,10 +18,11 @@ export async function backupSourceOf(config: NodeConfig): Promise<BackupSource> 
   return { cluster, self, local, dataDir, security, install: readMysqlInstall(config), donor };
 }
 
+/** It may wait a few seconds for the proof of a replica. */
 export async function askDonorCandidates(source: StatusSource): Promise<readonly DonorCandidate[]> {
   const collector = new StatusCollector(source, systemClock);
   try {
-    return candidatesOf(await collector.ask(ASK_MS));
+    return await awaitProof(async () => candidatesOf(await collector.ask(ASK_MS)), systemClock, source.self);
   } finally {
     await collector.close();
   }
@@ -35,6 +36,16 @@ function candidatesOf({ nodes, replies }: Collected): readonly DonorCandidate[] 
     const agent = view.agentAlive ? view.agent : null;
     const maintenance = view.membership?.maintenance === true;
     const answer = { agent, logSet: view.gtidSet, executedIndex, maintenance };
-    return { node, host, port, answer, error: '', suspicion: ownSuspicion(view), isStale: Boolean(view.staleness) };
+    const data = { isUnproved: view.trust?.unproved.includes(node), cloneId: view.faults?.cloneId };
+    return {
+      node,
+      host,
+      port,
+      answer,
+      error: '',
+      suspicion: ownSuspicion(view),
+      isStale: Boolean(view.staleness),
+      ...data,
+    };
   });
 }

@@ -10,7 +10,6 @@ import { freeDiskBytes } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { sizeText } from '../../base/text/wording.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
-import type { Donor } from '../../mysqld/clone/clone-donor.ts';
 import { endCopies } from '../../mysqld/clone/end-copies.ts';
 import { cloneInstance, loginAtDonor } from '../../mysqld/host/clone/clone-instance.ts';
 import { progressOf } from '../../mysqld/host/clone/local-clone.ts';
@@ -24,6 +23,7 @@ import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import { type ReplaySettings, replaySettingsOf } from '../replay-settings.ts';
 import { systemZoneOf } from '../system-zone.ts';
+import type { BackupDonor } from './donor.ts';
 import { connectBoth } from './room.ts';
 
 const STATEMENT_MS_MAX = 30_000;
@@ -48,7 +48,7 @@ export type BackupSource = Readonly<{
   dataDir: string;
   security: Security;
   install: MysqlInstall;
-  donor: Donor;
+  donor: BackupDonor;
 }>;
 
 export type CloneOptions = Watched &

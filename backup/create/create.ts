@@ -72,9 +72,13 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   await requireHistoryOfBackup({ target, key }, head, newest?.history?.commits ?? {}, log, isCurrent);
   const datadir = join(await makeScratchFolder(source, options.scratchDir), 'data');
   try {
-    say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
+    say?.(
+      `Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve with proved data' : ''}.`,
+    );
     if (donor.node === before.node && before.staleness)
       say?.(`warning: node ${donor.node} is cut off or still catching up, so this backup may lack the newest commits.`);
+    if (donor.isUnproved)
+      say?.(`warning: node ${donor.node} has not been compared since the last DDL, and no node serves that has.`);
     const { settings, needsKeyring, systemZone, ...replaySettings } = await cloneData({ ...options, datadir });
     const { disabledEvents = [], gtidSet: disabledEventsAt } = await readView();
     say?.('Reading the log position from the copy.');

@@ -1,7 +1,9 @@
-import { expect, it } from 'vitest';
-import { chooseBackupDonor, chooseBackupNode } from '../../../../backup/create/donor.ts';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { awaitProof, chooseBackupDonor, chooseBackupNode } from '../../../../backup/create/donor.ts';
+import { switchOff } from '../../../../base/rules.ts';
 import type { NodeAnswer, PolledNode } from '../../../../mysqld/clone/clone-donor.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 function polledNode(node: number, role: string, more: Partial<NodeAnswer> = {}, mysqlVersion = '8.4.6'): PolledNode {
   const agent = { role, servingReads: true, servingWrites: true, mysqldPid: 7, gtidExecuted: '', mysqlVersion };
@@ -39,4 +41,37 @@ it('never copies a suspect replica, and a suspect master only if no trusted node
   const master = { ...MASTER, suspicion: 'its data differs' };
   expect(chooseBackupDonor([master, polledNode(3, 'replica')], 1).node).toBe(3);
   expect(chooseBackupDonor([master, wrong], 1).node).toBe(1);
+});
+
+describe('an unproved replica', () => {
+  const unproved = { ...polledNode(2, 'replica', { executedIndex: 11 }), isUnproved: true };
+  const proved = { ...polledNode(3, 'replica'), cloneId: 7 };
+
+  it('gives way to a proved one, or else to the master', () => {
+    expect(chooseBackupNode([MASTER, unproved, proved])).toBe(3);
+    expect(chooseBackupDonor([MASTER, unproved, proved], 2)).toMatchObject({ node: 3, cloneId: 7 });
+    expect([1, 2].map((self) => chooseBackupDonor([MASTER, unproved], self).node)).toEqual([1, 1]);
+    expect(() => chooseBackupDonor([polledNode(1, 'master', {}, '8.4.7'), unproved], 2)).toThrow('not been compared');
+    onTestFinished(switchOff('backup-copies-proved-data'));
+    expect(chooseBackupDonor([MASTER, unproved], 2).node).toBe(2);
+  });
+
+  it('is copied if no better data is left', () => {
+    expect(chooseBackupDonor([unproved], 2)).toMatchObject({ node: 2, isUnproved: true });
+    expect(chooseBackupNode([{ ...MASTER, suspicion: 'its data differs' }, unproved])).toBe(2);
+  });
+
+  it.each([
+    ['on that replica, until its proof', 2, [proved], 1000, 1000],
+    ['on that replica, but only for a few seconds', 2, [proved], 60_000, 5000],
+    ['on the master, if no other replica is proved', 1, [], 1000, 1000],
+    ['nowhere else if another replica is proved', undefined, [proved], 1000, 0],
+  ])('is waited for %s', async (_, self, others, provedAfterMs, waitedMs) => {
+    const clock = new HandClock();
+    const began = clock.now();
+    const ask = async () => [MASTER, { ...unproved, isUnproved: clock.now() - began < provedAfterMs }, ...others];
+    const waited = awaitProof(ask, clock, self).then(() => clock.now() - began);
+    await clock.pass(10_000);
+    expect(await waited).toBe(waitedMs);
+  });
 });
