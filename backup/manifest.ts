@@ -11,6 +11,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { PhxError } from '../base/errors.ts';
+import { faultRecordSchema } from './faults.ts';
 import { replaySettingsShape } from './replay-settings.ts';
 import { systemZoneSchema } from './system-zone.ts';
 
@@ -29,6 +30,8 @@ const manifestSchema = z.object({
   cluster: z.string(),
   /** The node whose data was copied. */
   node: z.int(),
+  /** Names the data that this node had, as a fault does (base/check/fault.ts). Releases up to 0.5.0 do not say. */
+  cloneId: z.number().optional(),
   mysqlVersion: z.string(),
   startedAt: z.iso.datetime(),
   finishedAt: z.iso.datetime(),
@@ -41,6 +44,8 @@ const manifestSchema = z.object({
     .catch(undefined),
   /** The transactions that an operator had skipped when the copy began. */
   skipped: z.string().optional(),
+  /** Where the nodes had differed when the copy ended. It is absent if they never had, and up to release 0.5.0. */
+  faults: faultRecordSchema.optional(),
   /** The scheduled events that the administrator had disabled. A replica's data marks all events as disabled. */
   disabledEvents: z.array(z.string()).readonly(),
   /** The log's GTID set when that list was read, which is just after the copy ended. */

@@ -12,10 +12,12 @@ import {
 } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { newFaults } from '../faults.ts';
 import { changesSchema, withChanges } from '../replay-settings.ts';
 import { putPacked } from '../target/packed.ts';
 import type { Bytes } from '../target/target.ts';
 import { type DumpPort, dumpEvents } from './dump-client.ts';
+import { writeFaults } from './fault-files.ts';
 import { type Archive, fileName } from './files.ts';
 import { claimTarget, type Head, type LogFacts, storesOf, writeHead } from './head.ts';
 import { type Log, requireHistoryOfArchive } from './history.ts';
@@ -76,6 +78,8 @@ export async function archiveEvents(
   const skipped = GtidSet.parse(found.skipped).union(GtidSet.parse(view.skipped ?? ''));
   const ofNode = changesSchema.parse(JSON.parse(view.agent?.settings?.unloggedChanges || '[]'));
   const settings = withChanges(found.settings ?? [], ofNode);
+  const faults = newFaults(found.faults, view);
+  if (faults !== undefined) await writeFaults(archive, faults, signal);
   const base: Head = {
     ...found,
     stores: storesOf(view),
@@ -84,6 +88,7 @@ export async function archiveEvents(
     resumedAt: start.equals(archived) ? found.resumedAt : start.count(),
     ...(view.history?.note && { note: view.history.note }),
     ...(settings.length > 0 && { settings }),
+    ...(faults && { faults }),
   };
   const store = async (head: Head): Promise<void> => {
     await writeHead(archive, head, signal);

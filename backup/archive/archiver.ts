@@ -8,10 +8,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LinkedAbort, unlessAborted } from '../../base/async.ts';
 import { repeatTask, type TaskName } from '../../base/background.ts';
+import type { Fault } from '../../base/check/fault.ts';
 import { adviceOf, PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { newFaults } from '../faults.ts';
 import type { Archived, ArchiveOptions } from './archive-log.ts';
 import { type Head, storesOf } from './head.ts';
 
@@ -69,6 +71,8 @@ export class Archiver {
   #error = '';
   #held = true;
   #holdIsBehind = false;
+  /** The faults that this node knew of when it last looked at the head. */
+  #faults: readonly Fault[] | undefined;
 
   constructor(port: ArchiverPort) {
     this.#port = port;
@@ -109,7 +113,8 @@ export class Archiver {
   /** Archives what is left, for a node that stops. */
   async finish(signal: AbortSignal): Promise<void> {
     const view = await this.#poll();
-    if (this.#waiting.length > 0 && !standsApart(view)) await this.#archive(view, signal);
+    const hasNews = this.#waiting.length > 0 || newFaults(this.#head?.faults, view) !== undefined;
+    if (hasNews && !standsApart(view)) await this.#archive(view, signal);
   }
 
   async #poll(): Promise<View> {
@@ -142,7 +147,9 @@ export class Archiver {
     if (view === null || !view.baseline || standsApart(view) || clock.now() < this.#pausedUntil) return;
     const patienceMs = maxLagMs * Math.min(PATIENCE.max, PATIENCE.first + PATIENCE.step * rankOf(view));
     const checkIsDue = this.#error !== '' || clock.now() - this.#checkedAt >= CHECK_EVERY_MS;
-    if (this.lagMs < patienceMs && !checkIsDue) return;
+    const faults = view.faults?.list;
+    if (this.lagMs < patienceMs && !checkIsDue && isDeepStrictEqual(faults, this.#faults)) return;
+    this.#faults = faults;
     try {
       const before = this.#head === null ? null : this.#archived;
       const head = await this.#watched(HEAD_MS_MAX, signal, (inner) => this.#port.head(view, inner));
@@ -236,8 +243,9 @@ export class Archiver {
   }
 }
 
-/** The head must follow the members and the skipped transactions even while nothing is written. */
+/** The head must follow the members, the skipped transactions and the faults even while nothing is written. */
 function isOutdated(head: Head, view: View): boolean {
+  if (newFaults(head.faults, view) !== undefined) return true;
   const knowsSkips = GtidSet.parse(view.skipped ?? '').isSubsetOf(GtidSet.parse(head.skipped));
   return view.quorum && !(knowsSkips && isDeepStrictEqual(head.stores, storesOf(view)));
 }

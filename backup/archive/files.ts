@@ -26,7 +26,7 @@ export const ARCHIVE_FOLDER = 'archive/';
 
 const NAME = /^archive\/(\d{16})-(\d{16})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.binlog\.zst(?:\.enc)?$/;
 
-const digits = (position: number): string => String(position).padStart(16, '0');
+export const digits = (position: number): string => String(position).padStart(16, '0');
 
 /** The beginning of the name of a file that starts at `from`. */
 export const namePrefix = (from: number): string => `${ARCHIVE_FOLDER}${digits(from)}-`;

@@ -9,6 +9,7 @@ import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
+import { faultRecordSchema } from '../faults.ts';
 import { changesSchema } from '../replay-settings.ts';
 import { getPacked, putPacked } from '../target/packed.ts';
 import { isMissingObject } from '../target/target.ts';
@@ -35,12 +36,17 @@ const headSchema = z.object({
   note: z.string().optional(),
   /** The changes of the settings that the binlog does not record. Releases up to 0.4.0 leave them out. */
   settings: changesSchema.optional(),
+  /** Where the nodes have differed. fault-files.ts keeps it too. Releases up to 0.5.0 leave it out. */
+  faults: faultRecordSchema.optional(),
 });
 
 export type Head = Readonly<z.infer<typeof headSchema>>;
 
 /** What the archive needs to know of a node's log. */
-export type LogFacts = Pick<View, 'gtidSet' | 'purged' | 'skipped' | 'members' | 'history' | 'appliedIndex'> &
+export type LogFacts = Pick<
+  View,
+  'gtidSet' | 'purged' | 'skipped' | 'members' | 'history' | 'appliedIndex' | 'faults'
+> &
   Partial<Pick<View, 'agent'>>;
 
 /** Returns null if the target has no archive. @throws PhxError STORE_CORRUPT, STORE_FORMAT, UNAVAILABLE */

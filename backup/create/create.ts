@@ -20,6 +20,7 @@ import {
   requireHistoryOfBackup,
 } from '../archive/history.ts';
 import { listBackups } from '../catalog.ts';
+import { faultRecordOf } from '../faults.ts';
 import { type Manifest, newBackupId } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import { type DataCopy, gtidExecutedOf, removeScratchLogs, startScratchServer } from '../scratch-server.ts';
@@ -102,11 +103,13 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       id: newBackupId(startedMs),
       cluster: source.cluster,
       node: donor.node,
+      cloneId: donor.cloneId,
       mysqlVersion: install.version,
       startedAt: new Date(startedMs).toISOString(),
       gtidSet: held.toString(),
       history: { version: 1 as const, commits: await lastCommits(logOf({ ...dumpPort, view }, signal), held) },
       skipped: before.skipped ?? '',
+      faults: faultRecordOf(view),
       disabledEvents,
       disabledEventsAt,
       settings,
