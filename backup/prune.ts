@@ -1,14 +1,16 @@
 /** Removes old backups, and the part of the archive that only they needed. */
 
+import type { Fault } from '../base/check/fault.ts';
 import { PhxError } from '../base/errors.ts';
 import { systemClock } from '../base/system/system-clock.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
-import { ARCHIVE_FOLDER, type Archive, listFiles, withoutDuplicates } from './archive/files.ts';
+import { readFaults } from './archive/fault-files.ts';
+import { ARCHIVE_FOLDER, type Archive, forComparing, listFiles, withoutDuplicates } from './archive/files.ts';
 import { startingFile } from './archive/read-files.ts';
 import { type Catalog, listBackups } from './catalog.ts';
 import { BACKUPS, folderOf, MANIFEST } from './manifest.ts';
 import { requireOneHistory } from './prune-guard.ts';
-import { ABANDONED_AFTER_MS, expiredBackups, type Retention } from './retention.ts';
+import { ABANDONED_AFTER_MS, expiredBackups, lastRightBackup, type Retention } from './retention.ts';
 import { type BackupKey, requireKey } from './target/encryption.ts';
 import type { Target } from './target/target.ts';
 import { clockWarnings } from './wrong-clock.ts';
@@ -33,7 +35,7 @@ export async function pruneBackups(
 ): Promise<Pruned> {
   const { dryRun = false, signal } = options;
   const now = systemClock.wall();
-  const { entries, complete } = await listForPruning(target, options, now);
+  const { entries, complete, faults } = await listForPruning({ target, key }, options, now);
   const newer = entries.find(({ state }) => state === 'newer-format');
   if (newer !== undefined) {
     throw new PhxError('STORE_FORMAT', `${newer.problem} Nothing was removed.`, {
@@ -43,7 +45,7 @@ export async function pruneBackups(
   const newest = complete.at(-1);
   if (newest?.keyId != null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
   await requireOneHistory({ target, key }, complete);
-  const expired = expiredBackups(entries, options, now);
+  const expired = expiredBackups(entries, options, now, faults);
   const kept = complete.filter(({ id }) => !expired.some((entry) => entry.id === id));
   if (!dryRun) {
     for (const { id, objects } of expired) {
@@ -68,19 +70,26 @@ export async function pruneBackups(
 }
 
 /**
- * Lists all files only of the backups that go, of the unfinished ones, and of the newest before any other goes. If that
- * one lacks files, it no longer counts, and the next takes its place.
+ * Lists all files only of the backups that go, of the unfinished ones, and of the newest and the last right one before any
+ * other goes. If such a one lacks files, it no longer counts, and the next takes its place.
  */
-async function listForPruning(target: Target, retention: Retention, wallMs: number): Promise<Catalog> {
+async function listForPruning(
+  archive: Archive,
+  retention: Retention,
+  wallMs: number,
+): Promise<Catalog & Readonly<{ faults: readonly Fault[] }>> {
   const wholly = new Set<string>();
   for (;;) {
-    const catalog = await listBackups(target, undefined, wholly);
+    const catalog = await listBackups(archive.target, undefined, wholly);
     const { entries } = catalog;
-    const expired = expiredBackups(entries, retention, wallMs);
+    const records = entries.map(({ manifest }) => manifest?.faults);
+    const faults = (await readFaults(forComparing(archive), records))?.list ?? [];
+    const expired = expiredBackups(entries, retention, wallMs, faults);
     const newest = expired.length === 0 ? [] : entries.filter(({ state }) => state === 'complete').slice(-1);
-    const needed = [...expired, ...newest, ...entries.filter(({ state }) => state === 'unfinished')];
+    const right = expired.length === 0 ? [] : lastRightBackup(entries, faults);
+    const needed = [...expired, ...newest, ...right, ...entries.filter(({ state }) => state === 'unfinished')];
     const unlisted = needed.filter(({ objects }) => objects === null);
-    if (unlisted.length === 0) return catalog;
+    if (unlisted.length === 0) return { ...catalog, faults };
     for (const { id } of unlisted) wholly.add(id);
   }
 }

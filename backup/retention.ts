@@ -1,6 +1,8 @@
 /** Decides which backups a retention policy removes. */
+import type { Fault } from '../base/check/fault.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { BackupEntry } from './catalog.ts';
+import { faultsInBackup } from './faults.ts';
 import { isDatedAfter } from './wrong-clock.ts';
 
 export const DAY_MS = 86_400_000;
@@ -19,11 +21,22 @@ export const scheduledRetention = (keepDays: number, everyMs: number): Retention
   keep: Math.ceil((keepDays * DAY_MS) / everyMs) + 1,
 });
 
-/** `entries` are in the order of the log. Only complete backups count towards the policy, and the newest always stays. */
+/** If the newest complete backup holds wrong data, this returns the newest one that does not. */
+export function lastRightBackup(entries: readonly BackupEntry[], faults: readonly Fault[]): readonly BackupEntry[] {
+  const complete = entries.filter((entry) => entry.state === 'complete');
+  const right = complete.findLast(({ manifest }) => faultsInBackup(faults, manifest).length === 0);
+  return right === undefined || right === complete.at(-1) || !ruleHolds('the-last-right-backup-stays') ? [] : [right];
+}
+
+/**
+ * `entries` are in the order of the log. Only complete backups count towards the policy. The newest always stays, and so
+ * does the last right one.
+ */
 export function expiredBackups(
   entries: readonly BackupEntry[],
   { keep = 0, keepDays }: Retention,
   wallMs: number,
+  faults: readonly Fault[] = [],
 ): readonly BackupEntry[] {
   const counted = entries.filter(({ state }) => state === 'complete' || !ruleHolds('only-whole-backups-count'));
   let first = Math.max(0, counted.length - Math.max(1, keep));
@@ -38,9 +51,10 @@ export function expiredBackups(
     first = Math.min(first, Math.max(0, base));
   }
   const oldestKept = entries.findIndex(({ id }) => id === counted[first]?.id);
-  return entries.filter(({ state, objects }, index) =>
+  const [right] = lastRightBackup(entries, faults);
+  return entries.filter(({ id, state, objects }, index) =>
     state === 'unfinished'
       ? objects?.every(({ modifiedMs }) => modifiedMs < wallMs - ABANDONED_AFTER_MS)
-      : index < oldestKept,
+      : index < oldestKept && id !== right?.id,
   );
 }
